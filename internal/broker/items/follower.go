@@ -50,11 +50,11 @@ func (f *Follower) Apply(ctx context.Context, c *Changes) (refused int64, err er
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if len(c.buckets) > 0 {
-		_, here, err := f.items.survey(selection{listed: c.buckets})
+		p, err := f.compare(c)
 		if err != nil {
 			return 0, err
 		}
-		if err := f.write(ctx, f.compare(c, here)); err != nil {
+		if err := f.write(ctx, p); err != nil {
 			return 0, err
 		}
 	}
@@ -72,8 +72,14 @@ func (f *Follower) Count(c *Changes) (int, error) {
 	if len(c.buckets) == 0 {
 		return 0, nil
 	}
-	_, here, err := f.items.survey(selection{listed: c.buckets})
-	return len(f.items.Follower(f.job).compare(c, here)), err // another follower, since compare notes the refusals
+	p, err := f.items.Follower(f.job).compare(c) // another follower, since compare notes the refusals
+	if err != nil {
+		return 0, err
+	}
+	for i := range p.puts {
+		delete(p.sets, p.puts[i].Key)
+	}
+	return len(p.puts) + len(p.sets), nil
 }
 
 // Clear deletes the mirror's copies. Its errors are those of Apply.
@@ -91,57 +97,96 @@ func (f *Follower) Clear(ctx context.Context) error {
 	return err
 }
 
-// compare returns the commands that turn this cluster's items into the source's, and updates f.refused.
-func (f *Follower) compare(c *Changes, here []keyed) (puts []item.Put) {
+// plan holds the writes that turn this cluster's items into the source's.
+type plan struct {
+	puts []item.Put
+	sets map[item.Key]*setChange
+}
+
+func (p *plan) set(k item.Key) *setChange {
+	if p.sets[k] == nil {
+		p.sets[k] = new(setChange)
+	}
+	return p.sets[k]
+}
+
+// compare returns the plan for the changed buckets, and updates f.refused. Errors: those of shard.Node.Query.
+func (f *Follower) compare(c *Changes) (*plan, error) {
+	_, here, err := f.items.survey(selection{listed: c.buckets})
+	if err != nil {
+		return nil, err
+	}
 	for _, b := range c.buckets {
 		delete(f.refused, b)
 	}
+	p := &plan{sets: map[item.Key]*setChange{}}
+	f.compareItems(p, c.items, here)
+	return p, f.compareMembers(p, c.items, here)
+}
+
+func (f *Follower) compareItems(p *plan, theirs, here []keyed) {
 	own := make(map[item.Key]*item.Item, len(here))
 	for i := range here {
-		own[here[i].Key] = &here[i].Item
+		if here[i].member == nil {
+			own[here[i].Key] = &here[i].Item
+		}
 	}
 	var h hasher
-	for i := range c.items {
-		k := &c.items[i]
+	var puts []item.Put
+	for i := range theirs {
+		k := &theirs[i]
+		if k.member != nil {
+			continue
+		}
 		put, was := item.Put{Key: k.Key, Ends: k.Ends, Value: k.Value, Mirror: f.job}, own[k.Key]
 		switch delete(own, k.Key); {
-		case was == nil:
-			puts = append(puts, put)
-		case was.Mirror != f.job:
+		case was != nil && was.Mirror != f.job:
 			b, hash := h.of(k)
 			f.refused.add(sumOf(k, b, hash))
-		case was.Ends != k.Ends || !bytes.Equal(was.Value, k.Value):
+		case k.IsSet():
+			if was != nil && !was.IsSet() {
+				own[k.Key] = was // to be deleted
+			}
+			if !was.IsSet() || was.Ends != k.Ends {
+				p.set(k.Key).header = k
+			}
+		case was == nil:
+			puts = append(puts, put)
+		case was.IsSet() || was.Ends != k.Ends || !bytes.Equal(was.Value, k.Value):
 			put.Was = was.Version
 			puts = append(puts, put)
 		}
 	}
-	var deletions []item.Put // they come first, because they make room
-	for k, i := range own {
+	for k, i := range own { // deletions come first, because they make room
 		if i.Mirror == f.job {
-			deletions = append(deletions, item.Put{Key: k, Was: i.Version, Delete: true})
+			p.puts = append(p.puts, item.Put{Key: k, Was: i.Version, Delete: true})
 		}
 	}
-	return append(deletions, puts...)
+	p.puts = append(p.puts, puts...)
 }
 
-func (f *Follower) write(ctx context.Context, puts []item.Put) error {
-	for part := range slices.Chunk(puts, copiesAtOnce) {
+// unlessOvertaken drops the errors that the next round resolves: the item has expired, a client has created it, or
+// the buckets that delete what is in the way have not come yet.
+func unlessOvertaken(err error) error {
+	if errors.Is(err, item.ErrChanged) || errors.Is(err, item.ErrNotSet) || errors.Is(err, item.ErrSetFull) {
+		return nil
+	}
+	return err
+}
+
+func (f *Follower) write(ctx context.Context, p *plan) error {
+	for part := range slices.Chunk(p.puts, copiesAtOnce) {
 		if ctx.Err() != nil {
 			return fmt.Errorf("copying items: %w", ctx.Err())
 		}
 		written := make(chan error, 1)
 		answered := shard.Gather(len(part), func(err error) { written <- err })
 		for i := range part {
-			f.items.admit(shard.NoClient, &part[i], part[i].Table == RedisTable, func(_ *item.Item, err error) {
-				if errors.Is(err, item.ErrChanged) { // it has expired, or a client has created it; the next round sees which
-					err = nil
-				}
-				answered(err)
-			})
+			f.items.admit(shard.NoClient, &part[i], part[i].Table == RedisTable, func(_ *item.Item, err error) { answered(unlessOvertaken(err)) })
 		}
 		if err := <-written; err != nil {
 			return err
 		}
 	}
-	return nil
+	return f.writeSets(ctx, p.sets)
 }

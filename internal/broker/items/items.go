@@ -14,14 +14,14 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/item"
 )
 
-// The tables that a mirror copies. Redis strings are spread over the shards. The rows of a DynamoDB table are
+// The tables that a mirror copies. Redis strings and sorted sets are spread over the shards. The rows of a DynamoDB table are
 // in a table whose name starts with DynamoDBTable and a slash.
 const (
 	RedisTable    = "redis"
 	DynamoDBTable = "dynamodb"
 )
 
-// Items stores values by name: Redis strings and DynamoDB items. All methods may be called from
+// Items stores values by name: Redis strings and sorted sets, and DynamoDB items. All methods may be called from
 // any goroutine. A read blocks, and can fail as shard.Node.Query does, only if a shard is remote.
 type Items struct {
 	node *shard.Node
@@ -188,6 +188,9 @@ func (c *component) Kinds() []shard.Kind { return []shard.Kind{shard.KindItem} }
 
 // Apply implements shard.Component.
 func (c *component) Apply(e *replica.Entry, _ shard.Kind, payload []byte, _ int, local *shard.Command) error {
+	if item.IsSetCommand(payload) {
+		return c.applySet(e.Now, payload, local)
+	}
 	cmd, err := item.DecodePut(payload)
 	if err != nil {
 		return fmt.Errorf("%w: %w", shard.ErrBody, err)
@@ -260,4 +263,8 @@ func (r lockedSection) RestorePage(key, value []byte) error {
 }
 
 // Restored implements shard.Section.
-func (r lockedSection) Restored() error { return r.state.Restored() }
+func (r lockedSection) Restored() error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.state.Restored()
+}

@@ -42,16 +42,22 @@ func (e *fullError) Error() string {
 // putIfLeaderHasRoom is PutItem for a remote shard. The item takes no memory here, so the shard's
 // leader judges it, and nothing is reserved.
 func (x *Items) putIfLeaderHasRoom(p admittedPut) {
-	q := &roomQuery{items: x, key: p.command.Key, size: item.SizeOf(p.command.Key, p.command.Value)}
-	x.node.Query(p.home, q, shard.Recent, func(err error) {
-		switch {
-		case err != nil:
-		case q.full != nil:
-			err = q.full
-		case x.node.Abandoned(p.client, p.began):
+	x.askForRoom(p.home, p.command.Key, item.SizeOf(p.command.Key, p.command.Value), func(err error) {
+		if err == nil && x.node.Abandoned(p.client, p.began) {
 			err = shard.UnavailableError(false)
 		}
 		x.put(p, err)
+	})
+}
+
+// askForRoom passes done the error that reserve returns on the leader of a remote shard.
+func (x *Items) askForRoom(home record.ShardID, k item.Key, size int64, done func(error)) {
+	q := &roomQuery{items: x, key: k, size: size}
+	x.node.Query(home, q, shard.Recent, func(err error) {
+		if err == nil && q.full != nil {
+			err = q.full
+		}
+		done(err)
 	})
 }
 
@@ -61,7 +67,7 @@ func (x *Items) reserve(home record.ShardID, k item.Key, size int64) (int64, err
 	growth, c := size, x.component(home)
 	c.mu.RLock()
 	if was := c.state.Get(k); was != nil {
-		growth -= item.SizeOf(k, was.Value)
+		growth -= was.Size(k)
 	}
 	c.mu.RUnlock()
 	if growth <= 0 {

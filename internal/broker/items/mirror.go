@@ -17,6 +17,8 @@ import (
 // A mirror copies the Redis strings and DynamoDB items of another cluster (ADR 57). A hash of its key puts each
 // item into a bucket. The mirror sends a checksum of its copies in each bucket, and the source answers with all
 // items of the buckets whose checksums differ. Neither side has to remember earlier exchanges.
+//
+// Each member of a sorted set has a bucket and a checksum of its own, so a change does not bring the whole set.
 
 // Mirrors knows which mirrors still follow their sources.
 type Mirrors interface {
@@ -64,10 +66,12 @@ func bucketFields(f *codec.Fields, b *Bucket) {
 	f.Require(*b < buckets, "bucket")
 }
 
-// keyed is an item with its key.
+// keyed is an item with its key, or one member of a sorted set.
 type keyed struct {
 	item.Key
 	item.Item
+	member *item.Member // nil for the item itself
+	digest item.Digest  // of the member
 }
 
 func keyedFields(f *codec.Fields, k *keyed) {
@@ -75,6 +79,15 @@ func keyedFields(f *codec.Fields, k *keyed) {
 	itemFields(f, &k.Item)
 	// A command beyond these limits could not be decoded by the shard that applies it.
 	f.Require(mirrored(k.Table) && max(len(k.Tenant), len(k.Table), len(k.Name)) <= item.MaxNameLen && len(k.Value) <= item.MaxValue && k.Ends >= 0, "item")
+	f.Require(!k.IsSet() || k.Table == RedisTable, "table of a sorted set")
+	codec.Optional(f, &k.member, func(f *codec.Fields, m *item.Member) {
+		score := math.Float64bits(m.Score)
+		f.String(&m.Name)
+		if codec.Uint(f, &score); f.Reading() {
+			m.Score, k.digest = math.Float64frombits(score), item.DigestOf(m.Name)
+		}
+		f.Require(k.IsSet() && len(m.Name) <= item.MaxValue && !math.IsNaN(m.Score), "member")
+	})
 }
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -85,8 +98,15 @@ type hasher struct{ buffer []byte }
 // of returns an item's bucket and checksum, which covers neither its version nor its mirror.
 func (h *hasher) of(k *keyed) (Bucket, uint64) {
 	h.buffer = codec.AppendBytes(codec.AppendBytes(codec.AppendBytes(h.buffer[:0], k.Tenant), k.Table), k.Name)
+	if k.member != nil {
+		h.buffer = append(h.buffer, k.digest[:]...)
+	}
 	bucket := Bucket(crc32.Checksum(h.buffer, castagnoli) % buckets)
-	h.buffer = append(binary.BigEndian.AppendUint64(h.buffer, uint64(k.Ends)), k.Value...)
+	if k.member != nil {
+		h.buffer = binary.BigEndian.AppendUint64(h.buffer, math.Float64bits(k.member.Score))
+	} else {
+		h.buffer = append(binary.BigEndian.AppendUint64(codec.AppendBool(h.buffer, k.IsSet()), uint64(k.Ends)), k.Value...)
+	}
 	// CRCs are linear, so the changes of two items could cancel out in a sum of unmixed ones.
 	sum := (uint64(crc32.Checksum(h.buffer, castagnoli))<<32 | uint64(crc32.ChecksumIEEE(h.buffer))) * 0x9e3779b97f4a7c15
 	return bucket, sum ^ sum>>32
@@ -120,7 +140,12 @@ func (all sums) add(list ...Sum) {
 
 func (all sums) list() []Sum { return slices.Collect(maps.Values(all)) }
 
-func sumOf(k *keyed, b Bucket, hash uint64) Sum { return Sum{b, hash, 1, item.SizeOf(k.Key, k.Value)} }
+func sumOf(k *keyed, b Bucket, hash uint64) Sum {
+	if k.member != nil { // a set counts as one item
+		return Sum{b, hash, 0, item.SizeOf(k.Key, nil) + int64(len(k.member.Name))}
+	}
+	return Sum{b, hash, 1, item.SizeOf(k.Key, k.Value)}
+}
 
 // selection chooses among the items of the mirrored tables.
 type selection struct {
@@ -150,7 +175,7 @@ func (q *mirrorQuery) Request(f *codec.Fields) {
 
 func (q *mirrorQuery) Reply(f *codec.Fields) {
 	codec.List(f, &q.sums, buckets, func(f *codec.Fields, s *Sum) { s.Fields(f) })
-	codec.List(f, &q.found, item.MaxItems, keyedFields)
+	codec.List(f, &q.found, shard.AnyLength, keyedFields)
 }
 
 // Answer hashes on a goroutine of its own, since it may be called on the shard's loop.
@@ -161,13 +186,22 @@ func (q *mirrorQuery) Answer(s *shard.Shard, done func(error)) {
 		for _, b := range q.listed {
 			listed[b] = true
 		}
-		all, chosen := sums{}, q.choose(q.items.component(s.ID()), q.items.now())
+		all := sums{}
 		q.found = nil
-		for i := range chosen {
-			if b, hash := h.of(&chosen[i]); listed[b] {
-				q.found = append(q.found, chosen[i])
+		visit := func(k *keyed) {
+			if b, hash := h.of(k); listed[b] {
+				q.found = append(q.found, *k)
 			} else if len(q.listed) == 0 {
-				all.add(sumOf(&chosen[i], b, hash))
+				all.add(sumOf(k, b, hash))
+			}
+		}
+		chosen, sets := q.choose(q.items.component(s.ID()), q.items.now())
+		for i := range chosen {
+			k := &chosen[i]
+			if visit(k); k.IsSet() {
+				for digest, m := range sets[k.Key].All() {
+					visit(&keyed{k.Key, k.Item, &m, digest})
+				}
 			}
 		}
 		q.sums = all.list()
@@ -175,15 +209,18 @@ func (q *mirrorQuery) Answer(s *shard.Shard, done func(error)) {
 	}()
 }
 
-func (s *selection) choose(c *component, now record.LogTime) (chosen []keyed) {
+func (s *selection) choose(c *component, now record.LogTime) (chosen []keyed, sets map[item.Key]*item.Members) {
+	sets = map[item.Key]*item.Members{}
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 	c.state.EachIn(mirrored, func(k item.Key, i *item.Item) {
 		if i.Live(now) && (s.only == 0 || i.Mirror == s.only) && !slices.Contains(s.except, i.Mirror) {
-			chosen = append(chosen, keyed{k, *i})
+			if chosen = append(chosen, keyed{Key: k, Item: *i}); i.IsSet() {
+				sets[k] = new(c.state.Members(k))
+			}
 		}
 	})
-	return chosen
+	return chosen, sets
 }
 
 // survey answers a selection for all shards, one after the other, so that it holds one shard's items at a time.

@@ -9,6 +9,12 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/item"
 )
 
+// Listed is an item in the order of its table.
+type Listed struct {
+	item.Position
+	IsSet bool
+}
+
 // shardCursor is the rest of a table's current page in one shard.
 type shardCursor struct {
 	shard record.ShardID
@@ -18,8 +24,8 @@ type shardCursor struct {
 // ItemsFrom iterates in order over the positions of a table's items in all shards, starting at
 // the given hash. Each step takes amortized logarithmic time. An item that exists during the whole
 // iteration is yielded exactly once. An error ends the iteration.
-func (x *Items) ItemsFrom(tenant, table string, from uint64) iter.Seq2[item.Position, error] {
-	return func(yield func(item.Position, error) bool) {
+func (x *Items) ItemsFrom(tenant, table string, from uint64) iter.Seq2[Listed, error] {
+	return func(yield func(Listed, error) bool) {
 		shards := x.node.Shards() // read once, because shards may be added meanwhile
 		pages, err := awaitEach(x.node, shards, func() *orderQuery {
 			return &orderQuery{items: x, table: tableID{tenant, table}, from: item.Position{Hash: from}, size: firstPage}
@@ -37,13 +43,13 @@ func (x *Items) ItemsFrom(tenant, table string, from uint64) iter.Seq2[item.Posi
 			} else if len(cursors) == 0 {
 				return
 			}
-			c := slices.MinFunc(cursors, func(a, b *shardCursor) int { return a.found[0].Compare(b.found[0]) })
+			c := slices.MinFunc(cursors, func(a, b *shardCursor) int { return a.found[0].Compare(b.found[0].Position) })
 			if !yield(c.found[0], nil) {
 				return
 			}
 			c.found = c.found[1:]
 		}
-		yield(item.Position{}, err)
+		yield(Listed{}, err)
 	}
 }
 

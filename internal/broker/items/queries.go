@@ -18,6 +18,8 @@ func (x *Items) registerQueries() {
 	x.node.RegisterQuery(func() shard.Query { return &roomQuery{items: x} })
 	x.node.RegisterQuery(func() shard.Query { return &tenantQuery{items: x} })
 	x.node.RegisterQuery(func() shard.Query { return &mirrorQuery{items: x} })
+	x.node.RegisterQuery(func() shard.Query { return &setQuery{items: x} })
+	x.node.RegisterQuery(func() shard.Query { return &setsQuery{items: x} })
 }
 
 func keyFields(f *codec.Fields, k *item.Key) {
@@ -31,6 +33,9 @@ func itemFields(f *codec.Fields, i *item.Item) {
 	codec.Int(f, &i.Ends)
 	f.Bytes(&i.Value)
 	codec.Uint(f, &i.Mirror)
+	codec.Uint(f, &i.Set.Revision)
+	codec.Int(f, &i.Set.Len)
+	codec.Int(f, &i.Set.Bytes)
 }
 
 func positionFields(f *codec.Fields, p *item.Position) {
@@ -111,7 +116,7 @@ type orderQuery struct {
 	size  int
 
 	// found has the items of the page that have not expired. next is nil after the last page.
-	found []item.Position
+	found []Listed
 	next  *item.Position
 }
 
@@ -126,7 +131,10 @@ func (q *orderQuery) Request(f *codec.Fields) {
 }
 
 func (q *orderQuery) Reply(f *codec.Fields) {
-	codec.List(f, &q.found, q.size, positionFields)
+	codec.List(f, &q.found, q.size, func(f *codec.Fields, l *Listed) {
+		positionFields(f, &l.Position)
+		f.Bool(&l.IsSet)
+	})
 	codec.Optional(f, &q.next, positionFields)
 }
 
@@ -136,8 +144,9 @@ func (q *orderQuery) Answer(s *shard.Shard, done func(error)) {
 	order := c.state.Order(q.table.tenant, q.table.name)
 	rank := order.Rank(q.from)
 	for end := min(rank+q.size, order.Len()); rank < end; rank++ {
-		if p := order.At(rank); c.state.Get(item.Key{Tenant: q.table.tenant, Table: q.table.name, Name: p.Name}).Live(now) {
-			q.found = append(q.found, p)
+		p := order.At(rank)
+		if i := c.state.Get(item.Key{Tenant: q.table.tenant, Table: q.table.name, Name: p.Name}); i.Live(now) {
+			q.found = append(q.found, Listed{p, i.IsSet()})
 		}
 	}
 	c.mu.RUnlock()

@@ -2,27 +2,34 @@ package items
 
 import (
 	"bytes"
-	"math"
 
-	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/codec"
-	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/item"
 )
 
 // AppendResult implements shard.Component.
 func (*component) AppendResult(dst []byte, result any) []byte {
-	i := result.(*item.Item)
-	if dst = codec.AppendBool(dst, i != nil); i == nil {
-		return dst
-	}
-	return codec.AppendBytes(codec.AppendVarint(codec.AppendUvarint(dst, i.Version), i.Ends), i.Value)
+	return codec.AppendFields(dst, func(f *codec.Fields) { resultFields(f, &result) })
 }
 
 // ReadResult implements shard.Component.
-func (*component) ReadResult(r *codec.Reader) any {
-	if !r.Bool() {
-		return (*item.Item)(nil)
+func (*component) ReadResult(r *codec.Reader) (result any) {
+	r.Fields(func(f *codec.Fields) { resultFields(f, &result) })
+	if i, _ := result.(*item.Item); i != nil {
+		i.Value = bytes.Clone(i.Value)
 	}
-	return &item.Item{Version: r.Uvarint(math.MaxUint64), Ends: record.LogTime(shard.ReadInt64(r)), Value: bytes.Clone(r.Bytes(math.MaxInt32))}
+	return result
+}
+
+// resultFields describes the result of an item.Put or an item.SetCommand.
+func resultFields(f *codec.Fields, result *any) {
+	results, ofSet := (*result).([]item.Result)
+	if f.Bool(&ofSet); ofSet {
+		resultsFields(f, &results)
+		*result = results
+		return
+	}
+	i, _ := (*result).(*item.Item)
+	codec.Optional(f, &i, itemFields)
+	*result = i
 }

@@ -62,6 +62,8 @@ const (
 	QueryMirrorItems
 	QueryRecoveredEnds
 	QueryMirrorLog
+	QuerySortedSet
+	QuerySortedSets
 	numQueryKinds
 )
 

@@ -55,6 +55,8 @@ var wireErrors = [...]error{
 	ErrReplyTooLarge,
 
 	topic.ErrMirrored, topic.ErrPromoting, group.ErrMoved,
+
+	item.ErrNotSet, item.ErrResultTooLarge, item.ErrSetFull,
 }
 
 // peerError is an error that occurred on another node.

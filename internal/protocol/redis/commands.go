@@ -9,6 +9,8 @@ type command struct {
 	arity int
 	// run executes the command and writes its reply. args alias the connection's buffer.
 	run func(s *session, args [][]byte)
+	// onSet parses a command for a sorted set. Its run is runOnSet.
+	onSet setParser
 	// c.keys locates the key arguments. c.needs is the permission required on each key's topic,
 	// and c.cluster is the permission required on the cluster. If neither permission is set,
 	// any admitted client may run the command.
@@ -96,7 +98,7 @@ func (c *command) keysOf(args [][]byte) (list [][]byte) {
 }
 
 // commands lists all commands by group.
-var commands = [...][]command{streamCommands, stringCommands, genericCommands, pubsubCommands, transactionCommands, connectionCommands, serverCommands}
+var commands = [...][]command{streamCommands, stringCommands, sortedSetCommands, genericCommands, pubsubCommands, transactionCommands, connectionCommands, serverCommands}
 
 var streamCommands = []command{
 	{name: "xack", arity: -4, run: xack, keys: oneKey, groupArg: 2, needs: access.Consume, flags: write | fast | prompt | pollable, group: "stream", since: "5.0.0", summary: "Acknowledges entries."},
@@ -143,6 +145,7 @@ var genericCommands = []command{
 	}},
 	{name: "randomkey", arity: 1, run: randomkey, flags: readonly | keyspace, group: "generic", since: "1.0.0", summary: "Returns some key."},
 	{name: "scan", arity: -2, run: scan, flags: readonly | keyspace, group: "generic", since: "2.8.0", summary: "Returns the keys little by little."},
+	{name: "touch", arity: -2, run: exists, keys: allKeys, needs: access.Describe, flags: readonly | fast, group: "generic", since: "3.2.1", summary: "Is EXISTS: no key ages by not being read."},
 	{name: "type", arity: 2, run: typeCommand, keys: oneKey, needs: access.Describe, flags: readonly | fast, group: "generic", since: "1.0.0", summary: "Returns what a key holds."},
 	{name: "unlink", arity: -2, run: del, keys: allKeys, needs: access.Delete, flags: write | fast, group: "generic", since: "4.0.0", summary: "Deletes keys, as DEL does."},
 }
@@ -152,10 +155,12 @@ var stringCommands = []command{
 	{name: "evalsha", arity: -3, run: evalsha, keys: keys{of: keysOfScript}, needs: access.Produce, flags: write | movable, group: "scripting", since: "2.6.0", summary: "Is EVAL by a script's hash."},
 	{name: "expire", arity: -3, run: expire, keys: oneKey, needs: access.Produce, flags: write | fast | prompt | overriding, group: "generic", since: "1.0.0", summary: "Has a key deleted after so many seconds."},
 	{name: "expireat", arity: -3, run: expireAt, keys: oneKey, needs: access.Produce, flags: write | fast | prompt | overriding, group: "generic", since: "1.2.0", summary: "Has a key deleted at a Unix time in seconds."},
+	{name: "expiretime", arity: 2, run: expireTime, keys: oneKey, needs: access.Describe, flags: readonly | fast, group: "generic", since: "7.0.0", summary: "Returns the Unix time in seconds at which a key expires."},
 	{name: "get", arity: 2, run: get, keys: oneKey, needs: access.Consume, flags: readonly | fast, group: "string", since: "1.0.0", summary: "Returns a value."},
 	{name: "persist", arity: 2, run: persist, keys: oneKey, needs: access.Produce, flags: write | fast | prompt | overriding, group: "generic", since: "2.2.0", summary: "Removes a key's time to live."},
 	{name: "pexpire", arity: -3, run: pexpire, keys: oneKey, needs: access.Produce, flags: write | fast | prompt | overriding, group: "generic", since: "2.6.0", summary: "Is EXPIRE in milliseconds."},
 	{name: "pexpireat", arity: -3, run: pexpireAt, keys: oneKey, needs: access.Produce, flags: write | fast | prompt | overriding, group: "generic", since: "2.6.0", summary: "Is EXPIREAT in milliseconds."},
+	{name: "pexpiretime", arity: 2, run: pexpireTime, keys: oneKey, needs: access.Describe, flags: readonly | fast, group: "generic", since: "7.0.0", summary: "Is EXPIRETIME in milliseconds."},
 	{name: "pttl", arity: 2, run: pttl, keys: oneKey, needs: access.Describe, flags: readonly | fast, group: "generic", since: "2.6.0", summary: "Is TTL in milliseconds."},
 	{name: "script", arity: -2, group: "scripting", since: "2.6.0", summary: "Asks about scripts.", subs: []command{
 		{name: "exists", arity: -3, run: scriptExists, flags: prompt, group: "scripting", since: "2.6.0", summary: "Tells which scripts are known."},
@@ -226,11 +231,12 @@ var serverCommands = []command{
 	{name: "info", arity: -1, run: info, group: "server", since: "1.0.0", summary: "Describes the server."},
 	{name: "lastsave", arity: 1, run: lastsave, flags: fast, group: "server", since: "1.0.0", summary: "Returns the time: all that was acknowledged is saved."},
 	{name: "memory", arity: -2, group: "server", since: "4.0.0", summary: "Tells how much a key takes.", subs: []command{
-		{name: "usage", arity: -3, run: memoryUsage, keys: subKey, needs: access.Describe, flags: readonly, group: "server", since: "4.0.0", summary: "Returns the bytes that a stream takes on the disk."},
+		{name: "usage", arity: -3, run: memoryUsage, keys: subKey, needs: access.Describe, flags: readonly, group: "server", since: "4.0.0", summary: "Returns the bytes that a stream takes on the disk, or a value in memory."},
 	}},
 	{name: "module", arity: -2, group: "server", since: "4.0.0", summary: "Lists modules.", subs: []command{
 		{name: "list", arity: 2, run: moduleList, flags: prompt, group: "server", since: "4.0.0", summary: "Returns none."},
 	}},
+	{name: "role", arity: 1, run: role, flags: fast, group: "server", since: "2.8.12", summary: "Returns master: every node takes writes."},
 	{name: "time", arity: 1, run: timeCommand, flags: prompt | fast, group: "server", since: "2.6.0", summary: "Returns the server's time."},
 	{name: "wait", arity: 3, run: wait, group: "generic", since: "3.0.0", summary: "Returns at once how many other nodes have every acknowledged write."},
 	{name: "waitaof", arity: 4, run: waitAOF, group: "generic", since: "7.2.0", summary: "Is WAIT for disks: acknowledged writes are synced."},

@@ -12,7 +12,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/redisstream"
 )
 
-// This file implements the TTL of keys, for streams and strings alike.
+// This file implements the TTL of keys, for streams and values alike.
 
 // The units of times, in ms.
 const (
@@ -64,14 +64,15 @@ func (s *session) setExpiry(key []byte, at record.LogTime, when redisstream.Cond
 	past := at != 0 && int64(at) <= s.now()
 	switch st, is, err := s.find(key); {
 	case s.failed(err):
-	case is == isString, is == nothing:
+	case is == isSortedSet && !s.alsoMay(access.Delete, key):
+	case is.isValue(), is == nothing:
 		n := int64(0)
 		if !s.failed(s.change(key, func(was *item.Item) (*item.Put, bool) {
 			if n = 0; was == nil || !when.Holds(was.Ends, at) {
 				return nil, false
 			}
 			n = 1
-			return &item.Put{Value: was.Value, Ends: at, Delete: past}, true
+			return &item.Put{Value: was.Value, Ends: at, Delete: past, KeepMembers: was.IsSet()}, true
 		})) {
 			s.Int(n)
 		}
@@ -90,11 +91,13 @@ func (s *session) setExpiry(key []byte, at record.LogTime, when redisstream.Cond
 	}
 }
 
-func ttl(s *session, args [][]byte)  { s.ttl(args[1], seconds) }
-func pttl(s *session, args [][]byte) { s.ttl(args[1], milliseconds) }
+func ttl(s *session, args [][]byte)         { s.ttl(args[1], s.now(), seconds) }
+func pttl(s *session, args [][]byte)        { s.ttl(args[1], s.now(), milliseconds) }
+func expireTime(s *session, args [][]byte)  { s.ttl(args[1], 0, seconds) }
+func pexpireTime(s *session, args [][]byte) { s.ttl(args[1], 0, milliseconds) }
 
-// ttl replies with a key's remaining TTL: -1 if it has none, -2 if the key does not exist.
-func (s *session) ttl(key []byte, unit int64) {
+// ttl replies with the time from base, in ms, until a key expires: -1 if it never does, -2 if the key does not exist.
+func (s *session) ttl(key []byte, base, unit int64) {
 	switch at, found, err := s.expiry(key); {
 	case s.failed(err):
 	case !found:
@@ -102,7 +105,8 @@ func (s *session) ttl(key []byte, unit int64) {
 	case at == 0:
 		s.Int(-1)
 	default:
-		s.Int((max(int64(at)-s.now(), 0) + unit/2) / unit)
+		left := max(int64(at)-base, 0)
+		s.Int(left/unit + (left%unit+unit/2)/unit)
 	}
 }
 

@@ -40,7 +40,7 @@ func TestOddArguments(t *testing.T) {
 		address, _ := serveOver(t, b, b)
 		c, d := dial(t, address), &dice{Rand: rand.New(rand.NewPCG(1, 2))}
 		for i := range 4000 {
-			args := strings.Fields(d.command())
+			args := strings.Fields(d.of(d.command(), d.command(), d.command(), d.setCommand()))
 			if i%4 == 0 {
 				args = args[:1+d.IntN(len(args))]
 			} else if i%2 == 1 {

@@ -104,3 +104,11 @@ func waitAOF(s *session, args [][]byte) {
 		s.Int(s.replicas())
 	}
 }
+
+// role replies as a master without replicas, as INFO does.
+func role(s *session, _ [][]byte) {
+	s.Array(3)
+	s.String("master")
+	s.Int(0)
+	s.Array(0)
+}

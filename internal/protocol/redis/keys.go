@@ -8,7 +8,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
-// del deletes strings, and streams with their entries and groups.
+// del deletes strings, sorted sets, and streams with their entries and groups.
 func del(s *session, args [][]byte) {
 	n := int64(0)
 	for _, key := range args[1:] {
@@ -18,7 +18,7 @@ func del(s *session, args [][]byte) {
 			return
 		case is == nothing:
 			continue
-		case is == isString:
+		case is.isValue():
 			deleted, err := s.delValue(key)
 			if err != nil {
 				s.Error(errorText(err))
@@ -45,7 +45,7 @@ func del(s *session, args [][]byte) {
 	s.Int(n)
 }
 
-// deletable reports whether a non-string key is a whole stream, and no mirror's copy. If not, it
+// deletable reports whether a key that is no value is a whole stream, and no mirror's copy. If not, it
 // writes the error reply.
 func (s *session) deletable(key []byte, st *stream, is kind) bool {
 	switch {
@@ -73,7 +73,7 @@ func flush(s *session, args [][]byte) {
 	keys, failed := s.keys()
 	var under []chan error
 	for _, k := range keys {
-		if k.holds == isString {
+		if k.holds.isValue() {
 			if _, err := s.delValue([]byte(k.name)); err != nil {
 				failed = err
 			}
@@ -116,7 +116,7 @@ func exists(s *session, args [][]byte) {
 }
 
 // typeNames are the replies of TYPE.
-var typeNames = [...]string{nothing: "none", isStream: "stream", isQueue: "queue", isString: "string"}
+var typeNames = [...]string{nothing: "none", isStream: "stream", isQueue: "queue", isString: "string", isSortedSet: "zset"}
 
 // typeOf returns what a key holds, as SCAN lists it: a topic with several partitions is a stream,
 // although stream commands must name one partition.
@@ -141,6 +141,8 @@ func objectEncoding(s *session, args [][]byte) {
 		s.Null()
 	case is == isString:
 		s.String("raw")
+	case is == isSortedSet:
+		s.String("skiplist")
 	default:
 		s.String(typeNames[is])
 	}
@@ -250,7 +252,7 @@ func scan(s *session, args [][]byte) {
 	}
 }
 
-// memoryUsage replies with a string's size, or a stream's size on disk, since streams are not
+// memoryUsage replies with a value's size, or a stream's size on disk, since streams are not
 // kept in memory.
 func memoryUsage(s *session, args [][]byte) {
 	i, err := s.value(args[2])
@@ -258,7 +260,7 @@ func memoryUsage(s *session, args [][]byte) {
 		return
 	}
 	if i != nil {
-		s.Int(int64(len(args[2]) + len(i.Value)))
+		s.Int(int64(len(args[2])+len(i.Value)) + i.Set.Bytes)
 		return
 	}
 	switch st, ok := s.read(args[2]); {

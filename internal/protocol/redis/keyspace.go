@@ -16,12 +16,12 @@ import (
 type keyOf struct {
 	name  string
 	holds kind
-	// place is the key's position in SCAN order: streams by topic ID, then strings by a hash of
+	// place is the key's position in SCAN order: streams by topic ID, then values by a hash of
 	// their names. It never changes while the key exists.
 	place uint64
 }
 
-// values is the bit that is set in the positions of string keys.
+// values is the bit that is set in the positions of strings and sorted sets.
 const values = 1 << item.HashBits
 
 // keysFrom iterates over the keys in SCAN order, starting at the given position. Finding each
@@ -34,7 +34,7 @@ func (s *session) keysFrom(from uint64) iter.Seq2[keyOf, error] {
 			}
 		}
 		for p, err := range s.server.opts.Broker.Items.ItemsFrom(s.tenant, itemTable, max(from, values)-values) {
-			if !yield(keyOf{p.Name, isString, values | p.Hash}, err) {
+			if !yield(keyOf{p.Name, kindOfValue(p.IsSet), values | p.Hash}, err) {
 				return
 			}
 		}

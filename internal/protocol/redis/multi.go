@@ -43,15 +43,16 @@ type state struct {
 	part           *shard.Partition
 	logStart, high record.Offset
 	length         int64
-	version        uint64 // of a string
+	version        uint64 // of a value
+	revision       uint64 // of a sorted set
 }
 
 func (s *session) stateOf(key []byte) (state, error) {
 	st, is, err := s.find(key)
-	if is == isString && err == nil {
+	if is.isValue() && err == nil {
 		var i *item.Item
 		if i, err = s.value(key); i != nil {
-			return state{version: i.Version}, nil
+			return state{version: i.Version, revision: i.Set.Revision}, nil
 		}
 	}
 	if st == nil || st.part == nil {
@@ -132,8 +133,14 @@ func execCommand(s *session, _ [][]byte) {
 	s.sendAll()
 	s.Array(len(t.queue))
 	s.multi.running, s.multi.started = true, s.server.opts.Clock.Mono()
-	for _, q := range t.queue {
-		s.run(q.command, q.args)
+	for queue := t.queue; len(queue) > 0; {
+		if n := setCommandsAt(queue); n > 0 {
+			s.runSetCommands(queue[:n])
+			queue = queue[n:]
+		} else {
+			s.run(queue[0].command, queue[0].args)
+			queue = queue[1:]
+		}
 		_ = s.memory.Await(s.cost(0)) // the transaction runs to its end even if the client has gone
 	}
 	s.commit()

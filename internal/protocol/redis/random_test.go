@@ -12,9 +12,10 @@ import (
 )
 
 // randomSeeds is the number of random dialogues. randomFile holds a hash of Redis' replies for
-// each.
+// each. Those from streamSeeds on, and every fourth further one, are about sorted sets.
 const (
-	randomSeeds = 200
+	streamSeeds = 200
+	randomSeeds = 260
 	randomFile  = "testdata/random.txt"
 )
 
@@ -118,6 +119,9 @@ func randomAnswers(t *testing.T, address string, seed uint64) (all []string) {
 	c.do("XGROUP", "CREATE", "s", "g", "0", "MKSTREAM")
 	for range 100 {
 		line := d.command()
+		if seed >= streamSeeds && (seed < randomSeeds || seed%8 < 2) {
+			line = d.setCommand()
+		}
 		args := strings.Fields(line)
 		c.send(args...)
 		got := plain(args, c.answer())
@@ -137,7 +141,7 @@ func TestRandomDialogues(t *testing.T) {
 	address, server := serve(t)
 	var lines strings.Builder
 	for seed := range randomSeeds + *moreSeeds {
-		if seed == randomSeeds/2 { // at feature level 2, trims use the gaps recorded by logGaps
+		if seed == streamSeeds/2 { // at feature level 2, trims use the gaps recorded by logGaps
 			raiseLevel(t, server.opts.Broker)
 		}
 		var want []string

@@ -33,19 +33,21 @@ func (s *session) whileHeld(keys, args [][]byte, fn func(was *item.Item) (*item.
 		s.Error("ERR Wrong number of keys or arguments for this script")
 		return
 	}
-	held := int64(0)
+	held, isSet := int64(0), false
 	err := s.change(keys[0], func(was *item.Item) (*item.Put, bool) {
-		if held = 0; was == nil || !bytes.Equal(was.Value, args[0]) {
+		if held, isSet = 0, was.IsSet(); was == nil || isSet || !bytes.Equal(was.Value, args[0]) {
 			return nil, false
 		}
 		held = 1
 		return fn(was)
 	})
-	if err != nil {
-		s.Error(errorText(err))
-		return
+	switch {
+	case s.failed(err):
+	case isSet:
+		s.Error(errWrongType)
+	default:
+		s.Int(held)
 	}
-	s.Int(held)
 }
 
 func releaseLock(s *session, keys, args [][]byte) {
@@ -67,7 +69,7 @@ func extendLock(s *session, keys, args [][]byte) {
 	if s.failed(err) {
 		return
 	}
-	if i != nil && i.Ends == 0 { // a lock without a TTL is not extended
+	if i != nil && !i.IsSet() && i.Ends == 0 { // a lock without a TTL is not extended
 		s.Int(0)
 		return
 	}

@@ -45,6 +45,9 @@ type session struct {
 	// confirmed is set by a command whose reply is a push, which CLIENT REPLY does not suppress.
 	confirmed bool
 
+	// popped identifies the member that the latest pop has returned; see markPutBack.
+	popped uint64
+
 	multi transaction
 	quiet quiet
 	over  bool // the connection is to end once the answers are written

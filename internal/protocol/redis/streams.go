@@ -43,9 +43,20 @@ const (
 	isStream
 	isQueue  // not accessible to Redis commands
 	isString // a value, see strings.go
+	isSortedSet
 )
 
-// find returns the type of a key, and the stream if the key is one. A string key hides a queue
+// isValue reports whether the key is an item.
+func (k kind) isValue() bool { return k == isString || k == isSortedSet }
+
+func kindOfValue(isSet bool) kind {
+	if isSet {
+		return isSortedSet
+	}
+	return isString
+}
+
+// find returns the type of a key, and the stream if the key is one. A string or sorted set hides a queue
 // or topic that another protocol has created with the same name. SET refuses a name that is
 // taken, so the string must be the older of the two, and a DEL meant for the string must not
 // delete the queue or topic. It blocks, and can fail, only if the string's shard is remote.
@@ -61,7 +72,7 @@ func (s *session) find(key []byte) (*stream, kind, error) {
 	}
 	i, err := s.value(key)
 	if i != nil {
-		return nil, isString, err
+		return nil, kindOfValue(i.IsSet()), err
 	}
 	st, is := s.server.find(s.tenant, key)
 	if err != nil && (is != isStream || !s.wantsStream() || !errors.Is(err, broker.ErrUnavailable)) {
@@ -120,13 +131,13 @@ func (s *session) read(key []byte) (st *stream, ok bool) {
 	if s.failed(err) {
 		return nil, false
 	}
-	if is == isString {
+	if is.isValue() {
 		if _, hidden := s.server.find(s.tenant, key); hidden == isStream {
-			s.Error("WRONGTYPE '" + cut(key) + "' holds a string, which hides the topic or stream of that name: DEL deletes only the string")
+			s.Error("WRONGTYPE '" + cut(key) + "' holds a " + typeNames[is] + ", which hides the topic or stream of that name: DEL deletes only the " + typeNames[is])
 			return nil, false
 		}
 	}
-	if is == isQueue || is == isString {
+	if is == isQueue || is.isValue() {
 		s.wrongType(st)
 		return nil, false
 	}

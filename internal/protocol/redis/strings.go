@@ -28,7 +28,7 @@ func (s *session) value(key []byte) (*item.Item, error) {
 	return s.server.opts.Broker.Items.Item(s.itemKey(key), true)
 }
 
-// readValue returns the string at key. If the key holds a stream or queue, it writes the error
+// readValue returns the string or sorted set at key. If the key holds a stream or queue, it writes the error
 // reply and ok is false.
 func (s *session) readValue(key []byte) (i *item.Item, ok bool) {
 	i, err := s.value(key)
@@ -77,6 +77,8 @@ func get(s *session, args [][]byte) {
 	case !ok:
 	case i == nil:
 		s.Null()
+	case i.IsSet():
+		s.Error(errWrongType)
 	default:
 		s.Bulk(i.Value)
 	}
@@ -151,9 +153,12 @@ func set(s *session, args [][]byte) {
 		return
 	}
 	var was *item.Item
-	written := false
+	written, refused := false, ""
 	err := s.change(args[1], func(i *item.Item) (*item.Put, bool) {
 		was, written = i, !(x.fresh && i != nil || x.there && i == nil)
+		if refused = s.replacementRefusal(args[1], i, x.get, written); refused != "" {
+			return nil, false
+		}
 		c := &item.Put{Value: bytes.Clone(args[2]), Ends: record.LogTime(x.ends)}
 		if x.keep && i != nil {
 			c.Ends = i.Ends
@@ -163,6 +168,7 @@ func set(s *session, args [][]byte) {
 	switch {
 	case err != nil:
 		s.Error(errorText(err))
+	case s.refused(refused):
 	case x.get && was == nil, !x.get && !written:
 		s.Null()
 	case x.get:
@@ -170,6 +176,17 @@ func set(s *session, args [][]byte) {
 	default:
 		s.ok()
 	}
+}
+
+// replacementRefusal returns why SET may not read or overwrite a key's value, "" if it may.
+func (s *session) replacementRefusal(key []byte, was *item.Item, reads, writes bool) string {
+	switch {
+	case was.IsSet() && reads:
+		return errWrongType
+	case was.IsSet() && writes && !s.allows(access.Delete, access.Topic, string(key)):
+		return refusal(s.principal, "", true)
+	}
+	return ""
 }
 
 // delValue deletes the value of a key, and reports whether there was one.

@@ -1,7 +1,10 @@
 // Package item is a small key-value store for data that clients of other systems expect next to
 // their streams, such as locks and consumer leases.
 //
-// Every write is a compare-and-swap on the item's version. A caller can therefore evaluate a
+// A Put is a compare-and-swap on the item's version. A caller can therefore evaluate a
 // condition on any node, and the write succeeds only if the item has not changed since. Items
 // may expire, by log time.
+//
+// An item may also be a sorted set (ADR 64). A SetCommand changes single members, and is evaluated
+// when it is applied, so concurrent commands never conflict. Each member has a page of its own.
 package item

@@ -47,7 +47,12 @@ type Item struct {
 	Value []byte
 	// Mirror is the job that has copied the item from another cluster, or 0 if a client has written it.
 	Mirror uint64
+	// Set describes a sorted set, which has no Value.
+	Set SetInfo
 }
+
+// Size returns about how many bytes of memory the item takes, with its members.
+func (x *Item) Size(k Key) int64 { return SizeOf(k, x.Value) + x.Set.Bytes }
 
 // copyVersion is set in the version of every copied item, so that a write shows whether it replaces one.
 const copyVersion = 1 << 63
@@ -81,16 +86,21 @@ type State struct {
 	sizes  map[table]int               // of each table's values, in bytes
 	orders map[table]immutable.Set[Position]
 	count  int   // number of items in all tables
-	bytes  int64 // the sum of SizeOf
+	bytes  int64 // the sum of Item.Size
 	due    deadline.Queue[*entry]
 	last   uint64 // the last version assigned
 	pages  *page.Set[Key]
+
+	sets        map[Key]*Members // of the items that are sorted sets
+	memberPages *page.Set[memberKey]
+	restoring   map[Key][]*stored
 }
 
 // New returns a state without items.
 func New() *State {
 	s := &State{tables: map[table]map[string]*entry{}, sizes: map[table]int{}, orders: map[table]immutable.Set[Position]{}}
-	s.pages = page.New(s.encodePage)
+	s.sets, s.restoring = map[Key]*Members{}, map[Key][]*stored{}
+	s.pages, s.memberPages = page.New(s.encodePage), page.New(s.encodeMember)
 	return s
 }
 
@@ -129,12 +139,12 @@ func (s *State) Size(tenant, name string) (count, bytes int) {
 	return len(s.tables[t]), s.sizes[t]
 }
 
-// SizeOf returns about how many bytes of memory an item takes.
+// SizeOf returns about how many bytes of memory an item without members takes.
 func SizeOf(k Key, value []byte) int64 {
 	return int64(Overhead + len(k.Tenant) + len(k.Table) + len(k.Name) + len(value))
 }
 
-// Bytes returns the sum of SizeOf over all items, including expired ones.
+// Bytes returns the sum of Item.Size over all items, including expired ones.
 func (s *State) Bytes() int64 { return s.bytes }
 
 // Deletions returns the commands that delete a tenant's items, in no order.
@@ -150,7 +160,7 @@ func (s *State) Deletions(tenant string) (all []Put) {
 	return all
 }
 
-// Put is the one command: it writes an item, or deletes it.
+// Put is the command that writes an item, or deletes it. Either removes the members of a sorted set.
 type Put struct {
 	Key
 	// Was is the version that the caller last read, or 0 if the item did not exist then.
@@ -160,6 +170,8 @@ type Put struct {
 	Value  []byte
 	// Mirror becomes Item.Mirror. Any value but 0 needs feature level 2.
 	Mirror uint64
+	// KeepMembers keeps a sorted set, so that only its expiry time changes. Was must name a set.
+	KeepMembers bool
 }
 
 // ReplacesCopy reports whether the command applies only to an item that a mirror has written.
@@ -167,9 +179,12 @@ func (c *Put) ReplacesCopy() bool { return c.Was&copyVersion != 0 }
 
 // AppendTo appends the logged form (docs/format/item.md).
 func (c *Put) AppendTo(dst []byte) []byte {
-	if c.Mirror == 0 {
+	switch {
+	case c.KeepMembers:
+		dst = codec.AppendUvarint(append(dst, kindKeep), c.Mirror)
+	case c.Mirror == 0:
 		dst = append(dst, kindPut)
-	} else {
+	default:
 		dst = codec.AppendUvarint(append(dst, kindCopy), c.Mirror)
 	}
 	dst = appendKey(dst, c.Key)
@@ -181,15 +196,21 @@ func (c *Put) AppendTo(dst []byte) []byte {
 const (
 	kindPut  = 1
 	kindCopy = 2
+	kindKeep = 3
+	kindSet  = 4
 )
 
 // DecodePut decodes a command written by AppendTo. It does not retain b.
 func DecodePut(b []byte) (*Put, error) {
 	r := codec.NewReader(b)
 	c := new(Put)
-	if kind := r.Byte(); kind == kindCopy {
+	switch kind := r.Byte(); kind {
+	case kindPut:
+	case kindCopy:
 		c.Mirror = readMirror(&r)
-	} else if kind != kindPut {
+	case kindKeep:
+		c.Mirror, c.KeepMembers = r.Uvarint(math.MaxUint64), true
+	default:
 		r.Fail("a command of kind %d", kind)
 	}
 	c.Key, c.Was, c.Delete = readKey(&r), r.Uvarint(math.MaxUint64), r.Bool()
@@ -234,15 +255,24 @@ func (s *State) Apply(now record.LogTime, c *Put) (*Item, error) {
 	case e == nil && s.count == MaxItems:
 		return nil, ErrTooMany
 	}
-	s.pages.Touch(c.Key)
-	s.pages.Touch(Key{})
-	s.last++
-	e = &entry{Item: &Item{Version: s.last, Ends: c.Ends, Value: c.Value, Mirror: c.Mirror}, key: c.Key}
-	if c.Mirror != 0 {
-		e.Version |= copyVersion
+	next := &Item{Version: s.nextVersion(c.Key, c.Mirror), Ends: c.Ends, Value: c.Value, Mirror: c.Mirror}
+	if c.KeepMembers && was != 0 {
+		next.Set = e.Set
+	} else {
+		s.dropMembers(c.Key)
 	}
-	s.add(e)
-	return e.Item, nil
+	s.add(&entry{Item: next, key: c.Key})
+	return next, nil
+}
+
+// nextVersion assigns a version to an item that is about to be written, by a mirror's job or by a client (0).
+func (s *State) nextVersion(k Key, mirror uint64) uint64 {
+	s.pages.Touch(k)
+	s.pages.Touch(Key{})
+	if s.last++; mirror != 0 {
+		return s.last | copyVersion
+	}
+	return s.last
 }
 
 // add stores an entry, in place of the one with the same key.
@@ -260,7 +290,7 @@ func (s *State) add(e *entry) {
 	s.tables[t][e.key.Name] = e
 	s.sizes[t] += len(e.Value)
 	s.count++
-	s.bytes += SizeOf(e.key, e.Value)
+	s.bytes += e.Size(e.key)
 	if e.Ends > 0 {
 		s.due.Set(e)
 	}
@@ -271,6 +301,7 @@ func (s *State) remove(e *entry) {
 		return
 	}
 	s.pages.Touch(e.key)
+	s.dropMembers(e.key)
 	s.uncount(e)
 	t := e.key.table()
 	s.orders[t] = s.orders[t].Without(positionOf(e.key.Name))
@@ -286,7 +317,7 @@ func (s *State) uncount(e *entry) {
 	s.due.Remove(e)
 	s.sizes[e.key.table()] -= len(e.Value)
 	s.count--
-	s.bytes -= SizeOf(e.key, e.Value)
+	s.bytes -= e.Size(e.key)
 }
 
 // NextDeadline returns the log time at which Tick has work to do, or false if no item expires.
@@ -308,13 +339,17 @@ func (s *State) Tick(now record.LogTime) {
 }
 
 // Freeze begins a checkpoint of the present state.
-func (s *State) Freeze() { s.pages.Freeze() }
+func (s *State) Freeze() {
+	s.pages.Freeze()
+	s.memberPages.Freeze()
+}
 
 // EncodePages emits the pages captured by Freeze until more returns false or none are left, and
 // reports whether all were emitted. A nil value means that the page was deleted.
 func (s *State) EncodePages(emit func(key, value []byte), more func() bool) bool {
 	for more() {
-		if !s.pages.Next(func(k Key, value []byte) { emit(appendKey(nil, k), value) }) {
+		if !s.pages.Next(func(k Key, value []byte) { emit(appendKey(nil, k), value) }) &&
+			!s.memberPages.Next(func(k memberKey, value []byte) { emit(k.encode(), value) }) {
 			return true
 		}
 	}
@@ -334,6 +369,9 @@ func (s *State) encodePage(dst []byte, k Key) ([]byte, bool) {
 	if e.Version&copyVersion != 0 {
 		dst = codec.AppendUvarint(dst, e.Mirror)
 	}
+	if e.IsSet() {
+		dst = codec.AppendVarint(codec.AppendVarint(codec.AppendUvarint(dst, e.Set.Revision), e.Set.Len), e.Set.Bytes)
+	}
 	return dst, true
 }
 
@@ -341,6 +379,9 @@ func (s *State) encodePage(dst []byte, k Key) ([]byte, bool) {
 func (s *State) RestorePage(key, value []byte) error {
 	kr, r := codec.NewReader(key), codec.NewReader(value)
 	k := readKey(&kr)
+	if n := len(Digest{}); kr.Err() == nil && kr.Len() == n {
+		return s.restoreMember(k, key[len(key)-n:], value)
+	}
 	if err := kr.Close(); err != nil {
 		return fmt.Errorf("the key of an item: %w", err)
 	}
@@ -352,6 +393,12 @@ func (s *State) RestorePage(key, value []byte) error {
 		if x.Version&copyVersion != 0 {
 			x.Mirror = readMirror(&r)
 		}
+		if r.Len() > 0 {
+			x.Set = SetInfo{r.Uvarint(math.MaxUint64), readInt(&r), readInt(&r)}
+			if _, ok := s.restoring[k]; !ok {
+				s.restoring[k] = nil // Restored must also notice a set that has lost all its members
+			}
+		}
 		s.add(&entry{Item: x, key: k})
 	}
 	if err := r.Close(); err != nil {
@@ -359,6 +406,3 @@ func (s *State) RestorePage(key, value []byte) error {
 	}
 	return nil
 }
-
-// Restored ends a restore.
-func (s *State) Restored() error { return nil }

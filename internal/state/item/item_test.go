@@ -69,6 +69,11 @@ func TestItems(t *testing.T) {
 
 func restart(t *testing.T, s *State, disk map[string]string) *State {
 	s.Freeze()
+	return restore(t, s, disk)
+}
+
+// restore writes the frozen pages to the disk, and returns the state that the disk then holds.
+func restore(t *testing.T, s *State, disk map[string]string) *State {
 	s.EncodePages(func(k, v []byte) {
 		if disk[string(k)] = string(v); v == nil {
 			delete(disk, string(k))
@@ -79,6 +84,9 @@ func restart(t *testing.T, s *State, disk map[string]string) *State {
 		if err := s.RestorePage([]byte(k), []byte(disk[k])); err != nil {
 			t.Fatal(err)
 		}
+	}
+	if err := s.Restored(); err != nil {
+		t.Fatal(err)
 	}
 	return s
 }

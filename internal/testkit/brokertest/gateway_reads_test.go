@@ -245,7 +245,7 @@ func TestGatewayScansAndDeletesItems(t *testing.T) {
 	var positions []item.Position
 	for p, err := range g.Items.ItemsFrom("tenant", "t", 0) {
 		wantErr(t, "a scan", err, nil)
-		positions = append(positions, p)
+		positions = append(positions, p.Position)
 	}
 	if len(slices.Compact(positions)) != 300 || !slices.IsSortedFunc(positions, item.Position.Compare) || countItems(g, "tenant") != 300 {
 		t.Errorf("the gateway lists %d items and counts %d, want 300 in order", len(positions), countItems(g, "tenant"))

@@ -16,6 +16,7 @@ func TestItemsObeyTheMemoryAlarm(t *testing.T) {
 	if stored, set := put("a"), n.askRedis("SET old value"); !strings.HasPrefix(stored, "200 ") || set != "+OK\r\n" {
 		t.Fatal(stored, set)
 	}
+	n.wantAnswers("ZADD delayed 1 a 2 b", ":2")
 	if err := n.Set("memory.refuse-above", "1MiB"); err != nil {
 		t.Fatal(err)
 	}
@@ -26,6 +27,9 @@ func TestItemsObeyTheMemoryAlarm(t *testing.T) {
 		{n.askRedis("SET old v"), "+OK"},
 		{n.askRedis("EXPIRE old 1000"), ":1"},
 		{n.askRedis("DEL old"), ":1"},
+		{n.askRedis("ZADD delayed 3 c"), "-OOM"},
+		{n.askRedis("ZADD delayed CH 3 a"), ":1"},
+		{n.askRedis("ZPOPMIN delayed", "ZADD delayed NX 2 b"), "\r\n:1"},
 		{put("b"), "ProvisionedThroughputExceeded"},
 		{n.askAWS("dynamodb:UpdateItem", "%s", update), "ProvisionedThroughputExceeded"},
 		{n.askAWS("dynamodb:DeleteItem", "{%s}", row), "200 "},

@@ -57,6 +57,17 @@ func TestValueHidesALaterTopic(t *testing.T) {
 	)
 }
 
+func TestSortedSetHidesALaterTopic(t *testing.T) {
+	n := start(t)
+	n.wantAnswers("ZADD delayed 1 a", ":1")
+	n.createTopic("delayed", 1)
+	n.seed("delayed", testRecord("plain"))
+	n.wantAnswers(
+		"TYPE delayed", "+zset", "XLEN delayed", "-WRONGTYPE 'delayed' holds a zset, which hides", "ZPOPMIN delayed", "*2",
+		"XLEN delayed", ":1", "ZADD delayed 1 a", "-WRONGTYPE",
+	)
+}
+
 func TestKinesisDenialNamesAStream(t *testing.T) {
 	n := start(t)
 	request := awsRequest(awsServices["kinesis"], "DescribeStream", `{"StreamName":"orders"}`, powerless, password)

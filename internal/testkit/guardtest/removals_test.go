@@ -102,6 +102,12 @@ var removals = []removal{
 	redisRemoval(0, "DEL $key:{0}"),
 	redisRemoval(0, "EXPIRE $key:{0} 0"),
 	redisRemoval(0, "SET $key v"),
+	redisRemoval(0, "ZPOPMAX $key"),
+	redisRemoval(0, "ZPOPMIN $key"),
+	redisRemoval(0, "ZREM $key $id"),
+	redisRemoval(0, "ZREMRANGEBYLEX $key - +"),
+	redisRemoval(0, "ZREMRANGEBYRANK $key 0 -1"),
+	redisRemoval(0, "ZREMRANGEBYSCORE $key -inf inf"),
 	redisRemoval(0, "FLUSHALL"), // without the setting redis.flush
 	redisRemoval(0, "FLUSHDB"),
 

@@ -1,0 +1,188 @@
+package redis
+
+import (
+	"bytes"
+	"errors"
+	"math"
+	"slices"
+
+	"github.com/polylog-mq/polylog/internal/lib/immutable"
+	"github.com/polylog-mq/polylog/internal/state/access"
+	"github.com/polylog-mq/polylog/internal/state/item"
+)
+
+// This file runs the commands for sorted sets. Each is parsed into one item.Operation, which the set's shard
+// evaluates (ADR 64).
+
+// setCall is a parsed command: its operation and the writer of its reply, or the error reply that refuses it.
+type setCall struct {
+	item.Operation
+	reply   func(s *session, r item.Result)
+	refused string
+}
+
+// setParser parses a command, whose key is args[1]. The call's operation does not alias the arguments.
+type setParser func(args [][]byte) setCall
+
+func runOnSet(s *session, args [][]byte) {
+	s.callSet([]queued{{s.answering, args}})
+}
+
+// setCommandsAt returns how many commands at the start of a transaction's queue are for the same sorted set.
+func setCommandsAt(queue []queued) (n int) {
+	for n < len(queue) && queue[n].command.onSet != nil && bytes.Equal(queue[n].args[1], queue[0].args[1]) {
+		n++
+	}
+	return n
+}
+
+// runSetCommands is session.run for consecutive commands of a transaction on one sorted set. They are applied as
+// one, because delay queues rely on ZRANGEBYSCORE and ZREMRANGEBYSCORE seeing the same members.
+func (s *session) runSetCommands(commands []queued) {
+	s.settle()
+	for _, q := range commands {
+		s.track(q.command)
+		s.streak.calls++
+	}
+	s.answering = commands[0].command
+	if err := s.refresh(s.answering, commands[0].args); err != nil {
+		for range commands {
+			s.Error(errorText(err))
+		}
+		return
+	}
+	s.callSet(commands)
+}
+
+// callSet runs commands on one sorted set, and writes their replies.
+func (s *session) callSet(commands []queued) {
+	key, calls := commands[0].args[1], make([]setCall, len(commands))
+	var operations []item.Operation
+	for i, q := range commands {
+		if calls[i] = s.parseSetCall(q); calls[i].refused == "" {
+			operations = append(operations, calls[i].Operation)
+		}
+	}
+	results, err := s.operate(key, operations)
+	for i := range calls {
+		if s.answering = commands[i].command; s.refused(calls[i].refused) || s.failed(err) {
+			continue
+		}
+		r := results[0]
+		if results = results[1:]; calls[i].Kind == item.Pop && len(r.Members) > 0 {
+			s.popped = memberHash(key, r.Members[len(r.Members)-1].Name)
+		}
+		calls[i].reply(s, r)
+		_ = s.memory.Await(s.cost(0)) // the commands have run, even if the client has gone
+	}
+}
+
+// parseSetCall parses a command, and checks the permissions that dispatch has not.
+func (s *session) parseSetCall(q queued) setCall {
+	if s.multi.running {
+		if text := s.commandDenial(q.command, q.args); text != "" {
+			return setCall{refused: text}
+		}
+	}
+	c, key := q.command.onSet(q.args), q.args[1]
+	if c.refused == "" && (c.Kind == item.Pop || c.Flags&item.Increment != 0) && !s.allows(access.Consume, access.Topic, string(key)) {
+		c.refused = refusal(s.principal, "", true)
+	}
+	s.markPutBack(key, &c.Operation)
+	return c
+}
+
+// markPutBack exempts a ZADD from the size limits if it returns the member that the connection has just popped.
+// Symfony Messenger does that with a message that is not due, and loses the message if the ZADD is refused.
+func (s *session) markPutBack(key []byte, op *item.Operation) {
+	if s.popped == 0 || op.Kind != item.Add || len(op.Members) != 1 {
+		return
+	}
+	if name := op.Members[0].Name; len(name) <= item.MaxValue && s.popped == memberHash(key, name) {
+		op.Flags |= item.PutBack
+		s.popped = 0
+	}
+}
+
+func memberHash(key []byte, name string) uint64 {
+	return immutable.HashNumber(immutable.Hash(key)) ^ immutable.Hash(name)
+}
+
+// operate runs operations on the sorted set at a key.
+func (s *session) operate(key []byte, operations []item.Operation) (results []item.Result, err error) {
+	if len(operations) == 0 {
+		return nil, nil
+	}
+	room := int64(max(s.maxReply()-len(s.B), 0))
+	for {
+		was, err := s.sortedSet(key)
+		if err != nil {
+			return nil, err
+		}
+		if was == nil && !slices.ContainsFunc(operations, func(op item.Operation) bool { return op.Kind == item.Add }) {
+			return new(item.Members).Read(operations, room) // workers that poll an empty set cost no commit
+		}
+		err = s.await(func(done func(error)) {
+			s.server.opts.Broker.Items.RunOnSet(s.client(), s.itemKey(key), was, operations, room, func(r []item.Result, err error) {
+				results = r
+				done(err)
+			})
+		})
+		if !errors.Is(err, item.ErrChanged) {
+			return results, err
+		}
+	}
+}
+
+// sortedSet returns the sorted set at a key, nil if the key is free, and item.ErrNotSet if it holds another type.
+func (s *session) sortedSet(key []byte) (*item.Item, error) {
+	i, err := s.value(key)
+	if err != nil || i.IsSet() {
+		return i, err
+	}
+	if _, is := s.server.find(s.tenant, key); i != nil || is != nothing {
+		return nil, item.ErrNotSet
+	}
+	return nil, nil
+}
+
+func replyCount(s *session, r item.Result) { s.Int(r.N) }
+
+func replyNames(s *session, r item.Result) {
+	s.Array(len(r.Members))
+	for _, m := range r.Members {
+		s.String(m.Name)
+	}
+}
+
+// replyFlat writes names and scores in turn.
+func replyFlat(s *session, r item.Result) {
+	s.Array(2 * len(r.Members))
+	for _, m := range r.Members {
+		s.String(m.Name)
+		s.Double(m.Score)
+	}
+}
+
+// replyPairs writes an array for each member in RESP3, and is replyFlat in RESP2.
+func replyPairs(s *session, r item.Result) {
+	if !s.Three {
+		replyFlat(s, r)
+		return
+	}
+	s.Array(len(r.Members))
+	for i := range r.Members {
+		replyFlat(s, item.Result{Members: r.Members[i : i+1]})
+	}
+}
+
+// replyScores writes each score, or a null for a missing member.
+func replyScores(s *session, r item.Result) {
+	for _, m := range r.Members {
+		if math.IsNaN(m.Score) {
+			s.Null()
+		} else {
+			s.Double(m.Score)
+		}
+	}
+}

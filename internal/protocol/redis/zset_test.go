@@ -1,0 +1,146 @@
+package redis
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/polylog-mq/polylog/internal/state/access"
+	"github.com/polylog-mq/polylog/internal/state/item"
+)
+
+// score returns a small number, or one whose digits and magnitude test how scores are printed.
+func (d *dice) score() string {
+	wide := math.Pow10(d.IntN(40)-15) * float64(d.IntN(9999)-999)
+	return d.of(fmt.Sprint(d.IntN(9)), fmt.Sprint(d.IntN(9)), fmt.Sprint(d.IntN(9), ".25"), d.of("inf", "-inf"), strconv.FormatFloat(wide, 'e', d.IntN(4)*6, 64))
+}
+
+// setCommand generates a command for a sorted set. All scores in the set "names" are equal.
+func (d *dice) setCommand() string {
+	key, member := d.of("z", "z", "z", "y"), func() string { return string(rune('a' + d.IntN(16))) }
+	ranks, scores := fmt.Sprint(d.IntN(16)-8, " ", d.IntN(16)-8), d.of("", "(")+d.score()+" "+d.of("", "(")+d.score()
+	names := d.of("-", "+", "["+member(), "("+member()) + " " + d.of("-", "+", "["+member(), "("+member())
+	limit, with := d.of("", fmt.Sprint(" LIMIT ", d.IntN(4)-1, " ", d.IntN(5)-1)), d.of("", " WITHSCORES")
+	switch d.IntN(12) {
+	case 0, 1, 2:
+		return fmt.Sprintf("ZADD %s %s %s %s %s %s %s", key, d.of("", "", "NX", "XX", "GT", "LT", "XX GT"), d.of("", "CH"), d.score(), member(), d.score(), member())
+	case 3:
+		return fmt.Sprintf("ZADD names 0 %s 0 %s", member(), member())
+	case 4:
+		return fmt.Sprintf("ZADD sums %s INCR %s %s", d.of("", "NX", "XX", "GT", "LT"), d.of("1", "-2.5", "0", "inf", "-inf"), d.of("a", "b", "c"))
+	case 5:
+		return "ZRANGE " + key + " " + d.of(ranks, scores+" BYSCORE"+limit) + d.of("", " REV") + with
+	case 6:
+		return d.of("ZRANGEBYSCORE ", "ZREVRANGEBYSCORE ") + key + " " + scores + with + limit
+	case 7:
+		return d.of("ZRANGEBYLEX names "+names+limit, "ZREVRANGEBYLEX names "+names+limit, "ZLEXCOUNT names "+names, "ZREMRANGEBYLEX names "+names)
+	case 8:
+		return d.of("ZRANK ", "ZREVRANK ") + key + " " + member() + d.of("", " WITHSCORE")
+	case 9:
+		return d.of("ZPOPMIN ", "ZPOPMAX ") + key + d.of("", " 0", " 2")
+	case 10:
+		return d.of("ZREM "+key+" "+member()+" "+member(), "ZREMRANGEBYRANK "+key+" "+ranks, "ZREMRANGEBYSCORE "+key+" "+scores)
+	}
+	return d.of("ZCOUNT "+key+" "+scores, "ZMSCORE "+key+" "+member()+" "+member(), "ZREVRANGE "+key+" 0 -1 WITHSCORES", "EXISTS z y", "DEL y", "ZCARD s")
+}
+
+// Workers that pop, or that list and remove in a transaction, get each member once while members are being added.
+func TestEachMemberIsTakenOnce(t *testing.T) {
+	const members = 300
+	address, _ := serve(t)
+	var all sync.WaitGroup
+	added, taken := make(chan struct{}), make([][]string, 4)
+	for i := range taken {
+		c := dial(t, address)
+		all.Go(func() {
+			for last := false; !last; {
+				select {
+				case <-added:
+					last = c.do("ZCARD", "z") == ":0"
+				default:
+				}
+				if i%2 == 0 {
+					taken[i] = append(taken[i], strings.Fields(c.do("ZPOPMIN", "z"))...)
+					continue
+				}
+				c.do("MULTI")
+				c.do("ZRANGEBYSCORE", "z", "0", "inf")
+				c.do("ZREMRANGEBYSCORE", "z", "0", "inf")
+				taken[i] = append(taken[i], strings.Fields(c.do("EXEC"))...)
+			}
+		})
+	}
+	c, want := dial(t, address), []string(nil)
+	for i := range members {
+		want = append(want, fmt.Sprintf("m%03d", i))
+		c.expect(":1", "ZADD", "z", strconv.Itoa(i), want[i])
+	}
+	close(added)
+	all.Wait()
+	got := slices.DeleteFunc(slices.Concat(taken...), func(word string) bool { return word[0] != 'm' && word[0] != '-' })
+	if slices.Sort(got); !slices.Equal(got, want) {
+		t.Errorf("the workers have got %q", got)
+	}
+}
+
+func TestLimitsOfASortedSet(t *testing.T) {
+	address, _ := serveAlone(t)
+	worker, producer := dial(t, address), dial(t, address)
+	member := func(i int) string { return fmt.Sprintf("%0*d", item.MaxValue-item.Overhead, i) }
+	const fit, full = item.MaxSetBytes / item.MaxValue, "-OOM a sorted set holds at most 64 MiB, and nothing was changed: remove members, or use several keys"
+	for i := range fit {
+		producer.expect(":1", "ZADD", "z", "1", member(i))
+	}
+	producer.expect(full, "ZADD", "z", "1", "small")
+	worker.do("ZPOPMIN", "z")
+	producer.expect(":1", "ZADD", "z", "1", member(fit))
+	producer.expect(full, "ZADD", "z", "NX", "1", member(0))
+	worker.expect(":1", "ZADD", "z", "NX", "1", member(0)) // it puts back what it has popped
+	worker.expect(full, "ZADD", "z", "1", "small")
+	worker.expect(fmt.Sprint(":", fit+1), "ZCARD", "z")
+
+	const tooLong = "-ERR a sorted set's key may have 4096 bytes, and a member 524288"
+	producer.expect(tooLong, "ZADD", "y", "1", strings.Repeat("x", item.MaxValue+1))
+	producer.expect(tooLong, "ZADD", strings.Repeat("y", item.MaxNameLen+1), "1", "a")
+}
+
+func TestSecondPermissionsOfSortedSets(t *testing.T) {
+	b, end := openBroker(t, vfs.NewMem())
+	t.Cleanup(end)
+	for line, needs := range map[string]access.Action{
+		"ZPOPMIN z": access.Consume, "ZINCRBY z 1 a": access.Consume, "ZADD z INCR 1 a": access.Consume, "EXPIRE z 0": access.Delete, "SET z v": access.Delete,
+	} {
+		address, _ := serveOver(t, b, forbid{needs, access.Topic})
+		c := dial(t, address)
+		c.do("ZADD", "z", "1", "a")
+		c.expect("-"+errNoAuth, strings.Fields(line)...)
+		c.do("MULTI")
+		c.do(strings.Fields(line)...)
+		c.do("ZADD", "z", "CH", "1", "a")
+		c.expect("*2 -"+errNoAuth+" :0", "EXEC")
+	}
+}
+
+// Below feature level 2 no set is created, but workers can poll.
+func TestSortedSetsWaitForTheUpgrade(t *testing.T) {
+	fs := &oldFormat{FS: vfs.NewMem()}
+	b, end := openBroker(t, fs)
+	t.Cleanup(end)
+	fs.pinned.Store(true)
+	address, _ := serveOver(t, b, b)
+	c := dial(t, address)
+	c.expect(":0", "ZCOUNT", "z", "0", "inf")
+	c.expect("*0", "ZPOPMIN", "z")
+	if got := c.do("ZADD", "z", "1", "a"); !strings.Contains(got, "finish-upgrade") {
+		t.Errorf("ZADD is answered with %s", got)
+	}
+	fs.pinned.Store(false)
+	c.expect(":1", "ZADD", "z", "1", "a")
+	c.expect("-"+errWrongType, "EVALSHA", "c3f8721cbb97f72bc19e972846bd7aaf91901658", "1", "z", "") // a set is no lock with an empty token
+}
