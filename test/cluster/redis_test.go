@@ -23,6 +23,7 @@ func TestRedisAtEveryNode(t *testing.T) {
 	t.Run("reads are fresh", func(t *testing.T) { freshReads(t, clients) })
 	t.Run("a group delivers once", func(t *testing.T) { sharedGroup(t, clients) })
 	t.Run("WATCH loses no update", func(t *testing.T) { watchedCounter(t, clients) })
+	t.Run("channels reach every node", func(t *testing.T) { channelsAcrossNodes(t, clients) })
 	t.Run("transactions are not counted", func(t *testing.T) { transactionsAndTrims(t, clients, servers[1].Kafka()) })
 }
 

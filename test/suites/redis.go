@@ -151,16 +151,25 @@ func taskiqredis() suite {
 	return suite{
 		name: "taskiqredis", about: "round trips of taskiq-redis 1.2.4", needs: []tool{toolPython},
 		run: func(e *env, skipped []string) (results, error) {
-			venv := filepath.Join(e.cache, e.suite)
-			python := filepath.Join(venv, "bin", "python")
-			if err := once(venv+".done", func() error {
-				return errors.Join(e.command(e.dir, "python3", "-m", "venv", venv).Run(), e.command(e.dir, python, "-m", "pip", "install", "-q", client).Run())
-			}); err != nil {
-				return nil, fmt.Errorf("install %s: %w", client, err)
+			python, err := e.pythonWith(client)
+			if err != nil {
+				return nil, err
 			}
 			return e.roundTripsAt(redisOf, e.dir, python, "tasks.py", taskiqScript, skipped)
 		},
 	}
+}
+
+// pythonWith returns the interpreter of the suite's virtual environment, which has the client.
+func (e *env) pythonWith(client string) (string, error) {
+	venv := filepath.Join(e.cache, e.suite)
+	python := filepath.Join(venv, "bin", "python")
+	if err := once(venv+".done", func() error {
+		return errors.Join(e.command(e.dir, "python3", "-m", "venv", venv).Run(), e.command(e.dir, python, "-m", "pip", "install", "-q", client).Run())
+	}); err != nil {
+		return "", fmt.Errorf("install %s: %w", client, err)
+	}
+	return python, nil
 }
 
 // jedis runs round trips through the Jedis client.

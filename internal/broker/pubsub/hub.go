@@ -35,6 +35,9 @@ const (
 	numKinds
 )
 
+// String returns the kind as a metric's label.
+func (k Kind) String() string { return [...]string{"channel", "pattern", "shard_channel"}[k] }
+
 // Message is a published message. Its Kind is not Pattern.
 type Message struct {
 	Tenant  string // "" is the default
@@ -60,7 +63,7 @@ type Options struct {
 	// Authorize checks a permission. Its answers change only when AccessVersion does.
 	Authorize     func(access.Principal, access.Action, access.Resource) error
 	AccessVersion func() uint64
-	// IsCurrent reports whether the user that a client logged in as still exists.
+	// IsCurrent returns false if the user that a client logged in as was deleted.
 	IsCurrent func(access.Principal) bool
 	// PeersReady reports whether the cluster's feature level allows this package's messages, and
 	// Alone whether there is no other node.

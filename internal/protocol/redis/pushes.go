@@ -223,6 +223,8 @@ func (s *session) updateSubscriber() {
 	p.mu.Lock()
 	p.open.Three = s.Three
 	p.mu.Unlock()
-	s.takePushes() // those in the previous version precede the reply
+	if s.quiet == loud { // otherwise they would be discarded with the reply
+		s.takePushes() // those in the previous version precede the reply
+	}
 	p.subscriber.SetPrincipal(s.principal)
 }

@@ -14,8 +14,11 @@ func connectionRoutes() []endpoint {
 		plain("DELETE /v1/connections/{name}", "Close a connection", closeConnection,
 			numberParam("node", "The connection's node, needed only if several nodes have a connection of this name."),
 			textParam("reason", "The text that an AMQP client receives.")).needs(permission),
+		withResult("GET /v1/channels", "List the Redis channels that have subscribers", listChannels),
 	}
 }
+
+func listChannels(c *call) (apitypes.Channels, error) { return c.ops.Channels(), nil }
 
 func listConnections(c *call) ([]apitypes.Connection, error) { return c.ops.Connections(c.Context()) }
 

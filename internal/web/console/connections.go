@@ -32,6 +32,9 @@ type connectionsPage struct {
 	Ports []port
 	// Cluster is set if there are several nodes.
 	Cluster bool
+	// PubSub has the Redis channels with the most subscribers, of ChannelCount in all.
+	PubSub       *apitypes.Channels
+	ChannelCount int
 }
 
 func connections(q *request) (*view, error) {
@@ -51,6 +54,7 @@ func connections(q *request) (*view, error) {
 		p.Ports = append(p.Ports, portOf(l))
 	}
 	p.say(all)
+	p.setChannels(q.ops.Channels())
 	p.table = arrange(q, all, columns[*connectionRow]{
 		"client": func(a, b *connectionRow) int {
 			return cmp.Or(compareNames(a.Client, b.Client), cmp.Compare(a.Name, b.Name))
@@ -67,6 +71,13 @@ func connections(q *request) (*view, error) {
 		return strings.Join([]string{r.Client, r.Address, r.User, r.Protocol, r.Software, r.Verdict.Word}, " ")
 	})
 	return &view{page: "connections", Title: "Connections", Data: p}, nil
+}
+
+func (p *connectionsPage) setChannels(all apitypes.Channels) {
+	slices.SortStableFunc(all.Channels, func(a, b apitypes.Channel) int { return cmp.Compare(b.Subscribers, a.Subscribers) })
+	p.ChannelCount = len(all.Channels)
+	all.Channels = all.Channels[:min(len(all.Channels), pageRows)]
+	p.PubSub = &all
 }
 
 func newConnectionRow(c *apitypes.Connection, protocol string) *connectionRow {

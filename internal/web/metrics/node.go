@@ -25,6 +25,7 @@ func writeNode(s *scrape) {
 	queues := s.queues()
 	writeBacklog(s, queues)
 	writeClients(s)
+	writeChannels(s)
 	writeResources(s)
 	writeStore(s)
 	writeCluster(s)

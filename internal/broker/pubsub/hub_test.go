@@ -1,0 +1,308 @@
+package pubsub
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/lib/budget"
+	"github.com/polylog-mq/polylog/internal/lib/clock"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/access"
+)
+
+// network connects hubs. Messages wait until the test delivers them, on its own goroutine.
+type network struct {
+	t       *testing.T
+	clock   *clock.Virtual
+	hubs    map[record.NodeID]*Hub
+	level2  bool
+	packets []packet
+	// sent counts the bytes for each node. frozen is a node that receives nothing.
+	sent   map[record.NodeID]int
+	frozen record.NodeID
+}
+
+type packet struct {
+	from, to record.NodeID
+	body     []byte
+}
+
+type port struct {
+	*network
+	id record.NodeID
+}
+
+func (p port) Work(to record.NodeID, _ uint64, _ uint32, body []byte) bool {
+	p.packets = append(p.packets, packet{p.id, to, body})
+	p.sent[to] += len(body)
+	return true
+}
+
+const testBudget = 32 << 20
+
+func newNetwork(t *testing.T, nodes record.NodeID) *network {
+	n := &network{t: t, clock: clock.NewVirtual(time.Unix(0, 0)), hubs: map[record.NodeID]*Hub{}, level2: true, sent: map[record.NodeID]int{}}
+	log := slog.New(slog.DiscardHandler)
+	for id := record.NodeID(1); id <= nodes; id++ {
+		h := New(Options{
+			Clock: n.clock, Logger: log, Budget: budget.New(testBudget, log),
+			Authorize:     func(access.Principal, access.Action, access.Resource) error { return nil },
+			AccessVersion: func() uint64 { return 0 }, IsCurrent: func(access.Principal) bool { return true },
+			PeersReady: func() bool { return n.level2 }, Alone: func() bool { return nodes == 1 },
+		})
+		t.Cleanup(h.Close)
+		h.Connect(port{n, id})
+		for other, o := range n.hubs {
+			h.Linked(other, true)
+			o.Linked(id, true)
+		}
+		n.hubs[id] = h
+	}
+	return n
+}
+
+// settle delivers messages until only those for the frozen node are left.
+func (n *network) settle() {
+	for {
+		i := slices.IndexFunc(n.packets, func(p packet) bool { return p.to != n.frozen })
+		if i < 0 {
+			return
+		}
+		p := n.packets[i]
+		n.packets = slices.Delete(n.packets, i, i+1)
+		h := n.hubs[p.to]
+		h.handle(received{p.from, h.inbox.connections[p.from], p.body})
+	}
+}
+
+// client is a subscriber that notes what it gets.
+type client struct {
+	*Subscriber
+	got []string
+}
+
+func (c *client) Deliver(m *Message, _ Kind, _ string) bool {
+	c.got = append(c.got, string(m.Payload[:min(len(m.Payload), 16)]))
+	return true
+}
+
+func (c *client) Drop(why Reason) { c.got = append(c.got, why.String()) }
+
+func (n *network) subscribe(node record.NodeID, tenant string, kind Kind, name string) *client {
+	n.t.Helper()
+	c := &client{}
+	c.Subscriber = n.hubs[node].NewSubscriber(tenant, access.Principal{}, c)
+	if _, err := c.Subscribe(kind, []string{name}); err != nil {
+		n.t.Fatal(err)
+	}
+	return c
+}
+
+func (n *network) publish(node record.NodeID, channel, payload string) int {
+	n.t.Helper()
+	count, err := n.hubs[node].Publish(&Message{Channel: channel, Payload: []byte(payload)})
+	if err != nil {
+		n.t.Fatal(err)
+	}
+	return count
+}
+
+func (n *network) synced(node record.NodeID) bool {
+	now := make(chan struct{})
+	close(now)
+	return n.hubs[node].Sync(now) == nil
+}
+
+func (n *network) expect(c *client, want ...string) {
+	n.t.Helper()
+	if !slices.Equal(c.got, want) {
+		n.t.Errorf("got %.300q, want %.300q", strings.Join(c.got, " "), strings.Join(want, " "))
+	}
+}
+
+func TestMessagesGoInOrderOnlyToNodesWithSubscribers(t *testing.T) {
+	n := newNetwork(t, 3)
+	if n.settle(); len(n.sent) > 0 {
+		t.Errorf("unused hubs have sent %v", n.sent)
+	}
+	byName, byPattern := n.subscribe(2, "", Channel, "news"), n.subscribe(2, "", Pattern, "n*")
+	strangers := []*client{n.subscribe(3, "other", Channel, "news"), n.subscribe(1, "other", Pattern, "*"), n.subscribe(3, "", ShardChannel, "news")}
+	n.settle()
+	clear(n.sent)
+	var want []string
+	for i := range 1000 {
+		if want = append(want, fmt.Sprint(i)); n.publish(1, "news", want[i]) != 2 {
+			t.Fatal("the subscribers are miscounted")
+		}
+	}
+	if len(n.packets) != windowBatches {
+		t.Errorf("%d batches are in flight", len(n.packets))
+	}
+	n.settle()
+	n.expect(byName, want...)
+	n.expect(byPattern, want...)
+	for _, c := range strangers {
+		n.expect(c)
+	}
+	if n.sent[3] > 0 {
+		t.Errorf("a node without subscribers got %d bytes", n.sent[3])
+	}
+	byName.Close()
+	byPattern.Close()
+	if n.settle(); n.publish(1, "news", "") != 0 || n.hubs[1].Patterns("") != 0 || n.hubs[2].Stats() != (Stats{}) {
+		t.Errorf("subscriptions are left: %v", n.hubs[1].List())
+	}
+}
+
+func TestSyncWaitsForEveryConnectedNode(t *testing.T) {
+	n := newNetwork(t, 3)
+	n.frozen = 3
+	n.subscribe(1, "", Channel, "a")
+	if n.settle(); n.synced(1) {
+		t.Error("confirmed before node 3 knows")
+	}
+	if n.hubs[1].Linked(3, false); !n.synced(1) {
+		t.Error("waits for a node that has gone")
+	}
+}
+
+// A subscription that was confirmed without a node gets that node's messages as soon as it is back.
+func TestReconnection(t *testing.T) {
+	n := newNetwork(t, 2)
+	old := n.subscribe(1, "", Channel, "old")
+	n.settle()
+	n.hubs[1].Linked(2, false) // node 2 notices only the new connection
+	old.Close()
+	c := n.subscribe(1, "", Channel, "new")
+	n.hubs[2].Linked(1, true)
+	n.publish(2, "new", "early")
+	n.settle() // node 1 cannot acknowledge yet
+	n.hubs[1].Linked(2, true)
+	n.settle()
+	n.expect(c, "early")
+	if got := n.hubs[2].List(); !slices.Equal(got, []Info{{Name: "new", Subscribers: 1}}) {
+		t.Errorf("node 2 knows %v", got)
+	}
+}
+
+func TestLostAcknowledgementsAreAskedForAgain(t *testing.T) {
+	n := newNetwork(t, 2)
+	c := n.subscribe(2, "", Channel, "a")
+	n.settle()
+	n.frozen = 1
+	for range windowBatches + 1 {
+		n.publish(1, "a", "x")
+	}
+	n.settle()
+	n.packets, n.frozen = nil, 0
+	n.clock.Advance(2 * probeInterval)
+	n.settle()
+	n.expect(c, slices.Repeat([]string{"x"}, windowBatches+1)...)
+}
+
+func TestSubscribersOfASlowNodeAreDropped(t *testing.T) {
+	for _, channels := range []int{1, maxLost + 1} {
+		n := newNetwork(t, 3)
+		slow, idle, healthy := n.subscribe(2, "", Pattern, "a*"), n.subscribe(2, "", Channel, "b"), n.subscribe(3, "", Pattern, "a*")
+		n.settle()
+		n.frozen = 2
+		payload := strings.Repeat("x", 16<<10)
+		for i := range 2 * maxLost {
+			n.publish(1, fmt.Sprint("a", i%channels), payload)
+			n.settle()
+		}
+		_, used := n.hubs[1].o.Budget.Usage()
+		if used.Reserved < testBudget/backlogDivisor/2 || used.Reserved > testBudget/backlogDivisor+2*windowBytes || len(healthy.got) != 2*maxLost {
+			t.Errorf("%d bytes are reserved, and the other node got %d messages", used.Reserved, len(healthy.got))
+		}
+		n.frozen = 0
+		n.settle()
+		if slow.got[len(slow.got)-1] != "slow_node" || (len(idle.got) > 0) != (channels > maxLost) {
+			t.Errorf("with %d channels, the subscribers last got %q and %q", channels, slow.got[len(slow.got)-1], idle.got)
+		}
+		if _, used = n.hubs[1].o.Budget.Usage(); used.Reserved != 0 {
+			t.Errorf("%d bytes stay reserved", used.Reserved)
+		}
+	}
+}
+
+func TestFeatureLevel(t *testing.T) {
+	n := newNetwork(t, 2)
+	n.level2 = false
+	_, published := n.hubs[1].Publish(&Message{Channel: "a"})
+	_, subscribed := n.hubs[1].NewSubscriber("", access.Principal{}, &client{}).Subscribe(Channel, []string{"a"})
+	if !errors.Is(published, shard.ErrUpgradeUnfinished) || !errors.Is(subscribed, shard.ErrUpgradeUnfinished) || len(n.sent) > 0 {
+		t.Errorf("a cluster at level 1: %v, %v, sent %v", published, subscribed, n.sent)
+	}
+	n = newNetwork(t, 1)
+	n.level2 = false
+	c := n.subscribe(1, "", Channel, "a")
+	n.publish(1, "a", "alone")
+	n.expect(c, "alone")
+	if n.hubs[1].Linked(2, true); len(n.sent) > 0 {
+		t.Error("a node that has joined at level 1 gets messages")
+	}
+}
+
+func TestLimits(t *testing.T) {
+	h := newNetwork(t, 1).hubs[1]
+	subscribe := func(kind Kind, prefix string, count int) error {
+		names := make([]string, count)
+		for i := range names {
+			names[i] = fmt.Sprint(prefix, i)
+		}
+		before := h.Stats()
+		_, err := h.NewSubscriber("", access.Principal{}, &client{}).Subscribe(kind, names)
+		if err != nil && h.Stats() != before {
+			t.Errorf("after %q there are subscriptions: %+v", err, h.Stats())
+		}
+		return err
+	}
+	for i, err := range []error{
+		subscribe(Channel, strings.Repeat("x", maxChannel), 1), subscribe(Pattern, strings.Repeat("x", maxPattern), 1),
+		subscribe(Pattern, "", maxOwnPatterns+1), subscribe(Channel, "", maxSubscriptions+1),
+	} {
+		if !errors.Is(err, ErrLimit) {
+			t.Errorf("case %d: %v", i, err)
+		}
+	}
+	if err := subscribe(Channel, "", testBudget/tableDivisor/subscriptionOverhead); !errors.Is(err, ErrFull) {
+		t.Errorf("beyond the node's memory: %v", err)
+	}
+	for i := range maxPatterns / maxOwnPatterns {
+		if err := subscribe(Pattern, fmt.Sprint(i, "."), maxOwnPatterns); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if known, further := subscribe(Pattern, "0.", 1), subscribe(Pattern, "new", 1); known != nil || !errors.Is(further, ErrLimit) {
+		t.Errorf("at the node's limit, a known pattern: %v; a new one: %v", known, further)
+	}
+}
+
+func TestWireFormat(t *testing.T) {
+	n := newNetwork(t, 2)
+	n.subscribe(1, "t", Pattern, "a*")
+	n.publish(1, "ch", "hi")
+	var got []string
+	for _, p := range n.packets {
+		got = append(got, fmt.Sprintf("%x", p.body))
+	}
+	want := []string{"300100000000000000" + "0403", "300200000000000000" + "0201017402612a01", "300300000000000000" + "010000026368026869"}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	for _, batch := range []string{"\x00", "\x01\x01\x00\x00\x00", "\x02\x03\x00\x00\x01", "\x01\x00\x00\x01a\x05x"} {
+		if n.hubs[2].applyBatch(nil, []byte(batch)) == nil {
+			t.Errorf("%q is accepted", batch)
+		}
+	}
+	if n.hubs[2].Received(1, []byte{msgAck}) == nil {
+		t.Error("a message without a sequence number is accepted")
+	}
+}
