@@ -37,6 +37,8 @@ type inboundConn struct {
 	alive chan struct{} // signals a pong; closed when the connection ends
 	past  *past
 	guard *stallGuard // set for work connections only
+
+	echoed time.Time // when a heartbeat was last answered
 }
 
 // Serve accepts connections from members and joining nodes until l or p is closed.
@@ -288,6 +290,16 @@ func (v *inboundConn) answers(timeout time.Duration) bool {
 	return lives
 }
 
+// echo answers a heartbeat, unless it has answered one within echoEvery. Only the connection's
+// reader calls it.
+func (v *inboundConn) echo(now time.Time) error {
+	if now.Sub(v.echoed) < echoEvery {
+		return nil
+	}
+	v.echoed = now
+	return v.send(frameBeat, progressTime)
+}
+
 // send writes a frame of one byte.
 func (v *inboundConn) send(kind byte, timeout time.Duration) error {
 	if err := v.SetWriteDeadline(time.Now().Add(timeout)); err != nil {
@@ -325,7 +337,7 @@ func (v *inboundConn) read(p *Peers) error {
 			return err
 		}
 		if kind == frameBeat {
-			if err := v.send(frameBeat, progressTime); err != nil {
+			if err := v.echo(time.Now()); err != nil {
 				return err
 			}
 			continue

@@ -29,6 +29,10 @@ const (
 	// after silenceTime without a received byte.
 	beatEvery   = 500 * time.Millisecond
 	silenceTime = 5 * time.Second
+	// echoEvery is the least time between two answers to a connection's heartbeats. The sender
+	// needs only one per silenceTime, and each wakes both processes. It is just short of two
+	// heartbeats, so that jitter does not delay an answer until the third.
+	echoEvery = 900 * time.Millisecond
 	// stallTime is the longest silence on a work connection after which its messages are still
 	// delivered. The broker relies on this bound (shard.MaxDelay).
 	stallTime = 2 * time.Second

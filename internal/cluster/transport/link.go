@@ -132,16 +132,14 @@ func (l *link) carry(ctx context.Context, conn *gathered) error {
 	defer stop(nil)
 	pings := make(chan struct{}, 1)
 	go func() { stop(listen(conn, pings)) }()
-	beat := time.NewTicker(beatEvery)
+	beat := time.NewTimer(l.untilBeat(time.Now()))
 	defer beat.Stop()
-	if l.queue.class == work {
-		beat.Reset(workBeatEvery)
-	}
 	var buffer []byte
 	for ctx.Err() == nil {
 		buffer = l.queue.fill(buffer[:0])
 		select {
 		case <-beat.C:
+			beat.Reset(l.untilBeat(time.Now()))
 			buffer = append(buffer, frameBeat)
 		default:
 		}
@@ -164,6 +162,7 @@ func (l *link) carry(ctx context.Context, conn *gathered) error {
 				return err
 			}
 		case <-beat.C:
+			beat.Reset(l.untilBeat(time.Now()))
 			// Release the buffers only at a heartbeat, not whenever the queue is empty: a busy
 			// link would reallocate them for every entry.
 			buffer = nil
@@ -175,6 +174,16 @@ func (l *link) carry(ctx context.Context, conn *gathered) error {
 		}
 	}
 	return context.Cause(ctx)
+}
+
+// untilBeat returns the time from now to the link's next heartbeat. All links of a node count
+// their intervals from the same moment, so that the process wakes once for all of them.
+func (l *link) untilBeat(now time.Time) time.Duration {
+	every := beatEvery
+	if l.queue.class == work {
+		every = workBeatEvery
+	}
+	return every - now.Sub(l.p.silence.began)%every
 }
 
 // errOverrun closes a work connection that has dropped a message, because senders resend their

@@ -100,7 +100,7 @@ const (
 	frameEnd  = 0 // the last frame of a message
 	frameMore = 1 // more frames follow
 	framePong = 2 // liveness ping or its reply; no stream, no length
-	frameBeat = 3 // periodic heartbeat, also one byte; the peer echoes it
+	frameBeat = 3 // periodic heartbeat, also one byte; the peer echoes some, see echoEvery
 )
 
 // fill appends frames from the streams, round-robin, up to about maxFrame bytes.
