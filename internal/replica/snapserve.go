@@ -318,7 +318,7 @@ func (g *Group) readLocalData(m *SnapshotMessage) (damaged store.DamagedBatch, e
 	if err != nil {
 		return damaged, err
 	}
-	result := store.Result{Salvage: true}
+	result := store.Result{Salvage: true, Once: true}
 	defer result.Release()
 	if err := g.host.store.Read(&result, p, from, until, snapshotDataBytes, true); err != nil {
 		return result.Damaged, err

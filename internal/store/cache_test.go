@@ -91,6 +91,29 @@ func TestCacheReachesBack(t *testing.T) {
 	}
 }
 
+// Copying a replica reads old files once, which must not make producers pay for a larger cache.
+func TestSingleReadDoesNotEnlargeTheCache(t *testing.T) {
+	x := openSimple(t, Options{FS: vfs.NewMem(), WALFileSize: 256 << 10, TailBytes: 64 << 10})
+	defer x.s.Close()
+	x.s.SetCache(4 << 20)
+	fill := func(p record.PartitionID) {
+		for i := range 1500 {
+			x.put(1, 900, int64(i+1), p)
+		}
+	}
+	fill(1)
+	res := Result{Once: true}
+	err := x.s.Read(&res, 1, 0, 1, 1<<10, true)
+	res.Release()
+	if err != nil || x.s.stats.FileReads.Load() == 0 {
+		t.Fatalf("the first record was not read from a file: %v", err)
+	}
+	fill(2)
+	if u := x.s.Usage(); u.Tail > 128<<10 {
+		t.Errorf("the cache has grown to %d bytes", u.Tail)
+	}
+}
+
 func (x *simple) growCache() {
 	for x.s.GrowCache() {
 	}

@@ -306,7 +306,7 @@ func (w *walker) file(r *located, it *runIter) error {
 	base, skip := w.resume(r)
 	pos, end := int64(r.Pos)+int64(skip), int64(r.Pos)+int64(r.Len)
 	size := w.dst.Size
-	if !w.missed && !w.dst.own {
+	if !w.missed && !w.dst.own && !w.dst.Once {
 		w.missed = true
 		w.s.missed(r.f)
 	}

@@ -38,6 +38,9 @@ type Result struct {
 	Salvage bool
 	// Held, set by a caller that has a Hold, allows reads below the log start offset.
 	Held bool
+	// Once is set by a caller that will not read as far back again, such as the copy of a replica.
+	// A read from a file then does not enlarge the cache of recent records.
+	Once bool
 
 	// Buffers are the batches' bytes in order, shared and immutable.
 	Buffers [][]byte
