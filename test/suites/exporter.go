@@ -3,6 +3,7 @@ package main
 import (
 	"bufio"
 	"fmt"
+	"maps"
 	"net/http"
 	"os"
 	"os/exec"
@@ -17,9 +18,9 @@ const (
 	exporterTime = 30 * time.Second
 )
 
-// exporterWants are the metrics that the exporter must show after prepareExport.
+// exporterWants are the metrics that the exporter must show after prepareExport, besides the
+// number of brokers.
 var exporterWants = map[string]string{
-	"brokers":         `kafka_brokers 1`,
 	"partitions":      `kafka_topic_partitions{topic="orders"} 3`,
 	"end":             `kafka_topic_partition_current_offset{partition="1",topic="orders"} 100`,
 	"start":           `kafka_topic_partition_oldest_offset{partition="1",topic="orders"} 10`,
@@ -51,12 +52,14 @@ func exporter() suite {
 				if err := e.prepareExport(s); err != nil {
 					return nil, err
 				}
-				shown, err := e.export(program, s)
+				wants := maps.Clone(exporterWants)
+				wants["brokers"] = fmt.Sprint("kafka_brokers ", 1+len(s.others))
+				shown, err := e.export(program, s, wants)
 				if err != nil {
 					return nil, err
 				}
 				r := results{}
-				for name, want := range exporterWants {
+				for name, want := range wants {
 					if r[name] = fail; shown[want] {
 						r[name] = pass
 					}
@@ -94,7 +97,7 @@ func (e *env) prepareExport(s *server) error {
 // export starts the exporter and returns its metric lines, once they include all wanted lines
 // or exporterTime has passed. It scrapes several times, because a scrape occasionally lacks the
 // line that the exporter collects last.
-func (e *env) export(program string, s *server) (map[string]bool, error) {
+func (e *env) export(program string, s *server, wants map[string]string) (map[string]bool, error) {
 	port, err := freePorts(1)
 	if err != nil {
 		return nil, err
@@ -119,7 +122,7 @@ func (e *env) export(program string, s *server) (map[string]bool, error) {
 		}
 		_ = resp.Body.Close()
 		missing := 0
-		for _, want := range exporterWants {
+		for _, want := range wants {
 			if !shown[want] {
 				missing++
 			}

@@ -9,8 +9,6 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
-
-	"github.com/polylog-mq/polylog/test/harness"
 )
 
 var follower = flag.Bool("follower", false, "test a node that leads nothing, in a cluster of three")
@@ -33,7 +31,7 @@ func (e *env) startFollower(flags ...string) (_ *server, err error) {
 		}
 		beside := *e
 		beside.dir, beside.recorder = filepath.Join(e.dir, fmt.Sprint("node-", node)), nil
-		own := append(harness.WithoutAddresses(flags), "--cluster-join", token, "--cluster-listen", "127.0.0.1:0")
+		own := append(besideFlags(flags), "--cluster-join", token, "--cluster-listen", "127.0.0.1:0")
 		if e.flagsOf != nil {
 			own = append(own, e.flagsOf(node)...)
 		}

@@ -5,18 +5,31 @@ import (
 	"flag"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/polylog-mq/polylog/test/harness"
 )
 
 var gateway = flag.Bool("gateway", harness.AtGateway(), "test a gateway in front of one node with data")
 
-// startGateway starts a node with data, and returns a gateway of it.
+// besideFlags returns a node's flags for another node of its cluster, with free ports in place of
+// the addresses. Clients that use TLS need that listener on every node.
+func besideFlags(flags []string) []string {
+	own := harness.WithoutAddresses(flags)
+	for _, f := range flags {
+		if name, _, _ := strings.Cut(f, "="); strings.HasSuffix(name, "-tls-listen") {
+			own = append(own, name, "127.0.0.1:0")
+		}
+	}
+	return own
+}
+
+// startGateway starts node 1 with the data, and returns node 2, its gateway.
 func (e *env) startGateway(flags ...string) (*server, error) {
-	beside, own := *e, harness.WithoutAddresses(flags)
+	beside, own := *e, besideFlags(flags)
 	beside.dir, beside.recorder = filepath.Join(e.dir, "node-with-data"), nil
 	if e.flagsOf != nil {
-		own = append(own, e.flagsOf(2)...)
+		own, flags = append(own, e.flagsOf(1)...), slices.Concat(flags, e.flagsOf(2))
 	}
 	data, err := beside.start(own...)
 	if err != nil {

@@ -58,7 +58,7 @@ type env struct {
 	log    *os.File
 	match  string // -run: only the Go tests that it matches
 
-	// flagsOf, if a suite sets it, returns more flags for the other nodes of a cluster.
+	// flagsOf, if a suite sets it, returns more flags for a node of a cluster, by its id.
 	flagsOf func(node int) []string
 
 	suite    string

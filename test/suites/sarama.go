@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"time"
 )
 
@@ -49,7 +50,12 @@ func sarama() suite {
 			}
 			e.flagsOf = func(node int) []string { return []string{"--kafka-advertise", local(port + node)} }
 			return e.serving(func(s *server) (results, error) {
-				end, err := e.proxy(program, port, append([]*server{s}, s.others...))
+				// A test finds a broker's proxy by the broker's id.
+				byID := append([]*server{s}, s.others...)
+				if *gateway {
+					slices.Reverse(byID)
+				}
+				end, err := e.proxy(program, port, byID)
 				if err != nil {
 					return nil, err
 				}

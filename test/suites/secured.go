@@ -18,6 +18,9 @@ var springKafkaApp string
 // few.
 const securityGuide = "../docs/guide/security.md"
 
+// rightsHeading begins the section of securityGuide that has those rights.
+const rightsHeading = "## Least privilege"
+
 // secured runs tools and frameworks over SASL_SSL, each as a user with only the rights that the
 // guide lists for it.
 func secured() suite {
@@ -35,7 +38,7 @@ func secured() suite {
 				return nil, err
 			}
 			x := &securedRun{env: e, lib: jars, authority: authority}
-			return e.serving(x.run, x.flags("source")...)
+			return e.serving(x.run, x.flags()...)
 		},
 	}
 }
@@ -48,8 +51,8 @@ type securedRun struct {
 }
 
 // flags are those of one of the run's servers. They share an audit file.
-func (x *securedRun) flags(name string) []string {
-	return append(x.authority.Flags("kafka", false), "--data-dir", filepath.Join(x.dir, name), "--log-audit-file", filepath.Join(x.dir, "audit"))
+func (x *securedRun) flags() []string {
+	return append(x.authority.Flags("kafka", false), "--log-audit-file", filepath.Join(x.dir, "audit"))
 }
 
 func (x *securedRun) run(s *server) (results, error) {
@@ -88,7 +91,10 @@ func (x *securedRun) grant(s *server) error {
 	if err != nil {
 		return fmt.Errorf("read the rights: %w", err)
 	}
-	_, section, _ := strings.Cut(string(guide), "## Least rights")
+	_, section, found := strings.Cut(string(guide), rightsHeading)
+	if !found {
+		return fmt.Errorf("read the rights: %s has no heading %q", securityGuide, rightsHeading)
+	}
 	for line := range strings.Lines(section) {
 		if !strings.HasPrefix(line, "polylog permission allow ") {
 			continue

@@ -90,7 +90,9 @@ func (x *securedRun) holds(s *server, topic, text string) func() error {
 
 // mirror has MirrorMaker 2 copy a topic and a group's offsets to a second server.
 func (x *securedRun) mirror(source *server) error {
-	_, err := x.serving(func(target *server) (results, error) {
+	beside := *x.env
+	beside.dir = filepath.Join(x.dir, "target")
+	_, err := beside.serving(func(target *server) (results, error) {
 		if err := x.grant(target); err != nil {
 			return nil, err
 		}
@@ -112,6 +114,6 @@ offset-syncs.topic.replication.factor=1
 		return nil, x.runUntil("org.apache.kafka.connect.mirror.MirrorMaker", properties,
 			x.holds(target, "east.orders", "second"), x.holds(target, "east.checkpoints.internal", "shipping"),
 			func() error { return x.prints("shipping", "", x.binary, "group", "list", "--brokers", target.kafka) })
-	}, append(x.flags("target"), "--kafka-auto-create-topics=false")...)
+	}, append(x.flags(), "--kafka-auto-create-topics=false")...)
 	return err
 }
