@@ -63,19 +63,32 @@ type expectation struct {
 	reason  string
 }
 
-// listOf returns a suite's expectations. If the second argument is true, it adds the
-// expectations for a run against a cluster follower.
-func listOf(suite string, follower bool) (list, error) {
+// listOf returns a suite's expectations, with those of the lists of the same name in the given
+// folders added in order.
+func listOf(suite string, folders ...string) (list, error) {
 	l, err := readList(suite + ".txt")
-	if err != nil || !follower {
-		return l, err
-	}
-	more, err := readList("follower/" + suite + ".txt")
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err != nil {
 		return nil, err
 	}
-	maps.Copy(l, more)
+	for _, folder := range folders {
+		more, err := readList(folder + "/" + suite + ".txt")
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return nil, err
+		}
+		maps.Copy(l, more)
+	}
 	return l, nil
+}
+
+// listFolders returns the folders whose lists apply to the kind of node that is tested.
+func listFolders() []string {
+	switch {
+	case *gateway:
+		return []string{"follower", "gateway"}
+	case *follower:
+		return []string{"follower"}
+	}
+	return nil
 }
 
 func readList(file string) (list, error) {

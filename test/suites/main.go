@@ -7,9 +7,9 @@
 //	suites -binary bin/polylog kgo sarama   these two
 //
 // A list names the tests that do not pass, each with its reason; see parseList. With -follower
-// or -gateway, the list of the same name in follower/ is added. A suite that needs a missing tool
-// is skipped, with a message that says what to install. The exit code is 1 if any outcome is
-// unexpected.
+// or -gateway, the list of the same name in follower/ is added, and with -gateway also that in
+// gateway/. A suite that needs a missing tool is skipped, with a message that says what to
+// install. The exit code is 1 if any outcome is unexpected.
 package main
 
 import (
@@ -25,7 +25,7 @@ import (
 	"github.com/polylog-mq/polylog/test/harness"
 )
 
-//go:embed *.txt follower/*.txt
+//go:embed *.txt follower/*.txt gateway/*.txt
 var lists embed.FS
 
 // suite is a third-party test suite.
@@ -166,7 +166,7 @@ func runOne(s suite, e env, output string) error {
 		fmt.Printf("%-12s not run: %s\n", s.name, missing)
 		return nil
 	}
-	want, err := listOf(s.name, *follower || *gateway)
+	want, err := listOf(s.name, listFolders()...)
 	if err != nil {
 		return err
 	}
