@@ -112,9 +112,10 @@ func (c *call) assignment(assigned []kmsg.CreateTopicsRequestTopicReplicaAssignm
 	return int32(len(assigned)), int16(len(first)), nil
 }
 
-// checkReplicas checks that the replicas are different nodes of the cluster.
+// checkReplicas checks that the replicas are different nodes of the cluster. A gateway is
+// accepted, since Metadata lists it as a broker and an assignment places nothing.
 func (c *call) checkReplicas(replicas []int32) error {
-	nodes := c.server.opts.Broker.DataNodes()
+	nodes := c.server.opts.Broker.Nodes()
 	for i, r := range replicas {
 		if slices.Contains(replicas[:i], r) {
 			return fmt.Errorf("node %d is named twice", r)
