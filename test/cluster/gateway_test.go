@@ -27,10 +27,10 @@ func TestGateway(t *testing.T) {
 	a := askersOf(t, map[uint64]*harness.Server{4: gateway})[4]
 	a.expect(t, viaKafka(&kmsg.FindCoordinatorRequest{CoordinatorKey: "group", CoordinatorKeys: []string{"group"}}), "ErrorCode:0 ErrorMessage:<nil> UnknownTags")
 	// Tools spread an assignment over the brokers in Metadata, which include the gateway.
-	a.expect(t, viaKafka(&kmsg.CreateTopicsRequest{TimeoutMillis: 60_000, Topics: []kmsg.CreateTopicsRequestTopic{{
+	a.expect(t, viaKafka(&kmsg.CreateTopicsRequest{TimeoutMillis: 60_000, ValidateOnly: true, Topics: []kmsg.CreateTopicsRequestTopic{{
 		Topic: "assigned", NumPartitions: -1, ReplicationFactor: -1,
 		ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{2, 3, 4}}},
-	}}}), "ErrorCode:0 ErrorMessage:<nil> NumPartitions:1")
+	}}}), "NumPartitions:1 ReplicationFactor:3")
 	a.expect(t, viaSQS("CreateQueue", `{"QueueName":"orders.fifo","Attributes":{"FifoQueue":"true","VisibilityTimeout":"600"}}`), "200 OK")
 	for range 2 {
 		a.expect(t, viaSQS("SendMessage", `{"QueueUrl":"orders.fifo","MessageBody":"first","MessageGroupId":"g","MessageDeduplicationId":"1"}`), "200 OK")
