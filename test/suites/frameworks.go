@@ -61,7 +61,7 @@ func nestjs() suite {
 			if err := e.command(dir, "node", filepath.Join("node_modules", "typescript", "bin", "tsc"), "-p", dir).Run(); err != nil {
 				return nil, fmt.Errorf("compile the NestJS application: %w", err)
 			}
-			return e.application(dir, "node", "nest.js")
+			return e.application(dir, "--amqp-listen", amqpOf, "node", "nest.js")
 		},
 	}
 }
@@ -86,7 +86,7 @@ func spring() suite {
 				return nil, err
 			}
 			path := filepath.Join(lib, "*") + string(os.PathListSeparator) + e.dir
-			return e.application(e.dir, "java", "-Xmx256m", "-XX:TieredStopAtLevel=1", "-cp", path, "Spring")
+			return e.application(e.dir, "--amqp-listen", amqpOf, "java", "-Xmx256m", "-XX:TieredStopAtLevel=1", "-cp", path, "Spring")
 		},
 	}
 }
@@ -108,13 +108,13 @@ const springPOM = `<project xmlns="http://maven.apache.org/POM/4.0.0">
 
 // application runs a program in dir against a fresh server, whose address is the last argument,
 // and parses the test outcomes. When the program prints "kill", the server is killed and
-// restarted, and the program receives an empty line.
-func (e *env) application(dir, program string, args ...string) (results, error) {
+// restarted, and the program receives an empty line. listenFlag is the flag that keeps the address.
+func (e *env) application(dir, listenFlag string, address func(*server) string, program string, args ...string) (results, error) {
 	s, err := e.fresh()
 	if err != nil {
 		return nil, err
 	}
-	r, s, err := e.converse(s, e.command(dir, program, append(args, s.amqp)...))
+	r, s, err := e.converse(s, e.command(dir, program, append(args, address(s))...), listenFlag, address(s))
 	if s == nil {
 		return nil, err
 	}
@@ -126,7 +126,7 @@ func (e *env) application(dir, program string, args ...string) (results, error) 
 
 // converse runs the program, killing and restarting the server when the program asks for it. It
 // returns the test outcomes and the server that is running at the end, or nil if none is.
-func (e *env) converse(s *server, cmd *exec.Cmd) (results, *server, error) {
+func (e *env) converse(s *server, cmd *exec.Cmd, restartFlags ...string) (results, *server, error) {
 	cmd.Stdout = nil
 	in, err := cmd.StdinPipe()
 	if err != nil {
@@ -150,7 +150,7 @@ func (e *env) converse(s *server, cmd *exec.Cmd) (results, *server, error) {
 		if lines.Text() != "kill" {
 			continue
 		}
-		if s, err = e.restart(s, "--amqp-listen", s.amqp); err != nil {
+		if s, err = e.restart(s, restartFlags...); err != nil {
 			return nil, nil, err
 		}
 		if _, err := io.WriteString(in, "\n"); err != nil {

@@ -44,7 +44,7 @@ func all() []suite {
 		kgo(), librdkafka("librdkafka", "classic"), librdkafka("librdkafka848", "consumer"),
 		sarama(), kafkago(), java(), javashare(), streams(), python(), kafkajs(), confluentjs(), exporter(), secured(),
 		serializers(), registrygo(), registryjs(), ksqljs(), ksqlpy(), jetblack(), connectpy(),
-		goredis(), miniredis(), watermillredis(), redispy(), taskiqredis(), socketio(), faststreamredis(), jedis(),
+		goredis(), miniredis(), watermillredis(), redispy(), taskiqredis(), socketio(), faststreamredis(), jedis(), messenger(),
 		amqp091(), rabbithole(), pyamqp(), kombu(), rabbitpy(), rabbitjs(), nestjs(), spring(),
 		moto(), kombusqs(), motokinesis(), kinesisjs(), kcl(), kcl1(), sigv4(),
 	}
