@@ -228,7 +228,7 @@ const boundFrom = "x-bound-from"
 // propagated. A binding from another server is propagated only if it has hops left and
 // did not come from this upstream.
 func (r *relay) beyond(b *metadata.Binding, hops int64) (there binding, ok bool) {
-	arguments := wire.Table(b.Arguments)
+	arguments := wire.Table(b.Arguments.WithSNSAttributes(nil)) // filters and envelopes apply here, to what arrives
 	before, _ := arguments.Get(boundFrom)
 	for last := range before.Elements() {
 		v, _ := wire.Table(last.Raw).Get("hops")

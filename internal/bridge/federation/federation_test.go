@@ -128,6 +128,15 @@ func TestBindingsGoOn(t *testing.T) {
 	}
 }
 
+// An upstream would refuse a subscription's attributes in the binding of an exchange.
+func TestSubscriptionsGoOnAsPlainBindings(t *testing.T) {
+	r := &relay{reach: route.Reach{Hops: 9}}
+	there, _ := r.beyond(&metadata.Binding{Arguments: route.AppendText(route.AppendText(nil, "x-sns-RawMessageDelivery", "false"), "own", "kept")}, 1)
+	if arguments := route.Table(there.arguments); arguments.SNSAttributes() != nil || arguments.Text("own") != "kept" {
+		t.Errorf("the arguments at the upstream are %q", arguments)
+	}
+}
+
 // A message's headers record the queues that it passed through, how often, and its original
 // exchange and routing key.
 func TestQueueNotes(t *testing.T) {
