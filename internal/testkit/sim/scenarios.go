@@ -36,6 +36,8 @@ var scenarios = []scenario{
 	{"split-confirmation", func(o *Options) { o.Queues, o.Shards, o.Safety = 0, 2, 30*time.Second }, (*world).splitConfirmation},
 	{"abandoned-commit", withoutQueues, (*world).abandonCommit},
 	{"schema-ids", withoutQueues, (*world).registerSchemas},
+	{"sns", func(o *Options) { o.Queues, o.Shards, o.Safety = 0, 3, 40*time.Second }, (*world).notifyOverPowerCuts},
+	{"sns-too-early", func(o *Options) { oldPrograms(o); o.Safety = 10 * time.Second }, (*world).notifyTooEarly},
 	{"moving-jobs", func(o *Options) { o.Queues, o.Shards, o.Jobs, o.NetDelay = 0, 3, true, 30*time.Millisecond }, (*world).moveBusyJobs},
 	{"moving-queries", func(o *Options) { o.Queues, o.Shards, o.Jobs, o.Safety = 0, 3, true, 40*time.Second }, (*world).moveQueries},
 	{"skewed-backfill", func(o *Options) { o.Queues, o.Shards, o.Jobs, o.Safety = 0, 3, true, 40*time.Second }, (*world).backfillJoin},

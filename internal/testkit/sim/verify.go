@@ -19,8 +19,11 @@ func (w *world) verify() {
 		}
 	}
 	for _, a := range w.actors {
-		if r, ok := a.(*registrar); ok {
-			r.verify()
+		switch a := a.(type) {
+		case *registrar:
+			a.verify()
+		case *notifier:
+			a.verify()
 		}
 	}
 	if w.mirror != nil {
