@@ -4,8 +4,10 @@ import (
 	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/base64"
+	"encoding/json"
 	"fmt"
 	"maps"
+	"net/url"
 	"regexp"
 	"slices"
 	"strconv"
@@ -21,7 +23,7 @@ import (
 
 var awsProtocol = protocol{
 	name: "aws", operations: awsOperations, answer: httpAnswer,
-	refusal: regexp.MustCompile(`^40[03] .*AccessDenied`),
+	refusal: regexp.MustCompile(`(?s)^40[03] .*(AccessDenied|AuthorizationError)`),
 	open:    regexp.MustCompile(`^(sqs:ListQueues|sns:List(Topics|Subscriptions)|kinesis:(ListStreams|DescribeLimits)|dynamodb:ListTables)$`),
 }
 
@@ -55,22 +57,53 @@ var snsValues = map[string]string{
 	"TargetArn": "", "PhoneNumber": "", "MessageStructure": "", "MessageDeduplicationId": "", "DataProtectionPolicy": "",
 }
 
-// awsRequest returns a request signed with Signature Version 4. It is in JSON, which the server also
-// decodes for a service whose SDKs use Query.
+// awsRequest returns a request signed with Signature Version 4. The body is in JSON, and is converted
+// for a service that has only Query.
 func awsRequest(service *aws.Service, operation, body, key, secret string) []byte {
 	now := time.Now().UTC().Format("20060102T150405Z")
 	scope := now[:8] + "/us-east-1/" + service.Name + "/aws4_request"
-	const signed = "host;x-amz-date;x-amz-target"
-	target := service.Target + "." + operation
-	canonical := fmt.Sprintf("POST\n/\n\nhost:localhost\nx-amz-date:%s\nx-amz-target:%s\n\n%s\n%x", now, target, signed, sha256.Sum256([]byte(body)))
+	signed, target := "host;x-amz-date;x-amz-target", "x-amz-target:"+service.Target+"."+operation+"\n"
+	headers := "X-Amz-Target: " + service.Target + "." + operation + "\r\nContent-Type: application/x-amz-json-1.0\r\n"
+	if service.Target == "" {
+		var members any
+		_ = json.Unmarshal([]byte(body), &members) // an unfinished request has none
+		form := url.Values{"Action": {operation}, "Version": {service.Version}}
+		addParameters(form, "", members)
+		signed, target, headers, body = "host;x-amz-date", "", "Content-Type: application/x-www-form-urlencoded\r\n", form.Encode()
+	}
+	canonical := fmt.Sprintf("POST\n/\n\nhost:localhost\nx-amz-date:%s\n%s\n%s\n%x", now, target, signed, sha256.Sum256([]byte(body)))
 	sum := []byte("AWS4" + secret)
 	for _, part := range append(strings.Split(scope, "/"), fmt.Sprintf("AWS4-HMAC-SHA256\n%s\n%s\n%x", now, scope, sha256.Sum256([]byte(canonical)))) {
 		mac := hmac.New(sha256.New, sum)
 		mac.Write([]byte(part))
 		sum = mac.Sum(nil)
 	}
-	return httpRequest("POST /", fmt.Sprintf("X-Amz-Date: %s\r\nX-Amz-Target: %s\r\nContent-Type: application/x-amz-json-1.0\r\n"+
-		"Authorization: AWS4-HMAC-SHA256 Credential=%s/%s, SignedHeaders=%s, Signature=%x\r\n", now, target, key, scope, signed, sum), body)
+	return httpRequest("POST /", fmt.Sprintf("X-Amz-Date: %s\r\n%s"+
+		"Authorization: AWS4-HMAC-SHA256 Credential=%s/%s, SignedHeaders=%s, Signature=%x\r\n", now, headers, key, scope, signed, sum), body)
+}
+
+// addParameters adds a JSON value under a name, with lists and maps in the form that SNS has.
+func addParameters(form url.Values, name string, value any) {
+	switch value := value.(type) {
+	case nil:
+	case []any:
+		for i, item := range value {
+			addParameters(form, fmt.Sprint(name, ".member.", i+1), item)
+		}
+	case map[string]any:
+		for i, key := range slices.Sorted(maps.Keys(value)) {
+			switch entry := fmt.Sprint(name, ".entry.", i+1); {
+			case strings.HasSuffix(name, "MessageAttributes"):
+				addParameters(form, entry, map[string]any{"Name": key, "Value": value[key]})
+			case name == "Attributes":
+				addParameters(form, entry, map[string]any{"key": key, "value": value[key]})
+			default:
+				addParameters(form, strings.TrimPrefix(name+"."+key, "."), value[key])
+			}
+		}
+	default:
+		form.Set(name, fmt.Sprint(value))
+	}
 }
 
 func awsOperations(n *node, user string) (all []operation) {

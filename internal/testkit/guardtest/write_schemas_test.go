@@ -11,7 +11,7 @@ import (
 )
 
 // textOnlyWays are the ways to write whose test requests cannot carry the bytes of a schema id.
-var textOnlyWays = []string{"SQS", "SQS batch", "scheduled", "management API", "federation"}
+var textOnlyWays = []string{"SQS", "SQS batch", "SNS", "SNS batch", "scheduled", "management API", "federation"}
 
 // requireSchema makes an object validate its values, and returns a value that it accepts.
 func (n *node) requireSchema(target string) []byte {
