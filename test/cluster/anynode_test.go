@@ -35,6 +35,7 @@ func TestAnyNode(t *testing.T) { //nolint:tparallel // the cases share one clust
 		{"full queues", fullQueues},
 		{"transactions in a queue", transactionsInQueue},
 		{"connections", connections},
+		{"SNS topics", snsTopics},
 		{"shovel", oneShovel},
 		{"queues of a dead node", queuesOfADeadNode}, // must run last, because it kills the follower
 	} {

@@ -46,7 +46,7 @@ func all() []suite {
 		serializers(), registrygo(), registryjs(), ksqljs(), ksqlpy(), jetblack(), connectpy(),
 		goredis(), miniredis(), watermillredis(), redispy(), taskiqredis(), socketio(), faststreamredis(), jedis(), messenger(),
 		amqp091(), rabbithole(), pyamqp(), kombu(), rabbitpy(), rabbitjs(), nestjs(), spring(),
-		moto(), kombusqs(), motokinesis(), kinesisjs(), kcl(), kcl1(), sigv4(),
+		moto(), motosns(), kombusqs(), motokinesis(), kinesisjs(), kcl(), kcl1(), sigv4(),
 	}
 }
 

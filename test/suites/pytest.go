@@ -120,7 +120,7 @@ func readJUnit(path string) (results, error) {
 	r := results{}
 	for _, c := range report.Cases {
 		name := c.Class + "." + c.Name
-		for _, folder := range []string{"t.integration.", "tests.test_sqs.", "tests.test_kinesis."} {
+		for _, folder := range []string{"t.integration.", "tests.test_sqs.", "tests.test_sns.", "tests.test_kinesis."} {
 			name = strings.TrimPrefix(name, folder)
 		}
 		switch {

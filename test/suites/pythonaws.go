@@ -18,6 +18,17 @@ func moto() suite {
 	}
 }
 
+// motosns runs moto's tests of SNS, except the files about mobile push, CloudFormation, HTTP
+// subscriptions and moto's own code.
+func motosns() suite {
+	return suite{
+		name: "motosns", about: "moto 5.2.7, its tests of SNS", needs: []tool{toolPython},
+		run: func(e *env, skipped []string) (results, error) {
+			return e.moto(noQueues+noTopics, "tests/test_sns", []string{"test_topics.py", "test_subscriptions.py", "test_publishing.py", "test_publish_batch.py"}, skipped)
+		},
+	}
+}
+
 // moto runs some of moto's tests. The first argument is Python code that deletes the server's
 // state; it is appended to motoSetup as the body of the last function there.
 func (e *env) moto(forget, folder string, files, skipped []string) (results, error) {
@@ -49,6 +60,13 @@ const noQueues = `
     client = boto3.client("sqs", endpoint_url=os.environ["AWS_ENDPOINT_URL"])
     for url in client.list_queues().get("QueueUrls", []):
         client.delete_queue(QueueUrl=url)
+`
+
+const noTopics = `
+    client = boto3.client("sns", endpoint_url=os.environ["AWS_ENDPOINT_URL"])
+    for page in client.get_paginator("list_topics").paginate():
+        for topic in page["Topics"]:
+            client.delete_topic(TopicArn=topic["TopicArn"])
 `
 
 // kombusqs is the integration tests of Celery's messaging over SQS.
