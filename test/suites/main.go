@@ -47,6 +47,7 @@ func all() []suite {
 		goredis(), miniredis(), watermillredis(), redispy(), taskiqredis(), socketio(), faststreamredis(), jedis(), messenger(),
 		amqp091(), rabbithole(), pyamqp(), kombu(), rabbitpy(), rabbitjs(), nestjs(), spring(),
 		moto(), motosns(), kombusqs(), motokinesis(), kinesisjs(), kcl(), kcl1(), sigv4(),
+		opentofu(), springsns(), watermillsns(), celerysns(),
 	}
 }
 

@@ -26,6 +26,7 @@ var (
 	toolPython312 = tool{"python3.12", "python3.12-venv"}
 	toolNode      = tool{"node", "nodejs"}
 	toolNPM       = tool{"npm", "npm"}
+	toolTofu      = tool{"tofu", "tofu"} // from OpenTofu's own repository
 )
 
 // missingTools returns a sentence about what is not installed, or nothing.
