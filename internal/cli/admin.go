@@ -68,7 +68,7 @@ func (a *App) adminFlags(cmd *cobra.Command, c *adminClient) *cobra.Command {
 }
 
 // shown maps each noun with name completion to its collection in the HTTP API.
-var shown = map[string]string{"queue": "queues", "stream": "streams", "exchange": "exchanges", "vhost": "tenants", "user": "users"}
+var shown = map[string]string{"queue": "queues", "stream": "streams", "exchange": "exchanges", "sns": snsTopics, "vhost": "tenants", "user": "users"}
 
 // complete offers the names of existing objects, except for commands that create or list them.
 func (c *adminClient) complete(cmd *cobra.Command, _ []string, _ string) (names []string, _ cobra.ShellCompDirective) {

@@ -6,8 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/url"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -35,7 +37,8 @@ func (a *App) definitionsExport() *cobra.Command {
 		Use: "export [FILE]", Short: "Write users, permissions, policies, exchanges, queues, topics and streams as JSON", Args: arguments(0, 1),
 		Long: "Write users (with their password hashes), vhosts, permissions, policies, limits, exchanges,\n" +
 			"queues and bindings as RabbitMQ's definitions.json: to a file or to stdout. Kafka topics, SQS queues,\n" +
-			"and Kinesis and Redis streams are in additional lists, which RabbitMQ ignores when it imports the file.",
+			"and Kinesis and Redis streams are in additional lists, which RabbitMQ ignores when it imports the file.\n" +
+			"SNS topics and subscriptions are among the exchanges and bindings.",
 		Example: "  polylog definitions export definitions.json\n  polylog definitions export --vhost orders > orders.json",
 		RunE: func(cmd *cobra.Command, files []string) error {
 			var all json.RawMessage
@@ -72,7 +75,7 @@ func (a *App) writeDefinitions(w io.Writer, all json.RawMessage) error {
 
 func (a *App) definitionsImport() *cobra.Command {
 	var c adminClient
-	var skip bool
+	var skip, dryRun bool
 	cmd := &cobra.Command{
 		Use: "import FILE", Short: "Create everything that a definitions.json defines", Args: arguments(1, 1),
 		Long: "Create everything that a definitions.json defines, as RabbitMQ or Polylog exported it; - reads stdin.\n\n" +
@@ -84,6 +87,9 @@ func (a *App) definitionsImport() *cobra.Command {
 			all, err := a.readDefinitions(cmd.Context(), files[0])
 			if err != nil {
 				return err
+			}
+			if dryRun {
+				return a.compareDefinitions(cmd.Context(), &c, all)
 			}
 			path := with(c.definitionsPath(), "report", "true")
 			if skip {
@@ -98,9 +104,35 @@ func (a *App) definitionsImport() *cobra.Command {
 	}
 	cmd.Flags().StringVar(&c.tenant, "vhost", "", "import the definitions of one vhost into this one")
 	cmd.Flags().BoolVar(&skip, "skip-unsupported", false, "do not fail for shovels and upstreams that cannot be connected to")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show missing objects, and the SNS topics and subscriptions that differ")
 	a.managementFlags(cmd, &c)
 	cmd.Flags().Lookup("timeout").Usage = "how long to wait for the server's next progress report"
 	return cmd
+}
+
+// compareDefinitions prints the result of an import's dry run. It fails if a definition is invalid.
+func (a *App) compareDefinitions(ctx context.Context, c *adminClient, all json.RawMessage) error {
+	var r apitypes.Comparison
+	if err := c.ask(ctx, "POST", strings.Replace(c.definitionsPath(), "definitions", "compare-definitions", 1), all, &r); err != nil {
+		return err
+	}
+	for _, what := range r.Missing {
+		fmt.Fprintf(a.Out, "%s: missing\n", what)
+	}
+	for _, x := range r.Different {
+		fmt.Fprintf(a.Out, "%s: %s\n", x.What, x.Why)
+	}
+	if r.More > 0 {
+		fmt.Fprintf(a.Out, "and %d more\n", r.More)
+	}
+	for _, list := range slices.Sorted(maps.Keys(r.NotCompared)) {
+		fmt.Fprintf(a.Out, "%s: %d not compared\n", list, r.NotCompared[list])
+	}
+	fmt.Fprintf(a.Out, "%s as on the server; nothing was changed\n", plural(int(r.Same), "definition"))
+	if r.Failed > 0 {
+		return hinted{fmt.Errorf("%s could not be imported", plural(int(r.Failed), "definition")), "", exitRefused}
+	}
+	return nil
 }
 
 // importDefinitions imports definitions and shows the progress on a terminal. The report is nil

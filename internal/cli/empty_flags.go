@@ -11,8 +11,8 @@ import (
 var (
 	// destructiveVerbs name the commands that delete, move or overwrite something.
 	destructiveVerbs = []string{
-		"ack", "allow", "alter", "cancel", "claim", "clear", "close", "delete", "delete-consumer", "deny", "import", "merge", "now",
-		"purge", "redrive", "remove", "revoke", "seek", "set", "split", "take-over", "trim",
+		"ack", "allow", "alter", "alter-subscription", "cancel", "claim", "clear", "close", "delete", "delete-consumer", "deny", "import", "merge", "now",
+		"purge", "redrive", "remove", "revoke", "seek", "set", "split", "subscribe", "take-over", "trim", "unsubscribe",
 	}
 	// selectorFlags name the flags that select what such a command acts on.
 	selectorFlags = []string{"apply-to", "default", "filter", "from", "group", "name", "stream", "timeline", "topic", "transactional-id", "vhost"}

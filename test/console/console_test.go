@@ -22,9 +22,43 @@ func TestConsole(t *testing.T) {
 	t.Run("what SQS gave up is shown", func(t *testing.T) { b.t = t; givenUp(t, s, b) })
 	t.Run("a group that is behind is moved", func(t *testing.T) { b.t = t; move(t, s, b) })
 	t.Run("a topic is made, followed, written to and decoded", func(t *testing.T) { b.t = t; follow(t, s, b) })
+	t.Run("a queue is subscribed to an SNS topic", func(t *testing.T) { b.t = t; subscribe(t, s, b) })
 	t.Run("a login may do what it may", func(t *testing.T) { b.t = t; login(t, s, b) })
 	b.t = t
 	b.quiet()
+}
+
+// subscribe creates an SNS topic, and adds, changes and deletes a subscription whose filter looks like HTML.
+func subscribe(t *testing.T, s *harness.Server, b *browser) {
+	const filter = `{"kind": ["</code><img src=x onerror=alert(1)>"]}`
+	command(t, s, "", "queue", "create", "billing", "--type", "sqs")
+	b.to("exchanges", "Exchanges")
+	b.press(`[data-ask="new"]`)
+	b.fill(`#new [name="name"]`, "sales")
+	b.fill(`#new [name="type"]`, "sns")
+	b.press("#new .primary")
+	b.see("Fanout exchange and SNS topic")
+
+	b.press(`[data-ask="subscribe"]`)
+	b.fill(`#subscribe [name="queue"]`, "billing")
+	b.fill(`#subscribe [name="filter"]`, filter)
+	b.fill(`#subscribe [name="scope"]`, "MessageBody")
+	b.press("#subscribe .primary")
+	b.see("on the body " + filter)
+	b.see("Wrapped")
+
+	// The form starts with the subscription's values, so the filter stays.
+	b.press(`[data-ask="change"]`)
+	b.fill(`#change [name="raw"]`, "true")
+	b.press("#change .primary")
+	b.see("The subscription was changed")
+	b.see("on the body " + filter)
+	b.until(`document.querySelector("#subscriptions").innerText.includes("Raw") && !document.querySelector("img[onerror]")`)
+	b.shoot("sns-topic")
+
+	b.press("#subscriptions .harm")
+	b.see("The subscription was deleted")
+	b.see("No bindings")
 }
 
 // mend has a consumer reject messages, and redrives them with an edited value.

@@ -102,6 +102,9 @@ func createAWSObjects(t *testing.T, s *harness.Server) {
 	check(t, err)
 	_, err = queues.SendMessage(t.Context(), &sqs.SendMessageInput{QueueUrl: standard.QueueUrl, MessageBody: aws.String(awkward), DelaySeconds: 900})
 	check(t, err)
+	topic := "sns_" + name
+	command(t, s, "", "sns", "create", topic, "--tag", longName+"="+awkward, "--attribute", "DisplayName="+awkward)
+	command(t, s, "", "sns", "subscribe", topic, name, "--filter", fmt.Sprintf(`{%s:[%s]}`, quote(longName), quote(awkward)))
 
 	streams, stream := kinesis.New(kinesis.Options{BaseEndpoint: endpoint, Region: "eu-west-1", Credentials: login, HTTPClient: transport}), "kinesis."+longName
 	_, err = streams.CreateStream(t.Context(), &kinesis.CreateStreamInput{StreamName: &stream, ShardCount: aws.Int32(2)})

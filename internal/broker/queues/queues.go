@@ -21,6 +21,8 @@ type Queues struct {
 	// sequencers order the messages of SNS FIFO topics, each of which uses the one at its id modulo
 	// their number.
 	sequencers [topicSequencers]sequencer
+	// NotifyCounts is for metrics.
+	NotifyCounts NotifyCounts
 }
 
 // New returns a node's Queues, which has no shards yet, and its hooks for other packages.

@@ -140,6 +140,7 @@ func (x *Queues) Notify(topic *route.Exchange, n *Notification, done func(Notifi
 	if len(raw) > 0 {
 		envelopes = append(envelopes, Envelope{Record: m.Record(e.Time), Queues: raw})
 	}
+	done = x.NotifyCounts.counting(len(routes.Queues), done)
 	x.publishForms(envelopes, conditions, n.Client, Notified{MessageID: id, SequenceNumber: e.SequenceNumber}, done)
 }
 

@@ -32,3 +32,19 @@ type LeftOut struct {
 	Why    string `json:"why" yaml:"why"`
 	Failed bool   `json:"failed" yaml:"failed"`
 }
+
+// Comparison is the outcome of an import's dry run.
+type Comparison struct {
+	// Missing lists the objects that do not exist.
+	Missing []string `json:"missing,omitempty" yaml:"missing,omitempty"`
+	// Different lists the objects that exist with other settings, and the invalid definitions, which
+	// Failed counts.
+	Different []LeftOut `json:"different,omitempty" yaml:"different,omitempty"`
+	Failed    int64     `json:"failed" yaml:"failed"`
+	// More counts the entries beyond the size limit of those two lists.
+	More int64 `json:"more,omitempty" yaml:"more,omitempty"`
+	// Same counts the objects that exist as the file defines them.
+	Same int64 `json:"same" yaml:"same"`
+	// NotCompared counts all other definitions, by the name of their list.
+	NotCompared map[string]int64 `json:"notCompared,omitempty" yaml:"notCompared,omitempty"`
+}

@@ -54,7 +54,7 @@ var sparesRecords = map[string]string{
 		POST+/delete-offsets POST+/split-shard POST+/merge-shards POST+/invite-node POST+/drain-node POST+/retire-node POST+/finish-upgrade
 		POST+/control-sql-query POST+/verify-tier POST+/back-up POST+/verify-backup POST+/keep-node POST+/move-shard
 		POST+/connector-form POST+/test-connector POST+/pause-connector POST+/stop-connector POST+/reset-connector POST+/delete-connector
-		POST+/pause-mirror POST+/promote-mirror POST+/fail-over-mirror`,
+		POST+/alter-sns-topic POST+/subscribe POST+/alter-subscription POST+/unsubscribe POST+/pause-mirror POST+/promote-mirror POST+/fail-over-mirror`,
 	"http": `POST+/v1/operations/{name}/pause POST+/v1/operations/{name}/stop POST+/v1/quotas POST+/v1/quotas/remove
 		PUT+/v1/streams/{name}/consumers DELETE+/v1/streams/{name}/consumers POST+/v1/streams/{name}/split POST+/v1/streams/{name}/merge
 		POST+/v1/tier/verify POST+/v1/backup/cuts POST+/v1/backup/verify
@@ -73,8 +73,8 @@ var sparesRecords = map[string]string{
 // sparingRoutes matches the HTTP routes that touch no records: they either concern objects
 // other than queues, topics and streams, or only create such an object.
 var sparingRoutes = regexp.MustCompile(`^http (\w+ /(v1|api)/(access-keys|auth|bindings|cluster|cluster-name|connections|feature-flags|` +
-	`federation-links|global-parameters|groups|permissions|rebalance|rules|settings|shovels|tokens|topic-permissions|user-limits|users|` +
-	`vhost-limits|definitions)(/|$)|(PUT|DELETE) /(v1|api)/exchanges/|PUT /(v1|api)/(queues|tenants|vhosts)/|DELETE /api/parameters/|.*/protection$)`)
+	`federation-links|global-parameters|groups|permissions|rebalance|rules|settings|shovels|sns-topics|tokens|topic-permissions|user-limits|users|` +
+	`vhost-limits|(compare-)?definitions)(/|$)|(PUT|DELETE) /(v1|api)/exchanges/|PUT /(v1|api)/(queues|tenants|vhosts)/|DELETE /api/parameters/|.*/protection$)`)
 
 // testedElsewhere maps operations that write or remove records only indirectly, through a path
 // that the tables here cover, to an explanation.

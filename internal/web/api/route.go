@@ -29,6 +29,7 @@ func allRoutes() []endpoint {
 		ruleRoutes(),
 		scheduleRoutes(),
 		settingRoutes(),
+		snsRoutes(),
 		storageRoutes(),
 		streamRoutes(),
 		tenantRoutes(),

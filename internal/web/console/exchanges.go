@@ -13,8 +13,9 @@ import (
 // exchangeRow is a row of the exchange list.
 type exchangeRow struct {
 	*metadata.Exchange
-	Bindings int
-	In, Out  int64 // messages since the server started
+	IsSNSTopic bool
+	Bindings   int
+	In, Out    int64 // messages since the server started
 }
 
 type exchangesPage struct {
@@ -44,6 +45,8 @@ type boundLine struct {
 	Kind      string
 	Source    string
 	Arguments bool
+	// boundLine.Subscription is set if the arguments are SNS's, and Filtered if they have a filter policy.
+	Subscription, Filtered bool
 }
 
 func exchanges(q *request) (*view, error) {
@@ -53,7 +56,7 @@ func exchanges(q *request) (*view, error) {
 		if q.may(access.Describe, access.Exchange, x.Name) != nil {
 			continue
 		}
-		r := &exchangeRow{Exchange: x, Bindings: q.b.Metadata.CountBindings(x)}
+		r := &exchangeRow{Exchange: x, IsSNSTopic: q.b.Metadata.SNSTopic(q.vhost, x.Name) != nil, Bindings: q.b.Metadata.CountBindings(x)}
 		if s := q.c.node.AMQP(); s != nil {
 			c := s.ExchangeCounts(q.vhost, x.Name)
 			r.In, r.Out = c.In, c.Out
@@ -135,6 +138,10 @@ func (q *request) drawBinding(b *apitypes.Binding, from, to int) boundLine {
 		Path: "M" + count2(drawnFrom, from) + "C" + count2(half, from) + " " + count2(half, to) + " " + count2(drawnTo, to),
 		Y:    to, Key: b.Key, To: b.Destination, Href: q.link("queue", "name", b.Destination), Kind: "queue", Source: b.Source, Arguments: len(b.Arguments) > 0,
 	}
+	for name := range b.Arguments {
+		attribute, ok := strings.CutPrefix(name, "x-sns-")
+		l.Subscription, l.Filtered = l.Subscription || ok, l.Filtered || ok && attribute == apitypes.FilterPolicy
+	}
 	if b.DestinationType == "exchange" {
 		l.Kind, l.Href = "exchange", q.link("exchange", "name", b.Destination)
 	}
@@ -151,6 +158,7 @@ type exchangePage struct {
 	Drawing  *drawing
 	Own      bool // a built-in exchange, which cannot be deleted
 	MayAlter bool
+	SNS      *snsPart
 }
 
 func exchangeView(q *request) (*view, error) {
@@ -165,12 +173,19 @@ func exchangeView(q *request) (*view, error) {
 		p.In, p.Out = c.In, c.Out
 	}
 	var err error
+	p.SNS = q.snsPartOf(name)
 	p.Drawing, err = q.drawBindings(name)
 	return &view{page: "exchange", Title: name, Data: p}, err
 }
 
 func newExchange(q *request) (*view, error) {
 	name := strings.TrimSpace(q.FormValue("name"))
+	if q.FormValue("type") == snsType {
+		if _, err := q.ops.CreateSNSTopic(q.Context(), name, apitypes.NewSNSTopic{}); err != nil {
+			return nil, err
+		}
+		return q.done("exchange", []string{"name", name}, "The SNS topic %s was created.", name)
+	}
 	if _, _, err := q.ops.DeclareExchange(q.Context(), name, &apitypes.NewExchange{Type: q.FormValue("type"), Durable: true}); err != nil {
 		return nil, err
 	}

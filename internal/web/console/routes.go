@@ -31,6 +31,7 @@ var (
 
 	seeExchange        = need{action: access.Describe, on: access.Exchange}
 	readExchange       = need{action: access.Consume, on: access.Exchange}
+	alterExchange      = need{action: access.Alter, on: access.Exchange}
 	createExchange     = need{action: access.Create, on: access.Exchange}
 	deleteExchangeNeed = need{action: access.Delete, on: access.Exchange}
 )
@@ -136,6 +137,10 @@ var routes = []pageRoute{
 	{pattern: "POST /new-exchange", need: createExchange, handle: newExchange},
 	{pattern: "POST /delete-exchange", need: deleteExchangeNeed, handle: deleteExchange},
 	{pattern: "POST /bind", need: readExchange, handle: bind},
+	{pattern: "POST /alter-sns-topic", need: alterExchange, handle: alterSNSTopic},
+	{pattern: "POST /subscribe", need: readExchange, handle: subscribe},
+	{pattern: "POST /alter-subscription", need: readExchange, handle: alterSubscription},
+	{pattern: "POST /unsubscribe", need: readExchange, handle: unsubscribe},
 
 	{pattern: "GET /policies", need: administrator, handle: policiesView, live: true},
 	{pattern: "POST /put-policy", need: administrator, handle: putPolicy},

@@ -33,6 +33,7 @@ func writeNode(s *scrape) {
 	writeBackup(s)
 	writeRegistry(s)
 	writeSQL(s)
+	writeSNS(s)
 	writeTracing(s)
 	writeRabbit(s, queues, false)
 }

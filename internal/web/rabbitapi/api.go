@@ -191,6 +191,8 @@ var routes = []apiRoute{
 	{"POST /api/definitions", needAdministrator, (*api).importDefinitions},
 	{"GET /api/definitions/{vhost}", needAdministrator, (*api).exportDefinitions},
 	{"POST /api/definitions/{vhost}", needAdministrator, (*api).importDefinitions},
+	{"POST /api/compare-definitions", needAdministrator, (*api).compareDefinitions},
+	{"POST /api/compare-definitions/{vhost}", needAdministrator, (*api).compareDefinitions},
 
 	{"GET /api/aliveness-test/{vhost}", needUser, (*api).aliveness},
 	{"GET /api/healthchecks/node", needUser, (*api).checkAlarms},

@@ -334,20 +334,23 @@ func (im *importing) over() bool {
 }
 
 func (im *importing) makeOne(k *kind, text json.RawMessage) {
-	if err := checkValues(text, maxValues); err != nil {
-		im.note(fmt.Sprintf("%s %.200s", k.noun, text), err)
-		return
-	}
-	d, err := k.read(im, text)
-	if err != nil {
-		im.note(fmt.Sprintf("%s %.200s", k.noun, text), err)
-		return
-	}
-	if err := im.readFields(k, text); err != nil {
-		im.note(d.what, err)
-	} else if !im.postpone(k, text, d) {
+	if d, _, ok := im.readOne(k, text); ok && !im.postpone(k, text, d) {
 		im.importCounted(d)
 	}
+}
+
+// readOne parses an entry of a list, as kind.read does. It adds a malformed one to the report.
+func (im *importing) readOne(k *kind, text json.RawMessage) (d definition, entry any, ok bool) {
+	err := checkValues(text, maxValues)
+	if err == nil {
+		d, entry, err = k.read(im, text)
+	}
+	if err != nil {
+		im.note(fmt.Sprintf("%s %.200s", k.noun, text), err)
+	} else if err = im.readFields(k, text); err != nil {
+		im.note(d.what, err)
+	}
+	return d, entry, err == nil
 }
 
 // importCounted imports a definition, and adds the outcome to the report.

@@ -25,7 +25,8 @@ type kind struct {
 	global   bool   // the objects belong to no vhost
 	// fields lists the fields that any RabbitMQ version exports, including ignored ones.
 	fields []string
-	read   func(*importing, json.RawMessage) (definition, error)
+	// read parses an entry, which is a pointer such as *userInfo.
+	read func(*importing, json.RawMessage) (d definition, entry any, err error)
 }
 
 func (k *kind) field() string { return "field '" + k.part + "'" }
@@ -63,6 +64,10 @@ var kinds = []kind{
 		[]string{"name", "vhost", "type", "durable", "auto_delete", "internal", "arguments", "policy"},
 		reader(exchangeInfo{Type: "direct", Durable: true}),
 	}, {
+		"sns_topics", "SNS topic", importsAtOnce, false,
+		[]string{"name", "vhost", "attributes", "tags"},
+		reader(snsTopicInfo{}),
+	}, {
 		"topics", "topic", importsAtOnce, false,
 		[]string{"name", "vhost", "partitions", "config"},
 		reader(topicInfo{}),
@@ -98,6 +103,10 @@ var kinds = []kind{
 		[]string{"source", "vhost", "destination", "destination_type", "routing_key", "arguments", "properties_key"},
 		reader(bindingInfo{Kind: "queue"}),
 	}, {
+		"sns_subscriptions", "subscription", importsAtOnce, false,
+		[]string{"topic", "queue", "vhost", "attributes"},
+		reader(subscriptionInfo{}),
+	}, {
 		"sql_statements", "SQL statement", 1, false,
 		statementFields(),
 		reader(statementInfo{}),
@@ -115,7 +124,7 @@ var kinds = []kind{
 // strictParts are the lists in which an entry with an unknown field fails. RabbitMQ does not
 // write these lists, so an unknown field is a mistake, and ignoring it would silently create
 // the object with default settings.
-var strictParts = []string{"topics", "kinesis_streams", "sqs_queues", "redis_streams", "topic_configs", "sql_statements"}
+var strictParts = []string{"topics", "kinesis_streams", "sqs_queues", "sns_topics", "sns_subscriptions", "redis_streams", "topic_configs", "sql_statements"}
 
 // remarks are the top-level fields that describe the export itself.
 var remarks = []string{
@@ -128,13 +137,13 @@ var remarks = []string{
 func reader[T any, P interface {
 	*T
 	definition(*importing) definition
-}](fresh T) func(*importing, json.RawMessage) (definition, error) {
-	return func(im *importing, text json.RawMessage) (definition, error) {
+}](fresh T) func(*importing, json.RawMessage) (definition, any, error) {
+	return func(im *importing, text json.RawMessage) (definition, any, error) {
 		x := fresh
 		if err := textfile.UnmarshalJSON(text, &x); err != nil {
-			return definition{}, err
+			return definition{}, nil, err
 		}
-		return P(&x).definition(im), nil
+		return P(&x).definition(im), &x, nil
 	}
 }
 
@@ -272,16 +281,20 @@ func kept(err error) error {
 	return err
 }
 
+func (x *exchangeInfo) spec() (*metadata.ExchangeSpec, error) {
+	args, err := wire.FromJSON(x.Arguments)
+	return &metadata.ExchangeSpec{
+		Tenant: x.Vhost, Name: x.Name, Type: x.Type, Durable: bool(x.Durable), AutoDelete: bool(x.AutoDelete), Internal: bool(x.Internal),
+		Arguments: route.Table(args),
+	}, err
+}
+
 func (x *exchangeInfo) definition(im *importing) definition {
 	x.Vhost = im.home(x.Vhost)
 	return definition{called("exchange", x.Name, x.Vhost), func() error {
-		args, err := wire.FromJSON(x.Arguments)
+		spec, err := x.spec()
 		if err != nil {
 			return err
-		}
-		spec := &metadata.ExchangeSpec{
-			Tenant: x.Vhost, Name: x.Name, Type: x.Type, Durable: bool(x.Durable), AutoDelete: bool(x.AutoDelete), Internal: bool(x.Internal),
-			Arguments: route.Table(args),
 		}
 		err = broker.Await(func(done func(error)) {
 			im.broker.Metadata.DeclareExchange(im.client, spec, func(_ bool, err error) { done(err) })
@@ -321,7 +334,7 @@ func (x *bindingInfo) definition(im *importing) definition {
 		err = broker.Await(func(done func(error)) { im.broker.Bind(im.client, binding, nil, done) })
 		// RabbitMQ also exports the bindings of its clients' temporary queues, so a binding
 		// that cannot be created for these reasons is only a warning.
-		return pass(err, broker.ErrUnknownQueue, broker.ErrUnknownExchange, broker.ErrReserved, broker.ErrLocked)
+		return pass(kept(err), broker.ErrUnknownQueue, broker.ErrUnknownExchange, broker.ErrReserved, broker.ErrLocked)
 	}}
 }
 

@@ -26,6 +26,8 @@ var localRoutes = []LocalRoute{
 	{"POST /api/definitions", "Import definitions"},
 	{"GET /api/definitions/{vhost}", "Export the definitions of a vhost"},
 	{"POST /api/definitions/{vhost}", "Import definitions into a vhost"},
+	{"POST /api/compare-definitions", "Compare definitions with the server's"},
+	{"POST /api/compare-definitions/{vhost}", "Compare definitions with those of a vhost"},
 	{"GET /api/shovels", "List shovels with their state"},
 	{"DELETE /api/shovels/vhost/{vhost}/{name}", "Delete a shovel"},
 	{"GET /api/federation-links", "List federation links with their state"},

@@ -323,9 +323,9 @@ func compareShared(b *broker.Broker, source, local []sharedDefinition, owned map
 		if !exists && bindsOtherQueue(b, x.value) {
 			continue
 		}
-		if kept[x.key] = true; !bytes.Equal(was, x.text) {
+		if kept[x.key] = true; !bytes.Equal(was, x.text) || bindsReplaced(x.value, replaced) {
 			imported = append(imported, x)
-			replaced[x.key] = x.part == "exchanges" // an exchange cannot be changed
+			replaced[x.key] = x.part == "exchanges" // an import cannot change an exchange
 		}
 	}
 	for _, x := range local {
@@ -334,6 +334,16 @@ func compareShared(b *broker.Broker, source, local []sharedDefinition, owned map
 		}
 	}
 	return imported, removed, kept
+}
+
+// bindsReplaced reports whether a definition is a binding that is deleted with a replaced exchange. That
+// happens whenever an SNS topic's tags or attributes change.
+func bindsReplaced(value any, replaced map[mirror.Key]bool) bool {
+	x, ok := value.(*bindingInfo)
+	isReplaced := func(exchange string) bool {
+		return replaced[mirror.KeyOf("exchanges", text([]string{x.Vhost, exchange}))]
+	}
+	return ok && (isReplaced(x.Source) || x.Kind == "exchange" && isReplaced(x.Destination))
 }
 
 // bindsOtherQueue reports whether a definition is the binding of a queue that is no mirror here.

@@ -178,7 +178,8 @@ func (x *topicInfo) create(client shard.Client, b *broker.Broker, displaced bool
 }
 
 func (x *sqsInfo) definition(im *importing) definition {
-	d := &sqs.Definition{Tenant: im.vhostOf(x.Vhost), Name: x.Name, Attributes: x.Attributes, Tags: x.Tags}
+	x.Vhost = im.vhostOf(x.Vhost)
+	d := &sqs.Definition{Tenant: x.Vhost, Name: x.Name, Attributes: x.Attributes, Tags: x.Tags}
 	what := called("SQS queue", d.Name, d.Tenant)
 	return definition{what, func() error {
 		moved := im.vhost != "" && d.MoveRedriveSources()

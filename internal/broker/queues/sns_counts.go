@@ -1,0 +1,23 @@
+package queues
+
+import "sync/atomic"
+
+// NotifyCounts counts the successful calls of Notify on this node since its start.
+type NotifyCounts struct {
+	Published atomic.Int64
+	// Delivered counts the queues that have a message, also as a repeat of an earlier one, and
+	// Filtered those whose filter policies have rejected it.
+	Delivered, Filtered atomic.Int64
+}
+
+// counting wraps Notify's callback. candidates is the number of queues before filtering.
+func (c *NotifyCounts) counting(candidates int, done func(Notified, error)) func(Notified, error) {
+	return func(n Notified, err error) {
+		if err == nil {
+			c.Published.Add(1)
+			c.Delivered.Add(int64(n.Queues))
+			c.Filtered.Add(int64(candidates - n.Queues))
+		}
+		done(n, err)
+	}
+}

@@ -1,0 +1,161 @@
+package ops
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/state/access"
+)
+
+func describeSubscription(s *metadata.Subscription) apitypes.Subscription {
+	return apitypes.Subscription{ID: s.ID, Queue: s.Queue, Attributes: s.Attributes()}
+}
+
+func (o *Operator) describeSNSTopic(t *metadata.SNSTopic, withSubscriptions bool) apitypes.SNSTopic {
+	all := o.broker.Metadata.Subscriptions(t)
+	d := apitypes.SNSTopic{Tenant: o.Tenant, Name: t.Name, FIFO: t.FIFO, Attributes: t.Attributes(), Tags: t.Tags(), SubscriptionCount: len(all)}
+	for i := 0; withSubscriptions && i < len(all); i++ {
+		d.Subscriptions = append(d.Subscriptions, describeSubscription(&all[i]))
+	}
+	return d
+}
+
+// SNSTopics lists the SNS topics that the principal may describe, without their subscriptions.
+func (o *Operator) SNSTopics() []apitypes.SNSTopic {
+	list := []apitypes.SNSTopic{}
+	for _, t := range o.broker.Metadata.SNSTopics(o.Tenant) {
+		if o.Authorize(access.Describe, access.Exchange, t.Name) == nil {
+			list = append(list, o.describeSNSTopic(t, false))
+		}
+	}
+	return list
+}
+
+// snsTopic checks a permission on an SNS topic, and returns the topic.
+func (o *Operator) snsTopic(need access.Action, name string) (*metadata.SNSTopic, error) {
+	if err := o.Authorize(need, access.Exchange, name); err != nil {
+		return nil, err
+	}
+	t := o.broker.Metadata.SNSTopic(o.Tenant, name)
+	if t == nil {
+		return nil, Errorf(NotFound, "no SNS topic '%s' in vhost '%s'", name, o.Tenant)
+	}
+	return t, nil
+}
+
+// SNSTopic describes an SNS topic with its subscriptions.
+func (o *Operator) SNSTopic(name string) (apitypes.SNSTopic, error) {
+	t, err := o.snsTopic(access.Describe, name)
+	if err != nil {
+		return apitypes.SNSTopic{}, err
+	}
+	return o.describeSNSTopic(t, true), nil
+}
+
+// SNSTopicSpec returns the specification of a new SNS topic. Unlike SNS's clients, an operator
+// need not set FifoTopic for a name that ends in ".fifo".
+func SNSTopicSpec(tenant, name string, n apitypes.NewSNSTopic) *metadata.SNSTopicSpec {
+	attributes := map[string]string{}
+	if strings.HasSuffix(name, ".fifo") {
+		attributes["FifoTopic"] = "true"
+	}
+	maps.Copy(attributes, n.Attributes)
+	return &metadata.SNSTopicSpec{Tenant: tenant, Name: name, Attributes: attributes, Tags: n.Tags}
+}
+
+// CreateSNSTopic creates an SNS topic. If an equivalent one exists, created is false; one that
+// differs is a Conflict.
+func (o *Operator) CreateSNSTopic(ctx context.Context, name string, n apitypes.NewSNSTopic) (created bool, err error) {
+	if err := o.Authorize(access.Create, access.Exchange, name); err != nil {
+		return false, err
+	}
+	return broker.AwaitValueContext(ctx, func(done func(bool, error)) {
+		o.broker.Metadata.CreateSNSTopic(shard.ClientOf(ctx), SNSTopicSpec(o.Tenant, name, n), done)
+	})
+}
+
+// AlterSNSTopic changes an SNS topic's attributes and tags.
+func (o *Operator) AlterSNSTopic(ctx context.Context, name string, c apitypes.SNSTopicChange) error {
+	t, err := o.snsTopic(access.Alter, name)
+	if err != nil {
+		return err
+	}
+	if len(c.Attributes)+len(c.Tags)+len(c.Untag) == 0 {
+		return Errorf(Invalid, "nothing to change: give an attribute or a tag")
+	}
+	change := &metadata.SNSTopicChange{Attributes: c.Attributes, Tags: c.Tags, Untag: c.Untag}
+	return broker.AwaitContext(ctx, func(done func(error)) { o.broker.Metadata.AlterSNSTopic(shard.ClientOf(ctx), t, change, done) })
+}
+
+// DeleteSNSTopic deletes an SNS topic with its subscriptions. Their queues stay.
+func (o *Operator) DeleteSNSTopic(ctx context.Context, name string) error {
+	t, err := o.snsTopic(access.Delete, name)
+	if err != nil {
+		return err
+	}
+	return broker.AwaitContext(ctx, func(done func(error)) { o.broker.Metadata.DeleteSNSTopic(shard.ClientOf(ctx), t, done) })
+}
+
+// Subscribe subscribes a queue to an SNS topic. An equivalent subscription is not an error; one
+// that differs is a Conflict. It needs the same permissions as Bind.
+func (o *Operator) Subscribe(ctx context.Context, topic string, n apitypes.NewSubscription) (apitypes.Subscription, error) {
+	t, err := o.snsTopic(access.Consume, topic)
+	if err = cmp.Or(err, o.Authorize(access.Produce, access.Topic, n.Queue)); err != nil {
+		return apitypes.Subscription{}, err
+	}
+	s, err := broker.AwaitValueContext(ctx, func(done func(*metadata.Subscription, error)) {
+		o.broker.Metadata.Subscribe(shard.ClientOf(ctx), t, n.Queue, n.Attributes, done)
+	})
+	if err != nil {
+		return apitypes.Subscription{}, err
+	}
+	return describeSubscription(s), nil
+}
+
+// subscription finds a subscription by its id or its queue's name, and checks the permissions to
+// change it.
+func (o *Operator) subscription(topic, idOrQueue string) (*metadata.Subscription, error) {
+	t, err := o.snsTopic(access.Consume, topic)
+	if err != nil {
+		return nil, err
+	}
+	found := slices.DeleteFunc(o.broker.Metadata.Subscriptions(t), func(s metadata.Subscription) bool { return s.ID != idOrQueue && s.Queue != idOrQueue })
+	switch len(found) {
+	case 0:
+		return nil, Errorf(NotFound, "the SNS topic '%s' has no subscription with the id or queue '%s'", topic, idOrQueue)
+	case 1:
+		return &found[0], o.Authorize(access.Produce, access.Topic, found[0].Queue)
+	}
+	return nil, Errorf(Conflict, "the queue '%s' has %d subscriptions to '%s': give the id of one", idOrQueue, len(found), topic)
+}
+
+// AlterSubscription changes the attributes of the subscription that has the given id or queue.
+// The subscription keeps its id, and misses no message.
+func (o *Operator) AlterSubscription(ctx context.Context, topic, idOrQueue string, c apitypes.SubscriptionChange) error {
+	s, err := o.subscription(topic, idOrQueue)
+	if err != nil {
+		return err
+	}
+	if len(c.Attributes) == 0 {
+		return Errorf(Invalid, "nothing to change: give the delivery, the filter or its scope")
+	}
+	return broker.AwaitContext(ctx, func(done func(error)) {
+		o.broker.Metadata.AlterSubscription(shard.ClientOf(ctx), s, c.Attributes, done)
+	})
+}
+
+// Unsubscribe deletes the subscription that has the given id or queue.
+func (o *Operator) Unsubscribe(ctx context.Context, topic, idOrQueue string) error {
+	s, err := o.subscription(topic, idOrQueue)
+	if err != nil {
+		return err
+	}
+	return broker.AwaitContext(ctx, func(done func(error)) { o.broker.Metadata.Unsubscribe(shard.ClientOf(ctx), s, done) })
+}

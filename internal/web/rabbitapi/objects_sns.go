@@ -1,0 +1,53 @@
+package rabbitapi
+
+import (
+	"fmt"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+)
+
+// This file imports SNS topics and subscriptions in SNS's own terms, for files that people write. An
+// export has them among the exchanges and bindings, whose arguments hold all their attributes.
+
+type snsTopicInfo struct {
+	Name       string `json:"name"`
+	Vhost      string `json:"vhost"`
+	Attributes texts  `json:"attributes"`
+	Tags       texts  `json:"tags"`
+}
+
+type subscriptionInfo struct {
+	Topic      string `json:"topic"`
+	Queue      string `json:"queue"`
+	Vhost      string `json:"vhost"`
+	Attributes texts  `json:"attributes"`
+}
+
+func (x *snsTopicInfo) spec() *metadata.SNSTopicSpec {
+	return ops.SNSTopicSpec(x.Vhost, x.Name, apitypes.NewSNSTopic{Attributes: x.Attributes, Tags: x.Tags})
+}
+
+func (x *snsTopicInfo) definition(im *importing) definition {
+	x.Vhost = im.vhostOf(x.Vhost)
+	return definition{called("SNS topic", x.Name, x.Vhost), func() error {
+		return kept(broker.Await(func(done func(error)) {
+			im.broker.Metadata.CreateSNSTopic(im.client, x.spec(), func(_ bool, err error) { done(err) })
+		}))
+	}}
+}
+
+func (x *subscriptionInfo) definition(im *importing) definition {
+	x.Vhost = im.vhostOf(x.Vhost)
+	return definition{called(fmt.Sprintf("subscription of queue '%s' to SNS topic", x.Queue), x.Topic, x.Vhost), func() error {
+		t := im.broker.Metadata.SNSTopic(x.Vhost, x.Topic)
+		if t == nil {
+			return fmt.Errorf("there is no SNS topic '%s'; list it under 'sns_topics'", x.Topic)
+		}
+		return kept(broker.Await(func(done func(error)) {
+			im.broker.Metadata.Subscribe(im.client, t, x.Queue, x.Attributes, func(_ *metadata.Subscription, err error) { done(err) })
+		}))
+	}}
+}
