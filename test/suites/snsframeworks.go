@@ -113,7 +113,9 @@ func watermillsns() suite {
 			}
 			dir = filepath.Join(dir, "sns")
 			return e.serving(func(s *server) (results, error) {
-				if err := adapt(filepath.Join(dir, "pubsub_test.go"), "localhost:4566", s.aws); err != nil {
+				const newSubscriber = "sub, err := sns.NewSubscriber("
+				file := filepath.Join(dir, "pubsub_test.go")
+				if err := errors.Join(adapt(file, "localhost:4566", s.aws), adapt(file, newSubscriber, createTopicFirst+newSubscriber)); err != nil {
 					return nil, err
 				}
 				return e.goTest(dir, onlyAt(s), skipped, "-parallel=16")
@@ -121,6 +123,21 @@ func watermillsns() suite {
 		},
 	}
 }
+
+// createTopicFirst is added to Watermill's tests, which subscribe to topics that nobody has created.
+// SNS answers that with NotFound.
+const createTopicFirst = `queueName := subConfig.GenerateSqsQueueName
+	subConfig.GenerateSqsQueueName = func(ctx context.Context, arn sns.TopicArn) (string, error) {
+		topic, err := sns.ExtractTopicNameFromTopicArn(arn)
+		if err == nil {
+			_, err = amazonsns.NewFromConfig(subConfig.AWSConfig, subConfig.OptFns...).CreateTopic(ctx, &amazonsns.CreateTopicInput{Name: aws.String(string(topic))})
+		}
+		if err != nil {
+			return "", err
+		}
+		return queueName(ctx, arn)
+	}
+	`
 
 // opentofu applies, changes and destroys a configuration of topics and subscriptions. Without
 // access to OpenTofu's registry, set TF_CLI_ARGS_init to -plugin-dir=FOLDER.

@@ -7,7 +7,7 @@ import time
 
 import boto3
 from celery import Celery
-from kombu import Queue
+from kombu import Exchange, Queue
 from kombu.common import Broadcast
 
 ADDRESS = os.environ.setdefault("BROADCAST_ADDRESS", sys.argv[-1])
@@ -26,6 +26,11 @@ def mark(word):
     pathlib.Path(f"{word}.{WORKER}").touch()
 
 
+def broadcast(word):
+    # Celery declares nothing for a broadcast, and kombu takes an undeclared exchange for a direct one.
+    mark.apply_async([word], queue="everyone", declare=[Exchange("everyone", "fanout")])
+
+
 def until(what, holds):
     end = time.monotonic() + 90
     while not holds():
@@ -42,7 +47,7 @@ def every_worker_runs_a_broadcast():
     sns = boto3.client("sns")
     until("two subscriptions", lambda: len(sns.list_subscriptions()["Subscriptions"]) >= 2)
     for n in range(5):
-        mark.apply_async([f"all{n}"], queue="everyone")
+        broadcast(f"all{n}")
     until("five marks of each worker", lambda: marks("all*.a") == 5 and marks("all*.b") == 5)
 
 
@@ -56,7 +61,7 @@ def one_worker_runs_a_task():
 def broadcast_outlives_a_worker():
     workers[0].terminate()
     workers[0].wait(60)
-    mark.apply_async(["late"], queue="everyone")
+    broadcast("late")
     until("the other worker's mark", lambda: marks("late.b") == 1)
 
 
