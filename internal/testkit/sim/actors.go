@@ -83,6 +83,9 @@ func (w *world) makeUsualActors() {
 	if w.o.Schemas {
 		w.actors = append(w.actors, newRegistrar(w))
 	}
+	if w.o.SortedSets {
+		w.actors = append(w.actors, &delayQueue{w: w})
+	}
 	w.makeProbingActors()
 	first.begin()
 }
