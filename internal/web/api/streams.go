@@ -8,6 +8,7 @@ const maxEntries = 1000
 func streamRoutes() []endpoint {
 	return []endpoint{
 		withResult("GET /v1/streams", "List Kinesis and Redis streams", func(c *call) ([]apitypes.Stream, error) { return c.ops.Streams(c.Context()) }),
+		withResult("GET /v1/sorted-sets", "List Redis sorted sets", func(c *call) ([]apitypes.SortedSet, error) { return c.ops.SortedSets(c.Context()) }),
 		withResult("GET /v1/streams/{name}", "Describe a stream with its shards, consumers and groups", func(c *call) (apitypes.Stream, error) {
 			return c.ops.Stream(c.Context(), c.name())
 		}),

@@ -5,6 +5,10 @@ import (
 	"net/url"
 	"strings"
 	"testing"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/items"
+	"github.com/polylog-mq/polylog/internal/state/item"
 )
 
 func TestAWSMessagesNeedAKey(t *testing.T) {
@@ -91,4 +95,16 @@ func TestCausesDifferByBrokerReason(t *testing.T) {
 	w.kill(work, 1)
 	w.c.Sample()
 	w.see("dead-letters", "work, rejected", "work, exceeded the max length")
+}
+
+func TestStreamsPageListsSortedSets(t *testing.T) {
+	w := start(t)
+	w.do("new-stream", url.Values{"name": {"jobs"}, "type": {"redis"}})
+	add := []item.Operation{{Kind: item.Add, Members: []item.Member{{Name: "a"}, {Name: "b"}}}}
+	if _, err := broker.AwaitValue(func(done func([]item.Result, error)) {
+		w.s.Broker().Items.RunOnSet(nil, item.Key{Table: items.RedisTable, Name: "<due>"}, nil, add, 0, done)
+	}); err != nil {
+		t.Fatal(err)
+	}
+	w.see("streams", ">jobs<", "&lt;due&gt;", `data-l="members">2<`, "0% of 67.1 MB")
 }

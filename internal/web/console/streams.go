@@ -56,7 +56,24 @@ func streamsView(q *request) (*view, error) {
 		"entries": func(a, b *streamRow) int { return cmp.Compare(a.Entries, b.Entries) },
 		"size":    func(a, b *streamRow) int { return cmp.Compare(a.Bytes, b.Bytes) },
 	}, "stream", func(s *streamRow) string { return s.Name + " " + s.Type })
-	return &view{page: "streams", Title: "Streams", Data: p}, nil
+	page := &streamsPage{table: p}
+	if page.Sets, err = q.ops.SortedSets(q.Context()); err != nil { // the streams are shown even if a shard is silent
+		page.SetsUnknown = err.Error()
+	}
+	slices.SortStableFunc(page.Sets, func(a, b apitypes.SortedSet) int { return cmp.Compare(b.Bytes, a.Bytes) })
+	page.TotalSets, page.Sets = len(page.Sets), page.Sets[:min(len(page.Sets), shownSets)]
+	return &view{page: "streams", Title: "Streams", Data: page}, nil
+}
+
+// shownSets is the number of sorted sets that the list of streams shows, the largest first.
+const shownSets = 20
+
+// streamsPage is the list of streams, and the sorted sets that Redis clients keep beside them.
+type streamsPage struct {
+	table[*streamRow]
+	Sets        []apitypes.SortedSet
+	TotalSets   int
+	SetsUnknown string // why they could not be listed
 }
 
 // streamPage is one stream.

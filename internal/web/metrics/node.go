@@ -9,6 +9,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
+	"github.com/polylog-mq/polylog/internal/state/item"
 )
 
 // writeServer writes the part of /metrics that needs no open data folder.
@@ -126,6 +127,10 @@ func writeResources(s *scrape) {
 	items, itemLimit := s.broker.Items.ItemMemory()
 	s.one(gauge, "polylog_memory_items_bytes", "Memory of Redis values and DynamoDB items.", float64(items))
 	s.one(gauge, "polylog_memory_items_limit_bytes", "Memory limit of Redis values and DynamoDB items; 0: no limit.", float64(itemLimit))
+	sets, members, largest := s.broker.Items.LocalSets()
+	s.one(gauge, "polylog_redis_sorted_sets", "Sorted sets in this node's replicas.", float64(sets))
+	s.one(gauge, "polylog_redis_sorted_set_members", "Members of the sorted sets in this node's replicas.", float64(members))
+	s.one(gauge, "polylog_redis_sorted_set_fill_ratio", "Size of the largest sorted set here, as a fraction of the limit; at 1 new members are refused.", float64(largest)/item.MaxSetBytes)
 	writeBudget(s)
 	s.one(gauge, "polylog_rewrite_debt_ratio", "Files that wait to be rewritten, as a fraction of the limit; at 1 producers are throttled.", h.Debt)
 }
