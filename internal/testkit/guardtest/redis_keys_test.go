@@ -71,11 +71,12 @@ func TestSortedSetHidesALaterTopic(t *testing.T) {
 func TestOperatorsSeeSortedSets(t *testing.T) {
 	n := start(t)
 	n.wantAnswers("ZADD due 1 a 2 b", ":2", "SET text v", "+OK")
+	compact := strings.NewReplacer(" ", "", "\n", "")
 	for route, want := range map[string]string{
 		"GET /v1/sorted-sets": `[{"name":"due","members":2,"bytes":514,"limitBytes":67108864}]`,
-		"GET /metrics":        "polylog_redis_sorted_set_members 2\n",
+		"GET /metrics":        "polylog_redis_sorted_set_members 2\n#",
 	} {
-		if got := n.askHTTP(route, ""); !strings.Contains(got, want) {
+		if got := n.askHTTP(route, ""); !strings.Contains(compact.Replace(got), compact.Replace(want)) {
 			t.Errorf("%s: got %.300q, want %q", route, got, want)
 		}
 	}
