@@ -1,12 +1,11 @@
 package cli
 
 import (
-	"fmt"
 	"io"
-	"strings"
 	"sync"
-	"unicode"
 	"unicode/utf8"
+
+	"github.com/polylog-mq/polylog/internal/lib/display"
 )
 
 // escapingWriter replaces control characters, except newline and tab, by escapes such as \u001b.
@@ -32,29 +31,10 @@ func (w *escapingWriter) Write(p []byte) (int, error) {
 		}
 	}
 	w.partial = []byte(text[end:])
-	if _, err := io.WriteString(w.raw, escape(text[:end], "\n\t")); err != nil {
+	if _, err := io.WriteString(w.raw, display.Escape(text[:end], "\n\t")); err != nil {
 		return 0, err
 	}
 	return len(p), nil
-}
-
-// escape replaces invalid UTF-8 and control characters, including those that change the direction
-// of text, with escape sequences, except for the characters in the parameter keep.
-func escape(text, keep string) string {
-	var b strings.Builder
-	for text != "" {
-		r, size := utf8.DecodeRuneInString(text)
-		switch {
-		case r == utf8.RuneError && size == 1:
-			fmt.Fprintf(&b, `\x%02x`, text[0])
-		case (unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r)) && !strings.ContainsRune(keep, r):
-			fmt.Fprintf(&b, `\u%04x`, r)
-		default:
-			b.WriteString(text[:size])
-		}
-		text = text[size:]
-	}
-	return b.String()
 }
 
 // unescaped returns the stream behind an escapingWriter.

@@ -41,3 +41,15 @@ func TestErrorsAreEscaped(t *testing.T) {
 		t.Errorf("got %q", errs.String())
 	}
 }
+
+func TestALongCellDoesNotPadOtherRows(t *testing.T) {
+	var out strings.Builder
+	x, y := strings.Repeat("x", 4000), strings.Repeat("y", widestAligned+1)
+	rows := newTable(&out, "NAME", "N")
+	rows.row(x, y)
+	rows.row("a\x00", 2)
+	want := "NAME      N\n" + x + "         " + y + "\n" + `a\u0000   2` + "\n"
+	if err := rows.flush(); err != nil || out.String() != want {
+		t.Errorf("got %q, %v", strings.ReplaceAll(out.String(), x, "x…"), err)
+	}
+}

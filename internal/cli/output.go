@@ -6,8 +6,11 @@ import (
 	"io"
 	"strings"
 	"text/tabwriter"
+	"unicode/utf8"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/polylog-mq/polylog/internal/lib/display"
 )
 
 // The values of --format.
@@ -37,11 +40,38 @@ func (a *App) show(data any, people func(w io.Writer, wide bool) error) error {
 	return usageError{fmt.Errorf("there is no format %q: text, wide, json or yaml", a.format), "polylog"}
 }
 
+// widestAligned is the most characters of a cell that widens its column. A longer cell is printed
+// in full, but shifts only the rest of its own row.
+const widestAligned = 120
+
 // table gathers rows and aligns their columns.
-type table struct{ w *tabwriter.Writer }
+type table struct {
+	w    *tabwriter.Writer
+	long longCells
+}
+
+// longCells replaces each NUL that is written with the next cell that was too long to align.
+// Escaped cells have no NUL of their own.
+type longCells struct {
+	out   io.Writer
+	cells []string
+}
+
+// Write implements io.Writer.
+func (l *longCells) Write(p []byte) (int, error) {
+	pieces := strings.Split(string(p), "\x00")
+	for i := range len(pieces) - 1 {
+		pieces[i], l.cells = pieces[i]+l.cells[0], l.cells[1:]
+	}
+	if _, err := io.WriteString(l.out, strings.Join(pieces, "")); err != nil {
+		return 0, err
+	}
+	return len(p), nil
+}
 
 func newTable(w io.Writer, columns ...string) *table {
-	t := &table{tabwriter.NewWriter(w, 0, 0, 3, ' ', 0)}
+	t := &table{long: longCells{out: w}}
+	t.w = tabwriter.NewWriter(&t.long, 0, 0, 3, ' ', 0)
 	t.row(asAny(columns)...)
 	return t
 }
@@ -50,8 +80,10 @@ func newTable(w io.Writer, columns ...string) *table {
 func (t *table) row(cells ...any) {
 	texts := make([]string, len(cells))
 	for i, c := range cells {
-		if texts[i] = escape(fmt.Sprint(c), ""); texts[i] == "" {
+		if texts[i] = display.Escape(fmt.Sprint(c), ""); texts[i] == "" {
 			texts[i] = "-"
+		} else if utf8.RuneCountInString(texts[i]) > widestAligned {
+			t.long.cells, texts[i] = append(t.long.cells, texts[i]), "\x00"
 		}
 	}
 	fmt.Fprintln(t.w, strings.Join(texts, "\t")) // flush reports errors

@@ -8,6 +8,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/polylog-mq/polylog/internal/lib/display"
 	"github.com/polylog-mq/polylog/internal/ops/ksqltypes"
 	"github.com/polylog-mq/polylog/internal/sql/function"
 	"github.com/polylog-mq/polylog/internal/sql/syntax"
@@ -74,7 +75,7 @@ func completeSQL(names *ksqltypes.Names, before, after string) (word string, can
 	}
 	fold := func(text string) string { return strings.ToUpper(strings.TrimPrefix(text, "`")) }
 	for _, candidates = range groups {
-		candidates = slices.DeleteFunc(candidates, func(c string) bool { return !strings.HasPrefix(fold(c), fold(word)) || escape(c, "") != c })
+		candidates = slices.DeleteFunc(candidates, func(c string) bool { return !strings.HasPrefix(fold(c), fold(word)) || display.Escape(c, "") != c })
 		if len(candidates) > 0 {
 			break
 		}

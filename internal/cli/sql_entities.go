@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/polylog-mq/polylog/internal/lib/display"
 	"github.com/polylog-mq/polylog/internal/ops/ksqltypes"
 )
 
@@ -82,7 +83,7 @@ func (p *entityPrinter) facts(pairs ...string) {
 	p.gap()
 	for ; len(pairs) >= 2; pairs = pairs[2:] {
 		if pairs[1] != "" {
-			p.text(fmt.Sprintf("%-14s%s", pairs[0]+":", escape(pairs[1], "")))
+			p.text(fmt.Sprintf("%-14s%s", pairs[0]+":", display.Escape(pairs[1], "")))
 		}
 	}
 }
@@ -172,10 +173,10 @@ func (p *entityPrinter) queries(title string, all []ksqltypes.Query, withStatus 
 	})
 	for i := range all {
 		if all[i].Failure != "" {
-			p.text(escape(all[i].ID+" has failed: "+all[i].Failure, ""))
+			p.text(display.Escape(all[i].ID+" has failed: "+all[i].Failure, ""))
 		}
 		if all[i].Warning != "" {
-			p.text(escape(all[i].ID+": "+all[i].Warning, ""))
+			p.text(display.Escape(all[i].ID+": "+all[i].Warning, ""))
 		}
 	}
 }

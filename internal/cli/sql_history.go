@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/polylog-mq/polylog/internal/lib/display"
 	"github.com/polylog-mq/polylog/internal/sql/syntax"
 )
 
@@ -35,7 +36,7 @@ func (a *App) loadSQLHistory() *sqlHistory {
 // stored returns the file's entries, one per line. A file that cannot be read has none.
 func (h *sqlHistory) stored() []string {
 	text, _ := os.ReadFile(h.path)
-	return strings.FieldsFunc(escape(string(text), "\n"), func(r rune) bool { return r == '\n' })
+	return strings.FieldsFunc(display.Escape(string(text), "\n"), func(r rune) bool { return r == '\n' })
 }
 
 // Add ignores a single line: remember receives the whole statement.

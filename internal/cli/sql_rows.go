@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	"github.com/polylog-mq/polylog/internal/cli/sqlscript"
+	"github.com/polylog-mq/polylog/internal/lib/display"
 	"github.com/polylog-mq/polylog/internal/ops/ksqltypes"
 	"github.com/polylog-mq/polylog/internal/sql/plan"
 	"github.com/polylog-mq/polylog/internal/sql/syntax"
@@ -200,7 +201,7 @@ func (t *rowTable) add(cells []string) error {
 		if i == len(t.widths) {
 			t.widths = append(t.widths, 0)
 		}
-		cells[i] = escape(cells[i], "")
+		cells[i] = display.Escape(cells[i], "")
 		t.widths[i] = max(t.widths[i], min(sqlscript.Width(cells[i]), widestColumn))
 	}
 	if t.pending = append(t.pending, cells); t.live || len(t.pending) == alignedRows {

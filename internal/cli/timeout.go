@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"io"
 	"time"
+
+	"github.com/polylog-mq/polylog/internal/lib/display"
 )
 
 // requestContext returns a request's context and its cancel function. Read-only requests are
@@ -75,7 +77,7 @@ func (a *App) newProgress() progress {
 
 func (p *progress) show(format string, args ...any) {
 	if p.w != nil {
-		fmt.Fprint(p.w, "\r"+escape(fmt.Sprintf(format, args...), "")+"\x1b[K")
+		fmt.Fprint(p.w, "\r"+display.Escape(fmt.Sprintf(format, args...), "")+"\x1b[K")
 		p.shown = true
 	}
 }

@@ -13,7 +13,8 @@ func (o *Operator) Channels() apitypes.Channels {
 	all := apitypes.Channels{Channels: []apitypes.Channel{}, Node: uint64(o.broker.NodeID()), Dropped: map[string]int64{}}
 	for _, c := range o.broker.PubSub.List() {
 		if r := pubsub.Resource(c.Tenant, c.Name); c.Tenant == shard.TenantKey(o.Tenant) && o.Authorize(access.Describe, r.Type, r.Name) == nil {
-			all.Channels = append(all.Channels, apitypes.Channel{Name: c.Name, Kind: c.Kind.String(), Subscribers: c.Subscribers})
+			name, encoded := binaryName(c.Name)
+			all.Channels = append(all.Channels, apitypes.Channel{Name: name, NameBase64: encoded, Kind: c.Kind.String(), Subscribers: c.Subscribers})
 		}
 	}
 	for why, n := range o.broker.PubSub.Stats().Dropped {

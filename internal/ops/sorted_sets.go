@@ -31,7 +31,8 @@ func (o *Operator) SortedSets(ctx context.Context) ([]apitypes.SortedSet, error)
 		if s.Tenant != "" || o.Authorize(access.Describe, access.Topic, s.Name) != nil {
 			continue
 		}
-		x := apitypes.SortedSet{Name: s.Name, Members: s.Set.Len, Bytes: s.Set.Bytes, LimitBytes: item.MaxSetBytes}
+		x := apitypes.SortedSet{Members: s.Set.Len, Bytes: s.Set.Bytes, LimitBytes: item.MaxSetBytes}
+		x.Name, x.NameBase64 = binaryName(s.Name)
 		if x.Mirrored = o.broker.Items.MirrorRefusal(&s.Item) != nil; s.Ends != 0 {
 			x.Expires = new(time.UnixMilli(int64(s.Ends)).UTC())
 		}

@@ -13,7 +13,8 @@ type Channels struct {
 
 // Channel is a Redis channel or pattern.
 type Channel struct {
-	Name string `json:"name" yaml:"name"`
+	Name       string `json:"name" yaml:"name"`
+	NameBase64 string `json:"name_base64,omitempty" yaml:"name_base64,omitempty" doc:"The exact name, if it is not UTF-8. The field name then has escapes."`
 	// Kind is channel, pattern or shard_channel.
 	Kind string `json:"kind" yaml:"kind"`
 	// Subscribers counts those of all connected nodes.

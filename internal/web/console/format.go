@@ -7,6 +7,9 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/polylog-mq/polylog/internal/lib/display"
+	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
 // count formats a number with commas, followed by the optional word in singular or plural.
@@ -138,3 +141,7 @@ func middle(text string, most int) string {
 	tail := most / 3
 	return string(letters[:most-tail-1]) + "…" + string(letters[len(letters)-tail:])
 }
+
+// shownName escapes a name that another user has chosen. It shortens only names that are longer
+// than a queue's can be, such as Redis keys.
+func shownName(name string) string { return middle(display.Escape(name, ""), topic.MaxQueueNameLen) }

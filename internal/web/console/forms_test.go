@@ -101,10 +101,13 @@ func TestStreamsPageListsSortedSets(t *testing.T) {
 	w := start(t)
 	w.do("new-stream", url.Values{"name": {"jobs"}, "type": {"redis"}})
 	add := []item.Operation{{Kind: item.Add, Members: []item.Member{{Name: "a"}, {Name: "b"}}}}
-	if _, err := broker.AwaitValue(func(done func([]item.Result, error)) {
-		w.s.Broker().Items.RunOnSet(nil, item.Key{Table: items.RedisTable, Name: "<due>"}, nil, add, 0, done)
-	}); err != nil {
-		t.Fatal(err)
+	for _, name := range []string{"<due>", "\u202eabc", "\xff\xfe", strings.Repeat("x", 4000)} {
+		if _, err := broker.AwaitValue(func(done func([]item.Result, error)) {
+			w.s.Broker().Items.RunOnSet(nil, item.Key{Table: items.RedisTable, Name: name}, nil, add, 0, done)
+		}); err != nil {
+			t.Fatal(err)
+		}
 	}
+	w.see("streams", `>\u202eabc<`, `>\xff\xfe<`, "x…x")
 	w.see("streams", ">jobs<", "&lt;due&gt;", `data-l="members">2<`, "0% of 67.1 MB")
 }

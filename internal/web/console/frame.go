@@ -15,6 +15,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/cluster/membership"
+	"github.com/polylog-mq/polylog/internal/lib/display"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/sql/syntax"
 	"github.com/polylog-mq/polylog/internal/state/access"
@@ -134,7 +135,9 @@ var functions = template.FuncMap{
 	"selectAll":  selectAll,
 	"sqlName":    syntax.FormatName,
 	"partOf":     partOf,
+	"escape":     display.Escape,
 	"middle":     middle,
+	"shownName":  shownName,
 	"plus":       func(a, b int) int { return a + b },
 	"minus":      func(a, b int64) int64 { return a - b },
 	"closing":    (*connectionRow).closing,
