@@ -18,7 +18,7 @@ import (
 var (
 	// ErrLimit is wrapped by the refusal of a name that is too long, or of too many subscriptions.
 	ErrLimit = errors.New("limit exceeded")
-	// ErrFull refuses a subscription for which this node has no memory left.
+	// ErrFull refuses a subscription for which its user has no memory left on this node.
 	ErrFull = errors.New("subscriptions take as much memory as they may")
 	// ErrUnconfirmed says that a connected node has not acknowledged a change of subscriptions.
 	ErrUnconfirmed = errors.New("another node has not confirmed the subscription")
@@ -85,6 +85,7 @@ type Hub struct {
 	version uint64
 	// tableBytes is the memory that this node's subscriptions are counted as.
 	tableBytes int
+	shares     map[user]*share // of the users that have subscriptions
 	stats      Stats
 
 	links Links
@@ -106,8 +107,9 @@ type key struct {
 // entry is a channel or pattern. Invariant: len(local) + len(remote) > 0.
 type entry struct {
 	key
-	local  []*subscription
-	remote []remoteCount
+	pattern *glob.Pattern // nil unless the kind is Pattern
+	local   []*subscription
+	remote  []remoteCount
 }
 
 // remoteCount is the number of an entry's subscribers at one peer, at least 1.
@@ -130,7 +132,7 @@ func New(o Options) *Hub {
 	if o.Budget == nil {
 		o.Budget = budget.New(budget.DefaultLimit, o.Logger)
 	}
-	h := &Hub{o: o, entries: map[key]*entry{}}
+	h := &Hub{o: o, entries: map[key]*entry{}, shares: map[user]*share{}}
 	h.memory = o.Budget.Open("messages of channels between nodes", nil, func() {}) // never stalls: it reports no transfers
 	h.inbox.init(h.memory.Answers.NewReservation())
 	return h
@@ -209,7 +211,7 @@ func (h *Hub) match(k key, visit func(*entry)) {
 		return
 	}
 	for _, e := range h.patterns {
-		if e.tenant == k.tenant && glob.Match(e.name, k.name) {
+		if e.tenant == k.tenant && e.pattern.Match(k.name) {
 			visit(e)
 		}
 	}
@@ -237,7 +239,7 @@ func (h *Hub) entry(k key) *entry {
 	if e == nil {
 		e = &entry{key: k}
 		if h.entries[k] = e; k.kind == Pattern {
-			h.patterns = append(h.patterns, e)
+			e.pattern, h.patterns = glob.Compile(k.name), append(h.patterns, e)
 		}
 	}
 	return e

@@ -275,13 +275,76 @@ func TestLimits(t *testing.T) {
 	if err := subscribe(Channel, "", testBudget/tableDivisor/subscriptionOverhead); !errors.Is(err, ErrFull) {
 		t.Errorf("beyond the node's memory: %v", err)
 	}
-	for i := range maxPatterns / maxOwnPatterns {
-		if err := subscribe(Pattern, fmt.Sprint(i, "."), maxOwnPatterns); err != nil {
-			t.Fatal(err)
+	inner := strings.Repeat("?", maxInner)
+	if fits, longer := subscribe(Pattern, "*"+inner+"*", 1), subscribe(Pattern, "*"+inner+"b*", 1); fits != nil || !errors.Is(longer, ErrLimit) || h.Patterns("") != 1 {
+		t.Errorf("the longest part between stars: %v; a longer one: %v; %d patterns", fits, longer, h.Patterns(""))
+	}
+}
+
+func TestAUserGetsHalfOfWhatOthersLeave(t *testing.T) {
+	for _, c := range []struct {
+		kind    Kind
+		format  string
+		refusal error
+		all     int // about how many fit on the node
+	}{
+		{Pattern, "%s%06d*", ErrLimit, maxPatterns},
+		{Channel, "%s%0767d", ErrFull, testBudget / tableDivisor / 1024},
+		{Pattern, "*%s%039d*%040[2]d*", ErrFull, testBudget / tableDivisor / 4600}, // two words of masks
+	} {
+		h := newNetwork(t, 1).hubs[1]
+		var open []*Subscriber
+		subscribe := func(user, name string) error { // each on its own connection
+			open = append(open, h.NewSubscriber("", access.Principal{Name: user}, &client{}))
+			_, err := open[len(open)-1].Subscribe(c.kind, []string{name})
+			return err
+		}
+		for i, user := range []string{"a", "b", "c"} {
+			got, err := -1, error(nil)
+			for ; err == nil; got++ {
+				err = subscribe(user, fmt.Sprintf(c.format, user, got+1))
+			}
+			if want := c.all >> (i + 1); !errors.Is(err, c.refusal) || got > want+want/20 || got < want-want/20 {
+				t.Errorf("%s: user %s gets %d, want %d, and then %v", c.format, user, got, want, err)
+			}
+		}
+		if err := subscribe("a", fmt.Sprintf(c.format, "b", 0)); errors.Is(err, ErrLimit) {
+			t.Errorf("a pattern that the node already has: %v", err)
+		}
+		for _, s := range open {
+			s.SetPrincipal(access.Principal{Name: "d"})
+			s.Close()
+		}
+		if h.tableBytes != 0 || len(h.shares)+len(h.entries) > 0 {
+			t.Errorf("%s: %d bytes, %d shares and %d entries are left", c.format, h.tableBytes, len(h.shares), len(h.entries))
 		}
 	}
-	if known, further := subscribe(Pattern, "0.", 1), subscribe(Pattern, "new", 1); known != nil || !errors.Is(further, ErrLimit) {
-		t.Errorf("at the node's limit, a known pattern: %v; a new one: %v", known, further)
+}
+
+func TestPermissionIsCheckedOnceForAllPatterns(t *testing.T) {
+	n := newNetwork(t, 1)
+	checks, version := 0, uint64(0)
+	n.hubs[1].o.AccessVersion = func() uint64 { return version }
+	n.hubs[1].o.Authorize = func(who access.Principal, _ access.Action, r access.Resource) error {
+		if checks++; r.Name != "open" || version == 1 || who.Name != "" {
+			return errors.New("denied")
+		}
+		return nil
+	}
+	c := n.subscribe(1, "", Pattern, "*")
+	if _, err := c.Subscribe(Pattern, []string{"?*"}); err != nil {
+		t.Fatal(err)
+	}
+	n.publish(1, "secret", "another channel")
+	n.publish(1, "open", "a")
+	version++
+	n.publish(1, "open", "revoked")
+	version++
+	n.publish(1, "open", "b")
+	c.SetPrincipal(access.Principal{Name: "other"})
+	n.publish(1, "open", "another user")
+	if n.expect(c, "a", "a", "b", "b"); checks != 5 {
+		t.Errorf("%d checks for 5 messages", checks)
 	}
 }
 

@@ -3,17 +3,21 @@ package pubsub
 import "time"
 
 const (
-	// maxChannel and maxPattern bound names, in bytes. Their product bounds the work of one match.
+	// maxChannel and maxPattern bound names, in bytes.
 	maxChannel = 1 << 10
 	maxPattern = 256
+	// maxInner bounds a pattern's characters between two stars, so that a match takes at most one
+	// step for each byte of the channel's name.
+	maxInner = 64
 	// maxSubscriptions bounds one subscriber's subscriptions, and maxOwnPatterns the patterns among
 	// them. maxPatterns bounds the different patterns of one node, since each message is matched
-	// against all of them.
+	// against all of them. One user gets only a share of maxPatterns and maxTableBytes: see share.
 	maxSubscriptions = 1 << 16
 	maxOwnPatterns   = 1 << 10
 	maxPatterns      = 1 << 12
-	// A node's subscriptions, each counted as its name and subscriptionOverhead bytes, take at
-	// most maxTableBytes, and at most the memory budget divided by tableDivisor.
+	// A node's subscriptions, each counted as its name and subscriptionOverhead bytes, and its
+	// compiled patterns take at most maxTableBytes, and at most the memory budget divided by
+	// tableDivisor.
 	maxTableBytes        = 64 << 20
 	tableDivisor         = 4
 	subscriptionOverhead = 256

@@ -49,13 +49,23 @@ type Subscriber struct {
 	who           access.Principal
 	subscriptions [numKinds]map[string]*subscription
 	dropped       bool
+	// latest spares a message that matches many of the subscriber's patterns a check for each.
+	latest permission
+}
+
+// permission is the outcome of checking whether a subscriber may consume a channel.
+type permission struct {
+	channel string
+	at      uint64 // 1 + the AccessVersion, 0 for never
+	allowed bool
 }
 
 // subscription links a subscriber to an entry.
 type subscription struct {
 	subscriber *Subscriber
 	entry      *entry
-	index      int // in entry.local
+	index      int    // in entry.local
+	charged    *share // of the user that subscribed, even if the client has logged in again since
 	// allowedAt is 1 + the AccessVersion at which the channel was last allowed, 0 for never.
 	allowedAt uint64
 }
@@ -66,13 +76,13 @@ func (x *subscription) mayReceive(channel string, version uint64) bool {
 		return true
 	}
 	s := x.subscriber
-	if s.hub.o.Authorize(s.who, access.Consume, Resource(s.tenant, channel)) != nil {
-		return false
+	if s.latest.at != version+1 || s.latest.channel != channel {
+		s.latest = permission{channel, version + 1, s.hub.o.Authorize(s.who, access.Consume, Resource(s.tenant, channel)) == nil}
 	}
-	if x.entry.kind != Pattern { // a pattern's next message may be of another channel
+	if s.latest.allowed && x.entry.kind != Pattern { // a pattern's next message may be of another channel
 		x.allowedAt = version + 1
 	}
-	return true
+	return s.latest.allowed
 }
 
 // NewSubscriber returns a subscriber without subscriptions. The caller must close it.
@@ -119,14 +129,14 @@ func (s *Subscriber) Subscribe(kind Kind, names []string) ([]Change, error) {
 	var added []*subscription
 	for i, name := range names {
 		if s.subscriptions[kind][name] == nil {
-			k := key{s.tenant, kind, name}
-			if err := s.checkLimits(k); err != nil {
+			x, err := s.tryAdd(key{s.tenant, kind, name})
+			if err != nil {
 				for _, x := range added {
 					s.remove(x)
 				}
 				return nil, err
 			}
-			added = append(added, s.add(k))
+			added = append(added, x)
 		}
 		changes[i] = Change{name, s.counts()}
 	}
@@ -135,41 +145,40 @@ func (s *Subscriber) Subscribe(kind Kind, names []string) ([]Change, error) {
 
 var errTooMany = fmt.Errorf("%w: a connection may have %d subscriptions, %d of them to patterns", ErrLimit, maxSubscriptions, maxOwnPatterns)
 
-// checkLimits returns why the subscriber cannot have a further subscription.
-func (s *Subscriber) checkLimits(k key) error {
+// tryAdd adds a subscription if the limits allow it.
+func (s *Subscriber) tryAdd(k key) (*subscription, error) {
 	if err := checkName(k.kind, k.name); err != nil {
-		return err
+		return nil, err
 	}
-	h, counts := s.hub, s.counts()
-	switch e := h.entries[k]; {
-	case counts.Total() >= maxSubscriptions, k.kind == Pattern && counts[Pattern] >= maxOwnPatterns:
-		return errTooMany
-	case k.kind == Pattern && h.stats.Names[Pattern] >= maxPatterns && (e == nil || len(e.local) == 0):
-		return fmt.Errorf("%w: the clients of a node may have %d different patterns", ErrLimit, maxPatterns)
-	case int64(h.tableBytes+k.cost()) > min(maxTableBytes, h.o.Budget.Limit()/tableDivisor):
-		return ErrFull
+	if counts := s.counts(); counts.Total() >= maxSubscriptions || k.kind == Pattern && counts[Pattern] >= maxOwnPatterns {
+		return nil, errTooMany
 	}
-	return nil
-}
-
-// cost returns the bytes that a subscription is counted as.
-func (k key) cost() int { return len(k.tenant) + len(k.name) + subscriptionOverhead }
-
-func (s *Subscriber) add(k key) *subscription {
 	h := s.hub
 	e := h.entry(k)
+	defer h.prune(e)
+	if k.kind == Pattern && e.pattern.LongestInner() > maxInner {
+		return nil, fmt.Errorf("%w: a pattern may have %d characters between two stars", ErrLimit, maxInner)
+	}
+	charged, err := h.charge(user{s.tenant, s.who.Name}, e)
+	if err != nil {
+		return nil, err
+	}
+	return s.add(e, charged), nil
+}
+
+func (s *Subscriber) add(e *entry, charged *share) *subscription {
+	h, k := s.hub, e.key
 	if s.counts().Total() == 0 {
 		h.stats.Subscribers++
 	}
 	if len(e.local) == 0 {
 		h.stats.Names[k.kind]++
 	}
-	x := &subscription{subscriber: s, entry: e, index: len(e.local)}
+	x := &subscription{subscriber: s, entry: e, charged: charged, index: len(e.local)}
 	if s.subscriptions[k.kind] == nil {
 		s.subscriptions[k.kind] = map[string]*subscription{}
 	}
 	s.subscriptions[k.kind][e.name], e.local = x, append(e.local, x)
-	h.tableBytes += k.cost()
 	h.countChanged(k)
 	return x
 }
@@ -186,7 +195,7 @@ func (s *Subscriber) remove(x *subscription) {
 	if delete(s.subscriptions[e.kind], e.name); s.counts().Total() == 0 {
 		h.stats.Subscribers--
 	}
-	h.tableBytes -= e.cost()
+	h.refund(x.charged, e)
 	h.prune(e)
 	h.countChanged(e.key)
 }
@@ -227,7 +236,7 @@ func (s *Subscriber) Close() {
 // SetPrincipal makes the subscriber another user's, and calls Recheck.
 func (s *Subscriber) SetPrincipal(who access.Principal) {
 	s.hub.mu.Lock()
-	s.who = who
+	s.who, s.latest = who, permission{}
 	for _, all := range s.subscriptions {
 		for _, x := range all {
 			x.allowedAt = 0

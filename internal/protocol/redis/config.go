@@ -55,9 +55,18 @@ func (t *tuning) parameters() []parameter {
 }
 
 func configGet(s *session, args [][]byte) {
-	found := slices.DeleteFunc(s.server.tuning.parameters(), func(p parameter) bool {
-		return !slices.ContainsFunc(args[2:], func(pattern []byte) bool { return glob.Match(fold(pattern), p.name) })
-	})
+	all, wanted, size := s.server.tuning.parameters(), map[string]bool{}, 0
+	for _, text := range args[2:] {
+		if size += len(text); size > maxPattern { // the patterns count as one
+			s.Error(errLongPattern)
+			return
+		}
+		pattern := glob.Compile(fold(text))
+		for _, p := range all {
+			wanted[p.name] = wanted[p.name] || pattern.Match(p.name)
+		}
+	}
+	found := slices.DeleteFunc(all, func(p parameter) bool { return !wanted[p.name] })
 	s.Map(len(found))
 	for _, p := range found {
 		if s.String(p.name); p.number != nil {

@@ -47,7 +47,7 @@ var errorCodes = []struct {
 	{broker.ErrListTooLarge, "ERR Elements are too large to be stored"},
 	{broker.ErrUnknownPartition, "ERR the stream was deleted meanwhile"},
 	{redisstream.ErrUnknown, "NOGROUP the stream or the group was deleted meanwhile"},
-	{pubsub.ErrFull, "OOM subscriptions take as much memory as they may on this node: unsubscribe from some, or use another node"},
+	{pubsub.ErrFull, "OOM this user's subscriptions take as much memory as they may on this node: unsubscribe from some, or use another node"},
 	{broker.ErrUnknownQueue, errNoKey},
 	{broker.ErrUnknownTopic, errNoKey},
 }

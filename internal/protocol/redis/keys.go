@@ -149,13 +149,18 @@ func objectEncoding(s *session, args [][]byte) {
 }
 
 func keysCommand(s *session, args [][]byte) {
+	pattern, refused := compilePattern(args[1])
+	if refused != "" {
+		s.Error(refused)
+		return
+	}
 	keys, err := s.keys()
 	if s.failed(err) {
 		return
 	}
 	mark, n := len(s.B), 0
 	for _, k := range keys {
-		if glob.Match(args[1], k.name) {
+		if pattern.Match(k.name) {
 			s.String(k.name)
 			n++
 		}
@@ -209,8 +214,13 @@ func (x *scanning) parse(args [][]byte) (refused string) {
 			return errSyntax
 		}
 	}
-	return ""
+	_, refused = compilePattern(x.pattern)
+	return refused
 }
+
+// compiled returns the pattern that parse has accepted. It is not kept, because a transaction may
+// hold thousands of scans, and a compiled pattern is much larger than its text.
+func (x *scanning) compiled() *glob.Pattern { return glob.Compile(string(x.pattern)) }
 
 // scan returns a page of keys, with the next key's position as the cursor. A key that exists
 // throughout the scan is returned exactly once.
@@ -226,7 +236,7 @@ func scan(s *session, args [][]byte) {
 		return
 	}
 	next, names := uint64(0), []string(nil)
-	last, hidden := uint64(0), 0
+	last, hidden, pattern := uint64(0), 0, x.compiled()
 	for k, err := range s.keysFrom(from) {
 		if s.failed(err) {
 			return
@@ -240,7 +250,7 @@ func scan(s *session, args [][]byte) {
 			continue
 		}
 		x.count--
-		if glob.Match(x.pattern, k.name) && (x.kind == "" || x.kind == typeNames[k.holds]) {
+		if pattern.Match(k.name) && (x.kind == "" || x.kind == typeNames[k.holds]) {
 			names = append(names, k.name)
 		}
 	}

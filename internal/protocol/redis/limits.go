@@ -68,6 +68,10 @@ const (
 	// maxScanHidden bounds the keys that one SCAN passes over because the client may not
 	// describe them.
 	maxScanHidden = 1 << 10
+	// maxPattern bounds a pattern that filters a reply, in bytes, and maxInner its characters
+	// between two stars. A match then takes at most 16 steps for each byte of a name.
+	maxPattern = 16 << 10
+	maxInner   = 1 << 10
 	// maxCachedCounts bounds the counts of streams that are kept for clients with restricted
 	// rights.
 	maxCachedCounts = 1 << 10

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/polylog-mq/polylog/internal/broker/pubsub"
-	"github.com/polylog-mq/polylog/internal/lib/glob"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
@@ -169,8 +168,17 @@ func listChannels(kind pubsub.Kind) func(*session, [][]byte) {
 			s.Error("ERR unknown subcommand or wrong number of arguments for '" + cut(args[1]) + "'. Try PUBSUB HELP.")
 			return
 		}
+		text := []byte("*")
+		if len(args) == 3 {
+			text = args[2]
+		}
+		pattern, refused := compilePattern(text)
+		if refused != "" {
+			s.Error(refused)
+			return
+		}
 		channels := slices.DeleteFunc(s.server.opts.Broker.PubSub.List(), func(c pubsub.Info) bool {
-			return c.Tenant != s.tenant || c.Kind != kind || len(args) == 3 && !glob.Match(args[2], c.Name) || !s.mayOnChannel(access.Consume, c.Name)
+			return c.Tenant != s.tenant || c.Kind != kind || !pattern.Match(c.Name) || !s.mayOnChannel(access.Consume, c.Name)
 		})
 		s.Array(len(channels))
 		for _, c := range channels {

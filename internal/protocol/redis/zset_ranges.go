@@ -5,7 +5,6 @@ import (
 	"math"
 	"slices"
 
-	"github.com/polylog-mq/polylog/internal/lib/glob"
 	"github.com/polylog-mq/polylog/internal/protocol/redis/resp"
 	"github.com/polylog-mq/polylog/internal/state/item"
 )
@@ -149,7 +148,8 @@ func zscan(args [][]byte) setCall {
 	}
 	op := item.Operation{Kind: item.Scan, Range: item.Range{Offset: int64(min(cursor, math.MaxInt64)), Count: x.count}}
 	return setCall{Operation: op, reply: func(s *session, r item.Result) {
-		members := slices.DeleteFunc(r.Members, func(m item.Member) bool { return !glob.Match(x.pattern, m.Name) })
+		pattern := x.compiled()
+		members := slices.DeleteFunc(r.Members, func(m item.Member) bool { return !pattern.Match(m.Name) })
 		s.Array(2)
 		s.String(formatUint(uint64(r.N)))
 		s.Array(2 * len(members))
