@@ -64,7 +64,7 @@ var checks = []struct {
 	{"memory", func(_ context.Context, c *checkup) (string, string) {
 		status, message := checkMemoryAndBudget(c.node)
 		if used, limit := c.node.Broker().Items.ItemMemory(); limit > 0 && used >= limit-limit/10 {
-			message += fmt.Sprintf("; Redis values and DynamoDB items take %s of their %s", size(uint64(used)), size(uint64(limit)))
+			message += fmt.Sprintf("; Redis strings, sorted sets and DynamoDB items take %s of their %s", size(uint64(used)), size(uint64(limit)))
 			if status == ok {
 				status = warning
 			}

@@ -20,6 +20,8 @@ func (x *Items) registerQueries() {
 	x.node.RegisterQuery(func() shard.Query { return &mirrorQuery{items: x} })
 	x.node.RegisterQuery(func() shard.Query { return &setQuery{items: x} })
 	x.node.RegisterQuery(func() shard.Query { return &setsQuery{items: x} })
+	x.node.RegisterQuery(func() shard.Query { return &sizeQuery{setQuery: setQuery{items: x}} })
+	x.node.RegisterQuery(func() shard.Query { return &historyQuery{items: x} })
 }
 
 func keyFields(f *codec.Fields, k *item.Key) {

@@ -43,6 +43,14 @@ func (x *Items) RunOnSet(client shard.Client, k item.Key, was *item.Item, operat
 	x.writeSet(client, c, done)
 }
 
+// MeasureOnSet returns the size of the results that RunOnSet would return now, and changes nothing. It blocks only
+// if the shard is remote. Errors: item.ErrNotSet, and those of item.Members.Read and shard.Node.Query.
+func (x *Items) MeasureOnSet(k item.Key, operations []item.Operation, maxResult int64) (item.ResultSize, error) {
+	q := &sizeQuery{setQuery: setQuery{items: x, key: k, maxResult: min(max(maxResult, 0), item.MaxResultBytes), operations: operations}}
+	err := x.node.AwaitQuery(x.home(k, true), q, shard.Recent)
+	return q.size, err
+}
+
 func (x *Items) readSet(c *item.SetCommand, done func([]item.Result, error)) {
 	q := &setQuery{items: x, key: c.Key, maxResult: c.MaxResult, operations: c.Operations}
 	x.node.Query(x.home(c.Key, true), q, shard.Recent, func(err error) { done(q.results, err) })
@@ -59,19 +67,20 @@ func (x *Items) writeSet(client shard.Client, c *item.SetCommand, done func([]it
 		done(nil, err)
 		return
 	}
-	x.node.RequireLevel(setsLevel, func(err error) {
+	x.reserveMembers(home, c.Key, added, size, func(growth int64, err error) {
+		finish := func(r any, err error) {
+			x.growing.Add(-growth)
+			results, _ := r.([]item.Result)
+			done(results, err)
+		}
 		if err != nil {
-			done(nil, err)
+			finish(nil, err)
 			return
 		}
-		x.reserveMembers(home, c.Key, added, size, func(growth int64, err error) {
+		// The level comes last, so that a refused write does not prevent a downgrade.
+		x.node.RequireLevel(setsLevel, func(err error) {
 			if err == nil && x.node.Abandoned(client, began) {
 				err = shard.UnavailableError(false)
-			}
-			finish := func(r any, err error) {
-				x.growing.Add(-growth)
-				results, _ := r.([]item.Result)
-				done(results, err)
 			}
 			if err != nil {
 				finish(nil, err)
@@ -179,6 +188,26 @@ func (q *setQuery) Answer(s *shard.Shard, done func(error)) {
 	var err error
 	q.results, err = members.Read(q.operations, q.maxResult)
 	done(err)
+}
+
+// sizeQuery is a dry run of any operations, and replies only with the size of their results.
+type sizeQuery struct {
+	setQuery
+	size item.ResultSize
+}
+
+func (*sizeQuery) Kind() shard.QueryKind { return shard.QuerySortedSetSize }
+
+func (q *sizeQuery) Reply(f *codec.Fields) {
+	codec.Int(f, &q.size.Members)
+	codec.Int(f, &q.size.NameBytes)
+}
+
+func (q *sizeQuery) Answer(s *shard.Shard, done func(error)) {
+	q.setQuery.Answer(s, func(err error) {
+		q.size, q.results = item.SizeOfResults(q.results), nil
+		done(err)
+	})
 }
 
 func resultsFields(f *codec.Fields, results *[]item.Result) {

@@ -40,6 +40,14 @@ func (d *deletions) recent(name string, now time.Duration) bool {
 	return ok && now-at < recentDeletionWindow
 }
 
+// TopicsVersion returns a number that grows whenever a topic is created, changed or deleted. It is local to this node.
+func (x *Metadata) TopicsVersion() uint64 { return x.node.Topics.Version() }
+
+// DeletedSince is shard.Topics.DeletedSince, for a value of TopicsVersion.
+func (x *Metadata) DeletedSince(tenant, name string, version uint64) bool {
+	return x.node.Topics.DeletedSince(tenant, name, version)
+}
+
 // JustDeleted reports whether this node has learned within the last half second that the named
 // topic was deleted. Protocols do not auto-create such a topic: otherwise a consumer that still
 // asks for it would bring it back at once, with default settings.

@@ -51,6 +51,7 @@ func (x *Metadata) unpublishTopic(t *topic.Topic) {
 
 // publishOnly makes these topics, and no others, visible.
 func (x *Metadata) publishOnly(topics []*topic.Topic) {
+	x.node.Topics.NoteGap()
 	keep := make(map[[16]byte]bool, len(topics))
 	for _, t := range topics {
 		keep[t.UUID] = true

@@ -64,6 +64,8 @@ const (
 	QueryMirrorLog
 	QuerySortedSet
 	QuerySortedSets
+	QuerySortedSetSize
+	QueryItemHistory
 	numQueryKinds
 )
 

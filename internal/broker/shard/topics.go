@@ -5,8 +5,10 @@ import (
 	"hash/maphash"
 	"iter"
 	"slices"
+	"sync"
 	"sync/atomic"
 
+	"github.com/polylog-mq/polylog/internal/lib/tombstone"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/route"
 	"github.com/polylog-mq/polylog/internal/state/topic"
@@ -86,6 +88,9 @@ type Topics struct {
 	changes atomic.Uint64
 	sorted  atomic.Pointer[sortedTopics]
 	count   atomic.Int64
+
+	hiddenMu sync.Mutex
+	hidden   tombstone.Set[fullName] // by the version that follows their removal
 }
 
 // sortedTopics lists all topics by tenant and name, as of one version.
@@ -128,6 +133,9 @@ func (v *Topics) Hide(uuid [16]byte) {
 	if t == nil {
 		return
 	}
+	v.hiddenMu.Lock()
+	v.hidden.Add(t.fullName(), v.Version()+1) // first, for a reader that finds the name free
+	v.hiddenMu.Unlock()
 	v.byUUID.remove(uuid)
 	v.byID.remove(t.ID)
 	v.logs.remove(t)
@@ -139,6 +147,21 @@ func (v *Topics) Hide(uuid [16]byte) {
 	}
 	v.count.Add(-1)
 	v.changes.Add(1)
+}
+
+// NoteGap records that topics may have come and gone unseen, because a snapshot has replaced the catalog.
+func (v *Topics) NoteGap() {
+	v.hiddenMu.Lock()
+	defer v.hiddenMu.Unlock()
+	v.hidden.Forget(v.changes.Add(1))
+}
+
+// DeletedSince reports whether a topic of this name may have been deleted since Version returned the given value.
+// It errs only after NoteGap, or after thousands of other deletions.
+func (v *Topics) DeletedSince(tenant, name string, version uint64) bool {
+	v.hiddenMu.Lock()
+	defer v.hiddenMu.Unlock()
+	return v.hidden.Latest(fullName{TenantKey(tenant), name}) > version
 }
 
 // ByName returns the topic of this name, nil if there is none; tenant "" is the

@@ -26,7 +26,8 @@ const (
 	// copies is the factor between the size of a command or reply and the memory reserved for
 	// it. A command is copied into a batch, and a reply is copied when its buffer grows.
 	copies = 2
-	// entryOverhead is about how many bytes an entry takes in an answer beside its fields.
+	// entryOverhead is about how many bytes an entry takes in an answer beside its fields. It also
+	// bounds what a member of a sorted set takes beside its name.
 	entryOverhead = 64
 
 	// maxPolledBytes is the most bytes of commands that the poller runs at a time, and of replies

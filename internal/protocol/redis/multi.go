@@ -19,6 +19,8 @@ type transaction struct {
 	started time.Duration
 	// spoiled is set if a queued command was refused, so that EXEC fails.
 	spoiled bool
+	// removed is set once the reply holds members that may no longer be in their sorted set.
+	removed bool
 	queue   []queued
 	bytes   int
 	watched []watched
@@ -36,6 +38,35 @@ type queued struct {
 type watched struct {
 	key []byte
 	was state
+	// topics and items are the versions of all topics, and of the items in the key's shard.
+	topics, items uint64
+}
+
+// watchKey records the present state of a key. It reads the versions first, so that they miss no later change.
+func (s *session) watchKey(key []byte) (watched, error) {
+	b := s.server.opts.Broker
+	h, err := b.Items.History(s.itemKey(key))
+	if err != nil {
+		return watched{}, err
+	}
+	w := watched{key: bytes.Clone(key), topics: b.Metadata.TopicsVersion(), items: h.Now}
+	w.was, err = s.stateOf(key)
+	return w, err
+}
+
+// watchedChanged reports whether a key has changed since it was watched. A key that is absent both times has changed if
+// it has existed in between.
+func (s *session) watchedChanged(w *watched) (bool, error) {
+	if err := s.refreshKey(w.key); err != nil {
+		return false, err
+	}
+	now, err := s.stateOf(w.key)
+	if err != nil || now != w.was || now != (state{}) {
+		return now != w.was, err
+	}
+	b := s.server.opts.Broker
+	h, err := b.Items.History(s.itemKey(w.key))
+	return h.Written > w.items || b.Metadata.DeletedSince(s.tenant, string(w.key), w.topics), err
 }
 
 // state is enough of a key's state to detect a change.
@@ -110,6 +141,9 @@ func execCommand(s *session, _ [][]byte) {
 		s.Error("EXECABORT Transaction discarded because of previous errors.")
 		return
 	}
+	if s.failed(s.reserveTransaction(t.queue)) {
+		return
+	}
 	if len(t.watched) > 0 {
 		unlock, err := s.lockWatchers()
 		if s.failed(err) {
@@ -117,15 +151,12 @@ func execCommand(s *session, _ [][]byte) {
 		}
 		defer unlock()
 	}
-	for _, w := range t.watched {
-		if s.failed(s.refreshKey(w.key)) {
-			return
-		}
-		now, err := s.stateOf(w.key)
+	for i := range t.watched {
+		changed, err := s.watchedChanged(&t.watched[i])
 		if s.failed(err) {
 			return
 		}
-		if now != w.was {
+		if changed {
 			s.NullArray()
 			return
 		}
@@ -141,10 +172,12 @@ func execCommand(s *session, _ [][]byte) {
 			s.run(queue[0].command, queue[0].args)
 			queue = queue[1:]
 		}
-		_ = s.memory.Await(s.cost(0)) // the transaction runs to its end even if the client has gone
+		if !s.reserveAtOnce(0) {
+			_ = s.memory.Await(s.cost(0)) // the transaction runs to its end even if the client has gone
+		}
 	}
 	s.commit()
-	s.multi.running = false
+	s.multi.running, s.multi.removed = false, false
 }
 
 // runBriefly runs one command of a transaction after the EXEC reply has reached its size limit.
@@ -255,11 +288,11 @@ func watch(s *session, args [][]byte) {
 			s.Error("ERR too many keys are watched")
 			return
 		}
-		was, err := s.stateOf(key)
+		w, err := s.watchKey(key)
 		if s.failed(err) {
 			return
 		}
-		s.multi.watched = append(s.multi.watched, watched{bytes.Clone(key), was})
+		s.multi.watched = append(s.multi.watched, w)
 	}
 	s.ok()
 }

@@ -64,6 +64,8 @@ func (s *session) callSet(commands []queued) {
 		}
 	}
 	results, err := s.operate(key, operations)
+	size := item.SizeOfResults(results)
+	s.B = slices.Grow(s.B, replyBytes(size))
 	for i := range calls {
 		if s.answering = commands[i].command; s.refused(calls[i].refused) || s.failed(err) {
 			continue
@@ -73,7 +75,11 @@ func (s *session) callSet(commands []queued) {
 			s.popped = memberHash(key, r.Members[len(r.Members)-1].Name)
 		}
 		calls[i].reply(s, r)
-		_ = s.memory.Await(s.cost(0)) // the commands have run, even if the client has gone
+	}
+	if !s.multi.running {
+		s.memory.Resize(min(s.memory.Size(), s.cost(0)))
+	} else if size.NameBytes > 0 && slices.ContainsFunc(operations, writesSet) {
+		s.multi.removed = true
 	}
 }
 
@@ -108,30 +114,49 @@ func memberHash(key []byte, name string) uint64 {
 	return immutable.HashNumber(immutable.Hash(key)) ^ immutable.Hash(name)
 }
 
-// operate runs operations on the sorted set at a key.
-func (s *session) operate(key []byte, operations []item.Operation) (results []item.Result, err error) {
+// operate runs operations on the sorted set at a key, once there is memory for their reply.
+func (s *session) operate(key []byte, operations []item.Operation) ([]item.Result, error) {
 	if len(operations) == 0 {
 		return nil, nil
 	}
-	room := int64(max(s.maxReply()-len(s.B), 0))
-	for {
+	for outgrown := 0; ; {
 		was, err := s.sortedSet(key)
 		if err != nil {
 			return nil, err
 		}
-		if was == nil && !slices.ContainsFunc(operations, func(op item.Operation) bool { return op.Kind == item.Add }) {
-			return new(item.Members).Read(operations, room) // workers that poll an empty set cost no commit
+		// Workers that poll an empty set cost no commit, and a write that stores nothing keeps the feature level.
+		staysEmpty := was == nil && !item.Creates(operations)
+		room, reply := s.maxResult(), scoresBytes(operations)
+		if !staysEmpty || slices.ContainsFunc(operations, func(op item.Operation) bool { return op.Kind == item.Add }) {
+			if room, reply, err = s.measureResults(key, operations, outgrown); err != nil {
+				return nil, err
+			}
 		}
-		err = s.await(func(done func(error)) {
-			s.server.opts.Broker.Items.RunOnSet(s.client(), s.itemKey(key), was, operations, room, func(r []item.Result, err error) {
-				results = r
-				done(err)
-			})
-		})
-		if !errors.Is(err, item.ErrChanged) {
+		// A transaction that has started does all its writes, even if the client has gone.
+		if err := s.reserveReply(reply); err != nil && !(s.multi.running && slices.ContainsFunc(operations, writesSet)) {
+			return nil, err
+		}
+		if staysEmpty {
+			return new(item.Members).Read(operations, s.maxResult())
+		}
+		results, err := s.runOperations(key, was, operations, room)
+		if errors.Is(err, item.ErrResultTooLarge) && room < s.maxResult() {
+			outgrown++
+		} else if !errors.Is(err, item.ErrChanged) {
 			return results, err
 		}
 	}
+}
+
+// runOperations calls items.Items.RunOnSet, and waits for its results.
+func (s *session) runOperations(key []byte, was *item.Item, operations []item.Operation, room int64) (results []item.Result, err error) {
+	err = s.await(func(done func(error)) {
+		s.server.opts.Broker.Items.RunOnSet(s.client(), s.itemKey(key), was, operations, room, func(r []item.Result, err error) {
+			results = r
+			done(err)
+		})
+	})
+	return results, err
 }
 
 // sortedSet returns the sorted set at a key, nil if the key is free, and item.ErrNotSet if it holds another type.

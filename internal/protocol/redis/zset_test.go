@@ -127,7 +127,7 @@ func TestSecondPermissionsOfSortedSets(t *testing.T) {
 	}
 }
 
-// Below feature level 2 no set is created, but workers can poll.
+// Below feature level 2 no set is created, but commands that store nothing work.
 func TestSortedSetsWaitForTheUpgrade(t *testing.T) {
 	fs := &oldFormat{FS: vfs.NewMem()}
 	b, end := openBroker(t, fs)
@@ -137,6 +137,11 @@ func TestSortedSetsWaitForTheUpgrade(t *testing.T) {
 	c := dial(t, address)
 	c.expect(":0", "ZCOUNT", "z", "0", "inf")
 	c.expect("*0", "ZPOPMIN", "z")
+	c.expect(":0", "ZADD", "z", "XX", "1", "a")
+	c.do("MULTI")
+	c.do("ZADD", "z", "1", "a")
+	c.do("ZREM", "z", "a")
+	c.expect("*2 :1 :1", "EXEC")
 	if got := c.do("ZADD", "z", "1", "a"); !strings.Contains(got, "finish-upgrade") {
 		t.Errorf("ZADD is answered with %s", got)
 	}

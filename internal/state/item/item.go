@@ -9,6 +9,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/deadline"
 	"github.com/polylog-mq/polylog/internal/lib/immutable"
 	"github.com/polylog-mq/polylog/internal/lib/page"
+	"github.com/polylog-mq/polylog/internal/lib/tombstone"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
@@ -91,6 +92,8 @@ type State struct {
 	last   uint64 // the last version assigned
 	pages  *page.Set[Key]
 
+	removed tombstone.Set[Key] // for History; neither replicated nor read by any command
+
 	sets        map[Key]*Members // of the items that are sorted sets
 	memberPages *page.Set[memberKey]
 	restoring   map[Key][]*stored
@@ -112,6 +115,25 @@ func (s *State) Get(k Key) *Item {
 		return e.Item
 	}
 	return nil
+}
+
+// History shows whether a key was written between two moments, even if its item is gone: it was if the later Written
+// exceeds the earlier Now. The two may come from different replicas.
+type History struct {
+	// Now is the last version that the shard has assigned.
+	Now uint64
+	// Written is at least every version that the key has had. It is too high after a restore, and after thousands
+	// of other keys were removed.
+	Written uint64
+}
+
+// History returns the history of a key.
+func (s *State) History(k Key) History {
+	h := History{Now: s.last, Written: s.removed.Latest(k)}
+	if e := s.find(k); e != nil {
+		h.Written = max(h.Written, e.Version&^copyVersion)
+	}
+	return h
 }
 
 // Each calls visit for each item of a table, in no order, including expired items.
@@ -301,6 +323,7 @@ func (s *State) remove(e *entry) {
 		return
 	}
 	s.pages.Touch(e.key)
+	s.removed.Add(e.key, e.Version&^copyVersion)
 	s.dropMembers(e.key)
 	s.uncount(e)
 	t := e.key.table()
@@ -387,6 +410,7 @@ func (s *State) RestorePage(key, value []byte) error {
 	}
 	if k == (Key{}) {
 		s.last = r.Uvarint(math.MaxUint64)
+		s.removed.Forget(s.last)
 	} else {
 		x := &Item{Version: r.Uvarint(math.MaxUint64), Ends: record.LogTime(r.Varint(0, math.MaxInt64))}
 		x.Value = append([]byte{}, r.Bytes(MaxValue)...)

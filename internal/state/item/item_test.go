@@ -114,3 +114,20 @@ func TestCopies(t *testing.T) {
 		t.Errorf("a client's write gives %+v and %v", i, err)
 	}
 }
+
+func TestHistoryOutlivesARestore(t *testing.T) {
+	s, k := New(), Key{Table: "t", Name: "k"}
+	before := s.History(k)
+	x, err := s.Apply(1, &Put{Key: k})
+	if err == nil {
+		_, err = s.Apply(1, &Put{Key: k, Was: x.Version, Delete: true})
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	for what, s := range map[string]*State{"running": s, "restored": restart(t, s, map[string]string{})} {
+		if h := s.History(k); h.Written <= before.Now || h.Written > h.Now {
+			t.Errorf("%s: %+v, after %+v", what, h, before)
+		}
+	}
+}

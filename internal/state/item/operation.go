@@ -98,6 +98,37 @@ type Result struct {
 	Members []Member
 }
 
+// ResultSize counts the members in results, and the bytes of their names.
+type ResultSize struct{ Members, NameBytes int64 }
+
+// SizeOfResults returns the size of results.
+func SizeOfResults(results []Result) (size ResultSize) {
+	for _, r := range results {
+		size.Members += int64(len(r.Members))
+		for _, m := range r.Members {
+			size.NameBytes += int64(len(m.Name))
+		}
+	}
+	return size
+}
+
+// Bytes returns the sum of Member.Size.
+func (s ResultSize) Bytes() int64 { return s.Members*Overhead + s.NameBytes }
+
+// Creates reports whether operations on a missing set leave any member in it.
+func Creates(operations []Operation) bool {
+	adds := func(op Operation) bool { return op.Kind == Add && op.Flags&OnlyExisting == 0 }
+	if n := len(operations); n > 0 && adds(operations[n-1]) {
+		return true
+	}
+	if !slices.ContainsFunc(operations, adds) {
+		return false
+	}
+	d := draft{room: MaxResultBytes}
+	_, err := d.runAll(operations)
+	return err == nil && d.len() > 0
+}
+
 // draft is a set during the operations of one command, which take effect together or not at all.
 type draft struct {
 	Members
@@ -106,8 +137,8 @@ type draft struct {
 	copied  bool  // a mirror is writing, whose source may hold members that were put back
 }
 
-// Read runs operations that do not write. maxResult bounds the sum of Member.Size over the results.
-// Errors: ErrResultTooLarge.
+// Read returns the results of operations, and discards their writes. maxResult bounds the sum of Member.Size over
+// the results. Errors: ErrResultTooLarge, ErrSetFull.
 func (m *Members) Read(operations []Operation, maxResult int64) ([]Result, error) {
 	d := draft{Members: *m, room: maxResult}
 	return d.runAll(operations)

@@ -48,13 +48,16 @@ type node struct {
 // The method or returns n.target if it is set, and otherwise the usual name.
 func (n *node) or(usual string) string { return cmp.Or(n.target, usual) }
 
-func start(t *testing.T) *node {
+func start(t *testing.T, adjust ...func(*config.Config)) *node {
 	t.Helper()
 	const free = "127.0.0.1:0"
 	c := config.Default()
 	c.ListenOn(free)
 	c.Cluster.Listen = free
 	c.Data.Dir, c.Data.Shards, c.Log.AuditFile = "data", 2, filepath.Join(t.TempDir(), "audit.json")
+	for _, f := range adjust {
+		f(&c)
+	}
 	s, err := server.Start(t.Context(), server.Options{Config: c, Logger: testlog.New(t), FS: vfs.NewMem(), Embedded: true})
 	if err != nil {
 		t.Fatal(err)

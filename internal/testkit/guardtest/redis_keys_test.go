@@ -1,8 +1,11 @@
 package guardtest
 
 import (
+	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/polylog-mq/polylog/internal/server/config"
 )
 
 // wantAnswers runs Redis commands and checks their responses. Its arguments alternate between a
@@ -79,6 +82,18 @@ func TestOperatorsSeeSortedSets(t *testing.T) {
 		if got := n.askHTTP(route, ""); !strings.Contains(compact.Replace(got), compact.Replace(want)) {
 			t.Errorf("%s: got %.300q, want %q", route, got, want)
 		}
+	}
+}
+
+// Strings share their memory with sorted sets, so they can bring a small set near a refusal.
+func TestFillRatioFollowsTheNearerLimit(t *testing.T) {
+	n := start(t, func(c *config.Config) { c.Memory.RefuseAbove = "4GiB" })
+	n.wantAnswers("ZADD due 1 a", ":1", "SET text "+strings.Repeat("x", 10_000), "+OK")
+	used, limit := n.Broker().Items.ItemMemory()
+	_, rest, _ := strings.Cut(n.askHTTP("GET /metrics", ""), "\npolylog_redis_sorted_set_fill_ratio ")
+	var got float64
+	if _, err := fmt.Sscan(rest, &got); err != nil || got != float64(used)/float64(limit) {
+		t.Errorf("the ratio is %v (%v), with %d of %d bytes used", got, err, used, limit)
 	}
 }
 

@@ -130,7 +130,11 @@ func writeResources(s *scrape) {
 	sets, members, largest := s.broker.Items.LocalSets()
 	s.one(gauge, "polylog_redis_sorted_sets", "Sorted sets in this node's replicas.", float64(sets))
 	s.one(gauge, "polylog_redis_sorted_set_members", "Members of the sorted sets in this node's replicas.", float64(members))
-	s.one(gauge, "polylog_redis_sorted_set_fill_ratio", "Size of the largest sorted set here, as a fraction of the limit; at 1 new members are refused.", float64(largest)/item.MaxSetBytes)
+	fill := float64(largest) / item.MaxSetBytes
+	if itemLimit > 0 {
+		fill = max(fill, float64(items)/float64(itemLimit))
+	}
+	s.one(gauge, "polylog_redis_sorted_set_fill_ratio", "Size of the largest sorted set here, or memory of all Redis values and DynamoDB items, whichever is nearer its limit; at 1 new members are refused.", fill)
 	writeBudget(s)
 	s.one(gauge, "polylog_rewrite_debt_ratio", "Files that wait to be rewritten, as a fraction of the limit; at 1 producers are throttled.", h.Debt)
 }
