@@ -451,24 +451,23 @@ func (m *machine) whenAllSettled(topics []*topic.Topic, done func(error)) {
 
 // bind adds or removes a binding, unless its queue is exclusive to another session. Any
 // goroutine may call it.
-func (m *machine) bind(client shard.Client, cmd route.Command, x *Binding, by uint64, done func(error)) {
+func (m *machine) bind(client shard.Client, cmd route.Command, x *Binding, by uint64, done func(routeResult, error)) {
 	tenant, name := shard.TenantKey(x.Tenant), x.Destination
 	m.changeBarrier(client, func(err error) {
+		proposed, guarded := m.forSubscription(cmd, x)
 		if err == nil {
-			err = m.meta.CopyRefusal(client, cmd)
+			err = m.meta.CopyRefusal(client, guarded)
+		}
+		if t := m.catalog.Lookup(tenant, name); err == nil && !x.ToExchange && t != nil {
+			err = definitionOf(t).MayUse(m.meta.owner(by), tenant, name)
 		}
 		if err != nil {
-			done(err)
+			done(routeResult{}, err)
 			return
 		}
-		if t := m.catalog.Lookup(tenant, name); !x.ToExchange && t != nil {
-			if err := definitionOf(t).MayUse(m.meta.owner(by), tenant, name); err != nil {
-				done(err)
-				return
-			}
-		}
-		m.Proposer().Propose(client, shard.KindRoute, cmd.AppendTo(nil), func(_ any, err error) {
-			m.awaitReplicas(func() { done(wrapLimitError(err)) })
+		m.Proposer().Propose(client, shard.KindRoute, proposed.AppendTo(nil), func(result any, err error) {
+			r, _ := result.(routeResult)
+			m.awaitReplicas(func() { done(r, wrapLimitError(err)) })
 		})
 	})
 }

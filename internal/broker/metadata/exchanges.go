@@ -25,6 +25,13 @@ type ExchangeSpec struct {
 	Arguments route.Table
 }
 
+func (s *ExchangeSpec) declaration() *route.DeclareExchange {
+	return &route.DeclareExchange{
+		Tenant: shard.TenantKey(s.Tenant), Name: s.Name, Type: s.Type,
+		Durable: s.Durable, AutoDelete: s.AutoDelete, Internal: s.Internal, Arguments: s.Arguments,
+	}
+}
+
 // defaultExchange is every tenant's default exchange, to which each queue is bound by its name.
 var defaultExchange = &Exchange{Type: route.Direct.String(), Kind: route.Direct, Durable: true}
 
@@ -34,11 +41,8 @@ var defaultExchange = &Exchange{Type: route.Direct.String(), Kind: route.Direct,
 // begin with "amq.", and the default exchange), ErrPolicy. Arguments that are attributes of an SNS
 // topic are checked and compared as by CreateSNSTopic.
 func (x *Metadata) DeclareExchange(client shard.Client, s *ExchangeSpec, done func(created bool, err error)) {
-	cmd := &route.DeclareExchange{
-		Tenant: shard.TenantKey(s.Tenant), Name: s.Name, Type: s.Type,
-		Durable: s.Durable, AutoDelete: s.AutoDelete, Internal: s.Internal,
-		Home: x.transientOwner(), Arguments: s.Arguments,
-	}
+	cmd := s.declaration()
+	cmd.Home = x.transientOwner()
 	if len(s.Arguments.SNSAttributes()) > 0 {
 		x.declareSNSTopic(client, cmd, done)
 		return
@@ -75,7 +79,8 @@ func (x *Metadata) Exchanges(tenant string) iter.Seq[*Exchange] {
 }
 
 // Binding says that messages of an exchange go to a queue or to another
-// exchange. Two bindings are the same if all of their fields are.
+// exchange. Two bindings are the same if all of their fields are, apart from the attributes of an
+// SNS subscription.
 type Binding struct {
 	Tenant, Source, Destination string
 	// ToExchange means that Destination is an exchange; otherwise it is a queue, or a topic
@@ -101,6 +106,17 @@ func (x *Binding) ends() route.Ends {
 // mirrored queue, which no client can delete: ErrMirrored. Arguments that are attributes of an SNS
 // subscription are checked and compared as by Subscribe.
 func (x *Metadata) Bind(client shard.Client, b *Binding, by uint64, done func(err error)) {
+	x.bindAs(client, b, by, false, done)
+}
+
+// ImportBinding is Bind for a definition that describes a binding completely: the error also wraps
+// ErrNotEquivalent if an existing SNS subscription has attributes that b lacks.
+func (x *Metadata) ImportBinding(client shard.Client, b *Binding, done func(err error)) {
+	x.bindAs(client, b, 0, true, done)
+}
+
+// bindAs is ImportBinding if exactly is set, and otherwise Bind.
+func (x *Metadata) bindAs(client shard.Client, b *Binding, by uint64, exactly bool, done func(err error)) {
 	if t := x.TopicOf(b.Tenant, b.Destination); b.ToExchange || t == nil || !t.Mirror.Phase.Closed() {
 		if err := x.bindingRefusal(client, b); err != nil {
 			done(err)
@@ -108,10 +124,15 @@ func (x *Metadata) Bind(client shard.Client, b *Binding, by uint64, done func(er
 		}
 	}
 	if len(b.Arguments.SNSAttributes()) > 0 {
-		x.subscribe(client, b, by, done)
+		x.bindWithAttributes(client, b, by, exactly, done)
 		return
 	}
-	x.machine.bind(client, &route.Bind{Ends: b.ends()}, b, by, done)
+	x.machine.bind(client, &route.Bind{Ends: b.ends()}, b, by, func(r routeResult, err error) {
+		if err == nil && exactly && r.Binding != nil {
+			err = sameSubscription(subscriptionRules.complete(nil), r.Binding)
+		}
+		done(err)
+	})
 }
 
 // Unbind removes a binding; a missing one is not an error. Errors as for Bind.
@@ -120,7 +141,7 @@ func (x *Metadata) Unbind(client shard.Client, b *Binding, by uint64, done func(
 		done(err)
 		return
 	}
-	x.machine.bind(client, &route.Unbind{Ends: b.ends()}, b, by, done)
+	x.machine.bind(client, &route.Unbind{Ends: b.ends()}, b, by, func(_ routeResult, err error) { done(err) })
 }
 
 // Bindings calls done with a tenant's bindings, in creation order, without the implicit ones of

@@ -113,6 +113,23 @@ func (rules attributeRules) parse(given map[string]string) (map[string]string, e
 	return parsed, nil
 }
 
+// checkSize returns nil if the arguments of a topic or a subscription can be stored.
+func checkSize(arguments route.Table) error {
+	if len(arguments) > route.MaxTableLen {
+		return invalidSNS("Attributes: together they are longer than %d bytes", route.MaxTableLen)
+	}
+	return nil
+}
+
+// complete returns a copy of parsed attributes in which each missing one asks for its default.
+func (rules attributeRules) complete(asked map[string]string) map[string]string {
+	all := make(map[string]string, len(rules))
+	for name := range rules {
+		all[name] = asked[name]
+	}
+	return all
+}
+
 // differing returns the first of the parsed attributes that has another value in the arguments, or
 // "". Attributes that were not asked for may have any value.
 func (rules attributeRules) differing(asked map[string]string, arguments route.Table) string {

@@ -17,27 +17,19 @@ func (x *Metadata) CompareSNSTopic(s *SNSTopicSpec) (exists bool, err error) {
 
 // CompareSNSExchange is CompareSNSTopic for a topic that is described as an exchange.
 func (x *Metadata) CompareSNSExchange(s *ExchangeSpec) (exists bool, err error) {
-	asked, err := checkSNSDeclaration(&route.DeclareExchange{
-		Name: s.Name, Type: s.Type, Durable: s.Durable, AutoDelete: s.AutoDelete, Internal: s.Internal, Arguments: s.Arguments,
-	})
+	asked, err := checkSNSDeclaration(s.declaration())
 	old := x.Exchange(s.Tenant, s.Name)
-	switch {
-	case err != nil || old == nil:
+	if err != nil || old == nil {
 		return false, err
-	case asSNSTopic(old) == nil:
-		return true, &snsError{"an exchange that is not an SNS topic has this name", route.ErrNotEquivalent}
 	}
 	return true, sameTopic(asked, old)
 }
 
 // CompareSubscription reports whether a queue is subscribed to a topic.
 func (x *Metadata) CompareSubscription(tenant, topic, queue string, attributes map[string]string) (exists bool, err error) {
-	asked, err := subscriptionRules.parse(attributes)
+	asked, err := parseSubscription(attributes)
 	if err != nil {
 		return false, err
-	}
-	if _, err := route.CompileFilter(asked[route.FilterPolicy], asked[route.FilterPolicyScope]); err != nil {
-		return false, invalidSNS("%v", err)
 	}
 	if t := x.SNSTopic(tenant, topic); t != nil {
 		for _, s := range x.Subscriptions(t) {
@@ -47,4 +39,32 @@ func (x *Metadata) CompareSubscription(tenant, topic, queue string, attributes m
 		}
 	}
 	return false, nil
+}
+
+// CompareSNSBinding is CompareSubscription for a subscription that is described as a binding. It
+// compares as ImportBinding does.
+func (x *Metadata) CompareSNSBinding(b *Binding) (exists bool, err error) {
+	asked, err := parseSubscription(b.Arguments.SNSAttributes())
+	t, to := x.SNSTopic(b.Tenant, b.Source), x.TopicOf(b.Tenant, b.Destination)
+	if err != nil || t == nil || to == nil {
+		return false, err
+	}
+	bindings := x.node.Routes.Snapshot().BindingsFrom(t.ID)
+	old := route.FindSubscription(bindings.All(), &route.Binding{Source: t.ID, Dest: route.Dest{Topic: to.ID}, Key: b.Key, Arguments: b.Arguments})
+	if old == nil {
+		return false, nil
+	}
+	return true, sameSubscription(subscriptionRules.complete(asked), old)
+}
+
+// parseSubscription parses a subscription's attributes, and also checks its filter policy.
+func parseSubscription(attributes map[string]string) (map[string]string, error) {
+	asked, err := subscriptionRules.parse(attributes)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := route.CompileFilter(asked[route.FilterPolicy], asked[route.FilterPolicyScope]); err != nil {
+		return nil, invalidSNS("%v", err)
+	}
+	return asked, nil
 }

@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"maps"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/state/lease"
+	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/route"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
@@ -64,7 +66,7 @@ func (x *Metadata) Subscription(t *SNSTopic, id string) *Subscription {
 	return nil
 }
 
-// Subscribe subscribes a queue of the topic's tenant. Delivery is wrapped unless the attributes,
+// Subscribe subscribes an SQS queue of the topic's tenant. Delivery is wrapped unless the attributes,
 // which have Amazon's names, say otherwise. An existing subscription stays as it is, and must have
 // the given attributes, or the error wraps ErrNotEquivalent. Other errors: ErrUnknownExchange,
 // ErrUnknownQueue, ErrInvalidArgument, ErrLocked, ErrPolicy, ErrUpgradeUnfinished.
@@ -76,42 +78,83 @@ func (x *Metadata) Subscribe(client shard.Client, t *SNSTopic, queue string, att
 	}
 	all := maps.Clone(asked)
 	all[route.RawMessageDelivery] = cmp.Or(all[route.RawMessageDelivery], "false")
-	x.proposeBuilt(client, func() (route.Command, error) {
-		e := route.Ends{Tenant: t.Tenant, Source: t.Name, Destination: queue, Arguments: route.Table(nil).WithSNSAttributes(all)}
-		to := x.machine.routes.BindingsTo(route.Dest{Topic: x.machine.TopicID(t.Tenant, queue)})
-		for b := range to.All() {
+	e := route.Ends{Tenant: t.Tenant, Source: t.Name, Destination: queue, Arguments: route.Table(nil).WithSNSAttributes(all)}
+	x.subscribe(client, &e, 0, func() (*route.Binding, error) {
+		to := x.machine.catalog.Lookup(t.Tenant, queue) // subscribe has checked that it exists
+		if !definitionOf(to).UsableBySQS() {
+			return nil, invalidSNS("Endpoint: %.300q is a stream or a transient queue, which SQS does not serve; bind it through AMQP", queue)
+		}
+		bindings := x.machine.routes.BindingsTo(route.Dest{Topic: to.ID})
+		for b := range bindings.All() {
 			if b.Source == t.ID { // a second binding with another key would deliver what the first filters out
-				e.Key = b.Key
-				break
+				return b, nil
 			}
 		}
-		return &route.Subscribe{Ends: e}, x.checkSubscription(&e, nil, 0)
-	}, func(r routeResult, err error) {
+		return x.machine.routes.CheckSubscribe(&e, x.machine)
+	}, func(b *route.Binding, err error) {
 		if err == nil {
-			err = sameSubscription(asked, r.Binding)
+			err = sameSubscription(asked, b)
 		}
 		if err != nil {
 			done(nil, err)
 			return
 		}
-		done(new(newSubscription(t, queue, r.Binding, 0)), nil)
+		done(new(newSubscription(t, queue, b, 0)), nil)
 	})
 }
 
-// subscribe is Bind for a binding with SNS attributes.
-func (x *Metadata) subscribe(client shard.Client, b *Binding, by uint64, done func(error)) {
+// subscribe checks a subscription, and creates it unless find returns a binding or an error. find runs
+// on the group's loop. done gets the existing or the new binding.
+func (x *Metadata) subscribe(client shard.Client, e *route.Ends, by uint64, find func() (*route.Binding, error), done func(*route.Binding, error)) {
+	var existing *route.Binding
+	x.proposeBuilt(client, func() (cmd route.Command, err error) {
+		if err = x.checkSubscription(e, nil, by); err == nil {
+			existing, err = find()
+		}
+		if existing == nil {
+			cmd = &route.Subscribe{Ends: *e}
+		}
+		return cmd, wrapLimitError(err)
+	}, func(r routeResult, err error) { done(cmp.Or(r.Binding, existing), err) })
+}
+
+// bindWithAttributes is Bind for a binding with SNS attributes. See bindAs for exactly.
+func (x *Metadata) bindWithAttributes(client shard.Client, b *Binding, by uint64, exactly bool, done func(error)) {
 	asked, err := subscriptionRules.parse(b.Arguments.SNSAttributes())
 	if err != nil {
 		done(err)
 		return
 	}
-	cmd := &route.Subscribe{Ends: b.ends()}
-	x.proposeBuilt(client, func() (route.Command, error) { return cmd, x.checkSubscription(&cmd.Ends, nil, by) }, func(r routeResult, err error) {
+	if exactly {
+		asked = subscriptionRules.complete(asked)
+	}
+	e := b.ends()
+	find := func() (*route.Binding, error) { return x.machine.routes.CheckSubscribe(&e, x.machine) }
+	x.subscribe(client, &e, by, find, func(found *route.Binding, err error) {
 		if err == nil {
-			err = sameSubscription(asked, r.Binding)
+			err = sameSubscription(asked, found)
 		}
 		done(err)
 	})
+}
+
+// forSubscription returns the command to propose for a Bind or an Unbind, and the one that the guard
+// of copies must check. The released commands compare all arguments, so they would miss a subscription
+// whose attributes have been changed. Only the group's loop calls it.
+func (m *machine) forSubscription(cmd route.Command, b *Binding) (proposed, guarded route.Command) {
+	e := b.ends()
+	if e.ToExchange || m.meta.node.FeatureLevel() < member.Level2 || asSNSTopic(m.routes.Snapshot().Exchange(e.Tenant, e.Source)) == nil {
+		return cmd, cmd
+	}
+	if _, binds := cmd.(*route.Bind); binds {
+		return &route.Subscribe{Ends: e}, cmd
+	}
+	old, _ := m.routes.CheckSubscribe(&e, m) // applying cmd reports a missing queue
+	if old == nil {
+		return cmd, cmd
+	}
+	e.Arguments = old.Arguments
+	return &route.DeleteBinding{Number: old.Number}, &route.Unbind{Ends: e}
 }
 
 func sameSubscription(asked map[string]string, b *route.Binding) error {
@@ -139,6 +182,9 @@ func (x *Metadata) checkSubscription(e *route.Ends, old *route.Binding, by uint6
 	}
 	if s, err := lease.DecodeSettings(to.Lease); err == nil && s.Grouped && !source.FIFO && old == nil {
 		return invalidSNS("Invalid parameter: Endpoint Reason: FIFO SQS Queues can not be subscribed to standard SNS topics")
+	}
+	if err := checkSize(e.Arguments); err != nil {
+		return err
 	}
 	filter, err := route.CompileFilter(e.Arguments.SNSAttribute(route.FilterPolicy), e.Arguments.SNSAttribute(route.FilterPolicyScope))
 	if err != nil {
@@ -189,9 +235,29 @@ func (x *Metadata) AlterSubscription(client shard.Client, s *Subscription, attri
 			return nil, err
 		}
 		all := (&Subscription{binding: b}).Attributes()
+		before := b.Arguments.WithSNSAttributes(all)
 		maps.Copy(all, changed)
-		e.Arguments = b.Arguments.WithSNSAttributes(all)
+		if e.Arguments = b.Arguments.WithSNSAttributes(all); bytes.Equal(e.Arguments, before) {
+			return nil, nil //nolint:nilnil // no command is no error
+		}
 		return &route.AlterBinding{Number: b.Number, Was: b.Arguments, Arguments: e.Arguments}, x.checkSubscription(&e, b, 0)
+	}, done)
+}
+
+// CopySubscription gives an existing subscription the SNS attributes in the arguments of b and no
+// others. It is for mirrors. Errors are those of AlterSubscription.
+func (x *Metadata) CopySubscription(b *Binding, done func(error)) {
+	if _, err := subscriptionRules.parse(b.Arguments.SNSAttributes()); err != nil {
+		done(err)
+		return
+	}
+	x.alterRoute(shard.NoClient, func() (route.Command, error) {
+		e := b.ends()
+		old, err := x.machine.routes.CheckSubscribe(&e, x.machine)
+		if old == nil {
+			return nil, cmp.Or(err, route.ErrUnknownBinding)
+		}
+		return &route.AlterBinding{Number: old.Number, Was: old.Arguments, Arguments: e.Arguments}, x.checkSubscription(&e, old, 0)
 	}, done)
 }
 

@@ -156,30 +156,37 @@ func checkFIFOAttributes(all map[string]string, fifo bool) error {
 	return nil
 }
 
-// declareSNSTopic checks and proposes a declaration. It waits for feature level 2 because older
-// nodes would ignore the attributes.
+// declareSNSTopic checks and proposes a declaration. A new topic waits for feature level 2 because
+// older nodes would ignore the attributes.
 func (x *Metadata) declareSNSTopic(client shard.Client, cmd *route.DeclareExchange, done func(created bool, err error)) {
 	asked, err := checkSNSDeclaration(cmd)
 	if err != nil {
 		done(false, err)
 		return
 	}
-	x.node.RequireLevel(member.Level2, func(err error) {
-		if err != nil {
-			done(false, err)
-			return
+	x.proposeBuilt(client, func() (route.Command, error) {
+		r, err := x.machine.routes.CheckDeclare(cmd)
+		switch {
+		case err != nil:
+			return nil, wrapLimitError(err)
+		case r.Created:
+			return cmd, nil
 		}
-		x.machine.proposeRoute(client, cmd, func(r routeResult, err error) {
-			if err == nil && !r.Created {
-				err = sameTopic(asked, r.Exchange)
-			}
-			done(r.Created, err)
-		})
+		return nil, sameTopic(asked, r.Exchange)
+	}, func(r routeResult, err error) {
+		if err == nil && r.Exchange != nil && !r.Created { // a concurrent declaration came first
+			err = sameTopic(asked, r.Exchange)
+		}
+		done(r.Created, err)
 	})
 }
 
-// sameTopic returns nil if an existing exchange has the attributes and tags that were asked for.
+// sameTopic returns nil if an existing exchange is a topic with the attributes and tags that were
+// asked for.
 func sameTopic(asked map[string]string, x *Exchange) error {
+	if asSNSTopic(x) == nil {
+		return &snsError{"Name: an AMQP exchange that is no topic has this name; delete it, or choose another name", route.ErrNotEquivalent}
+	}
 	switch name := topicRules.differing(asked, x.Arguments); name {
 	case "":
 		return nil
@@ -202,8 +209,38 @@ func (x *Metadata) AlterSNSTopic(client shard.Client, t *SNSTopic, c *SNSTopicCh
 			return nil, err
 		}
 		all, err := c.appliedTo(&SNSTopic{now})
-		return &route.AlterExchange{ID: t.ID, Was: now.Arguments, Arguments: now.Arguments.WithSNSAttributes(all)}, err
+		if err != nil {
+			return nil, err
+		}
+		return alterExchange(now, now.Arguments.WithSNSAttributes(all))
 	}, done)
+}
+
+// CopySNSTopic gives an existing exchange the SNS attributes in the arguments of s and no others, and
+// keeps its bindings. It is for mirrors, whose source has allowed the change. Errors:
+// ErrUnknownExchange, ErrInvalidArgument, ErrUpgradeUnfinished.
+func (x *Metadata) CopySNSTopic(s *ExchangeSpec, done func(error)) {
+	x.alterRoute(shard.NoClient, func() (route.Command, error) {
+		now := x.machine.routes.Snapshot().Exchange(shard.TenantKey(s.Tenant), s.Name)
+		if now == nil {
+			return nil, &route.NotFoundError{What: "exchange", Name: s.Name, Tenant: shard.TenantKey(s.Tenant)}
+		}
+		all := s.Arguments.SNSAttributes()
+		if len(all) > 0 {
+			if _, err := checkSNSDeclaration(s.declaration()); err != nil {
+				return nil, err
+			}
+		}
+		return alterExchange(now, now.Arguments.WithSNSAttributes(all))
+	}, done)
+}
+
+// alterExchange returns the command that gives an exchange the arguments, or nil if it has them.
+func alterExchange(now *Exchange, arguments route.Table) (cmd route.Command, err error) {
+	if !maps.Equal(arguments.SNSAttributes(), now.Arguments.SNSAttributes()) {
+		cmd, err = &route.AlterExchange{ID: now.ID, Was: now.Arguments, Arguments: arguments}, checkSize(arguments)
+	}
+	return cmd, err
 }
 
 // appliedTo returns all attributes that the topic has after the change.
@@ -216,6 +253,9 @@ func (c *SNSTopicChange) appliedTo(t *SNSTopic) (map[string]string, error) {
 		return nil, invalidSNS("%s: it cannot be changed after the topic is created", route.FIFOTopic)
 	}
 	all, tags := t.Attributes(), t.Tags()
+	if value, ok := changed[route.FIFOThroughputScope]; ok && value != route.ScopeMessageGroup && all[route.FIFOThroughputScope] == route.ScopeMessageGroup {
+		return nil, invalidSNS("%s: it cannot be changed back from %s", route.FIFOThroughputScope, route.ScopeMessageGroup)
+	}
 	maps.Copy(all, changed)
 	maps.Copy(tags, c.Tags)
 	for _, key := range c.Untag {
@@ -235,7 +275,8 @@ func (x *Metadata) DeleteSNSTopic(client shard.Client, t *SNSTopic, done func(er
 }
 
 // alterRoute proposes the command of feature level 2 that build returns. build runs on the group's
-// loop, and again if the arguments that it read have changed before the command is applied.
+// loop, and again if the arguments that it read have changed before the command is applied. It
+// returns no command if there is nothing to change.
 func (x *Metadata) alterRoute(client shard.Client, build func() (route.Command, error), done func(error)) {
 	x.proposeBuilt(client, build, func(_ routeResult, err error) {
 		if errors.Is(err, route.ErrStale) {
@@ -246,27 +287,39 @@ func (x *Metadata) alterRoute(client shard.Client, build func() (route.Command, 
 	})
 }
 
-// proposeBuilt is alterRoute without the retry.
+// proposeBuilt is alterRoute without the retry. Without a command, done gets an empty result.
 func (x *Metadata) proposeBuilt(client shard.Client, build func() (route.Command, error), done func(routeResult, error)) {
+	x.proposeAtLevel(client, x.node.FeatureLevel() >= member.Level2, build, done)
+}
+
+// proposeAtLevel is proposeBuilt, given whether feature level 2 is reached. Raising the level ends the
+// way back to the previous version, so only a command that has passed its checks does that. The
+// command is then built again.
+func (x *Metadata) proposeAtLevel(client shard.Client, reached bool, build func() (route.Command, error), done func(routeResult, error)) {
 	m := x.machine
-	x.node.RequireLevel(member.Level2, func(err error) {
-		if err != nil {
-			done(routeResult{}, err)
-			return
+	m.changeBarrier(client, func(err error) {
+		var cmd route.Command
+		if err == nil {
+			cmd, err = build()
 		}
-		m.changeBarrier(client, func(err error) {
-			var cmd route.Command
-			if err == nil {
-				cmd, err = build()
-			}
-			if err != nil {
-				done(routeResult{}, err)
-				return
-			}
+		switch {
+		case err != nil:
+			done(routeResult{}, err)
+		case cmd == nil: // a concurrent request may have made the change, and not be answered yet
+			m.awaitReplicas(func() { done(routeResult{}, nil) })
+		case !reached:
+			x.node.RequireLevel(member.Level2, func(err error) {
+				if err != nil {
+					done(routeResult{}, err)
+					return
+				}
+				x.proposeAtLevel(client, true, build, done)
+			})
+		default:
 			m.Proposer().Propose(client, shard.KindRoute, cmd.AppendTo(nil), func(result any, err error) {
 				r, _ := result.(routeResult)
 				m.awaitReplicas(func() { done(r, wrapLimitError(err)) })
 			})
-		})
+		}
 	})
 }

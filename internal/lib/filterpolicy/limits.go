@@ -2,10 +2,9 @@ package filterpolicy
 
 // Amazon's limits on a policy.
 const (
-	maxSize         = 256 << 10 // bytes
-	maxKeys         = 5         // distinct keys that have values
-	maxCombinations = 150       // see alternative.combinations
-	maxWildcards    = 3         // in one pattern
+	maxKeys         = 5   // distinct keys that have values
+	maxCombinations = 150 // see alternative.combinations
+	maxWildcards    = 3   // in one pattern
 	maxNumber       = 1_000_000_000
 )
 

@@ -45,13 +45,11 @@ type leaf struct {
 }
 
 // Compile checks and compiles a policy, and does not keep the slice. An error's text is what
-// Amazon's answer has after "Invalid parameter: ".
+// Amazon's answer has after "Invalid parameter: ". The caller bounds the policy's size.
 func Compile(policy []byte, scope Scope) (*Policy, error) {
 	switch {
 	case scope > Body:
 		return nil, errors.New("FilterPolicyScope: must be MessageAttributes or MessageBody")
-	case len(policy) > maxSize:
-		return nil, invalid("must be at most %d bytes long in UTF-8 encoding", maxSize)
 	case !utf8.Valid(policy):
 		return nil, invalid("failed to parse JSON: the text is not UTF-8")
 	}

@@ -104,7 +104,6 @@ func TestRefusals(t *testing.T) {
 		{`{"a":` + numbers(151) + `}`, "too complex"}, {`{"a":{"b":` + numbers(76) + `}}`, "too complex"},
 		{`{"a":[1,2],"$or":[{"b":` + numbers(70) + `},{"c":` + numbers(6) + `}]}`, "too complex"},
 		{`{"a":[{"anything-but":{"prefix":["a"` + strings.Repeat(`,"a"`, 150) + `]}}]}`, "too complex"},
-		{`{"a":["` + strings.Repeat("x", maxSize) + `"]}`, "at most 262144 bytes"},
 		{`{"` + strings.Repeat("a.", maxDepth) + `a":[1]}`, "levels deep"},
 	}
 	for operand, want := range map[string]string{

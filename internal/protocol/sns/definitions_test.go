@@ -10,7 +10,9 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/state/route"
+	"github.com/polylog-mq/polylog/internal/testkit/brokertest"
 )
 
 func entry(name, value string) string { return "<key>" + name + "</key><value>" + value + "</value>" }
@@ -110,6 +112,11 @@ func TestPages(t *testing.T) {
 	if got := elements(second, "TopicArn"); len(elements(first, "TopicArn")) != maxListed || len(got) != 2 || strings.Contains(second, "NextToken") {
 		t.Errorf("the second page is %s", second)
 	}
+	for _, token := range []string{"junk", "!", "dDA1MA", elements(first, "NextToken")[0] + "A"} {
+		for _, action := range []string{"ListTopics", "ListSubscriptions", "ListSubscriptionsByTopic"} {
+			c.want("Invalid parameter: NextToken", action, "NextToken="+token, "TopicArn="+topicPrefix+"t001")
+		}
+	}
 }
 
 func TestPermissions(t *testing.T) {
@@ -134,6 +141,8 @@ func TestPermissions(t *testing.T) {
 			c.want("<Code>AuthorizationError</Code>", r[0], r[1:]...)
 		}
 	}
+	c.denied.Store("produce t")
+	c.want("may not publish to the topic", "Publish", topic, "Message=m")
 	c.denied.Store("describe t")
 	c.want("<Topics></Topics>", "ListTopics")
 	c.want("<Subscriptions></Subscriptions>", "ListSubscriptions")
@@ -162,6 +171,7 @@ func TestExchangesAndBindingsAreTopicsAndSubscriptions(t *testing.T) {
 		{declare("t", "fanout", arguments("DisplayName", "other")), broker.ErrNotEquivalent},
 		{declare("direct", "direct", arguments("DisplayName", "d")), broker.ErrInvalidArgument},
 		{declare("direct", "direct", nil), nil},
+		{declare("plain.fifo", "fanout", nil), nil},
 		{bind("k", arguments("FilterPolicy", "no JSON")), broker.ErrInvalidArgument},
 		{bind("k", arguments("Filterpolicy", `{"a":["b"]}`)), broker.ErrInvalidArgument},
 		{bind("k", arguments("FilterPolicy", `{"a":["b"]}`)), nil},
@@ -173,9 +183,85 @@ func TestExchangesAndBindingsAreTopicsAndSubscriptions(t *testing.T) {
 	}
 	topic := c.topic("t")
 	c.want("no topic has this name", "CreateTopic", "Name=direct")
+	c.want("no topic has this name", "CreateTopic", with([]string{"Name=plain.fifo"}, "FifoTopic=true")...)
 	c.want(entry("DisplayName", "kept"), "GetTopicAttributes", topic)
 	c.want(entry("FilterPolicy", `{"a":["b"]}`), "GetSubscriptionAttributes", c.subscribe(topic, "q"))
 	c.ok("Publish", topic, "Message=filtered out")
 	c.ok("Publish", attributed(topic, "raw", "a", "String", "b")...)
 	c.holds("q", "raw")
+}
+
+func TestThroughputScopeChangesOneWay(t *testing.T) {
+	c := newClient(t)
+	topic := c.topic("t.fifo", "FifoTopic=true")
+	for _, step := range [][2]string{
+		{"Topic", "AttributesResponse>"}, {"MessageGroup", "AttributesResponse>"}, {"MessageGroup", "AttributesResponse>"},
+		{"Topic", "cannot be changed back"}, {"", "cannot be changed back"},
+	} {
+		c.want(step[1], "SetTopicAttributes", topic, "AttributeName=FifoThroughputScope", "AttributeValue="+step[0])
+	}
+}
+
+// bound declares the exchange t and binds the queue q to it, as an AMQP application does.
+func (c *client) bound(arguments route.Table) *metadata.Binding {
+	c.t.Helper()
+	c.queue("q")
+	c.await(func(done func(error)) {
+		c.broker.Metadata.DeclareExchange(nil, &metadata.ExchangeSpec{Name: "t", Type: "fanout", Durable: true}, func(_ bool, err error) { done(err) })
+	})
+	b := &metadata.Binding{Source: "t", Destination: "q", Arguments: arguments}
+	c.await(func(done func(error)) { c.broker.Bind(nil, b, nil, done) })
+	return b
+}
+
+func TestApplicationFindsItsAlteredBinding(t *testing.T) {
+	c := newClient(t)
+	own := route.AppendText(nil, "own", "1")
+	b, topic := c.bound(own), c.topic("t")
+	c.ok("SetSubscriptionAttributes", c.subscribe(topic, "q"), "AttributeName=FilterPolicy", `AttributeValue={"a":["b"]}`)
+	c.bound(own)
+	c.want(entry("SubscriptionsConfirmed", "1"), "GetTopicAttributes", topic)
+	c.ok("Publish", topic, "Message=filtered out")
+	c.holds("q")
+
+	c.bound(route.AppendText(nil, "own", "2"))
+	c.want(entry("SubscriptionsConfirmed", "2"), "GetTopicAttributes", topic)
+	for range 2 {
+		c.await(func(done func(error)) { c.broker.Unbind(nil, b, nil, done) })
+		c.want(entry("SubscriptionsConfirmed", "1"), "GetTopicAttributes", topic)
+	}
+	c.ok("Publish", topic, "Message=for the other binding")
+	c.holds("q", "for the other binding")
+}
+
+func TestOnlyAStoredChangeRaisesTheFeatureLevel(t *testing.T) {
+	b, _ := brokertest.RunningAlone(t)
+	c := newClientOf(t, b)
+	c.bound(nil)
+	c.queue("other")
+	c.await(func(done func(error)) {
+		spec := &broker.QueueSpec{Name: "stream", Durable: true, Arguments: route.AppendText(nil, "x-queue-type", "stream"), Settings: queues.DefaultQueueSettings()}
+		c.broker.DeclareQueue(nil, spec, func(_ *queues.Queue, _ bool, err error) { done(err) })
+	})
+	topic, resource := c.topic("t"), "ResourceArn="+topicPrefix+"t"
+	s := c.subscribe(topic, "q")
+	long := `{"a":["` + strings.Repeat("x", route.MaxTableLen-20) + `"]}`
+	c.want("there is no queue", "Subscribe", subscribing(topic, "missing")...)
+	c.want("SQS does not serve", "Subscribe", subscribing(topic, "stream")...)
+	c.want("already exists", "Subscribe", subscribing(topic, "q", "RawMessageDelivery=false")...)
+	c.want("longer than 65536 bytes", "Subscribe", subscribing(topic, "other", "FilterPolicy="+long)...)
+	c.want("longer than 65536 bytes", "SetSubscriptionAttributes", s, "AttributeName=FilterPolicy", "AttributeValue="+long)
+	c.want("longer than 65536 bytes", "SetTopicAttributes", topic, "AttributeName=DeliveryPolicy", "AttributeValue="+long)
+	c.want("already exists", "CreateTopic", with([]string{"Name=t"}, "DisplayName=other")...)
+	c.want("amq.", "CreateTopic", with([]string{"Name=amq.fifo"}, "FifoTopic=true")...)
+	c.want("cannot be changed", "SetTopicAttributes", topic, "AttributeName=FifoTopic", "AttributeValue=true")
+	c.ok("UntagResource", resource, "TagKeys.member.1=missing")
+	c.ok("SetSubscriptionAttributes", s, "AttributeName=RawMessageDelivery", "AttributeValue=true")
+	if level := c.broker.FeatureLevel(); level != 1 {
+		t.Fatalf("feature level %d although nothing was stored", level)
+	}
+	c.subscribe(topic, "other")
+	if level := c.broker.FeatureLevel(); level != 2 {
+		t.Errorf("feature level %d after a subscription was stored", level)
+	}
 }

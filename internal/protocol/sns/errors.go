@@ -53,6 +53,7 @@ var brokerErrors = [...]struct {
 	{broker.ErrUnknownSubscription, errNoSubscription},
 	{broker.ErrInvalidArgument, errParameter},
 	{broker.ErrInvalidName, errParameter},
+	{broker.ErrReserved, errParameter},
 	{broker.ErrNotEquivalent, errParameter},
 	{broker.ErrLocked, errParameter},
 	{broker.ErrTooLarge, errParameter},

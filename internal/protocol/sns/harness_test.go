@@ -31,8 +31,10 @@ type client struct {
 	denied atomic.Value // the one permission that is missing, as "action name"
 }
 
-func newClient(t *testing.T) *client {
-	c := &client{t: t, broker: brokertest.Running(t)}
+func newClient(t *testing.T) *client { return newClientOf(t, brokertest.Running(t)) }
+
+func newClientOf(t *testing.T, b *broker.Broker) *client {
+	c := &client{t: t, broker: b}
 	c.server = aws.New(aws.Options{Services: []aws.Service{New(Options{Broker: c.broker, Access: c})}, Definitions: c.broker})
 	return c
 }

@@ -2,6 +2,8 @@ package sns
 
 import (
 	"encoding/base64"
+	"encoding/binary"
+	"hash/crc32"
 	"maps"
 	"slices"
 	"strings"
@@ -95,9 +97,21 @@ func (r *request) allowed(a access.Action, on access.Resource) error {
 	case err == nil:
 		return nil
 	case on.Type == access.Exchange:
-		return errDenied.Say("The caller may not %s the topic %.300s.", a, sqsmessage.TopicARN(r.Region, on.Tenant, on.Name))
+		return errDenied.Say("The caller may not %s the topic %.300s.", verbOf(a), sqsmessage.TopicARN(r.Region, on.Tenant, on.Name))
 	}
-	return errDenied.Say("The caller may not %s to the queue %.300s.", a, sqsmessage.QueueARN(r.Region, on.Tenant, on.Name))
+	return errDenied.Say("The caller may not send messages to the queue %.300s.", sqsmessage.QueueARN(r.Region, on.Tenant, on.Name))
+}
+
+// verbOf names an action on a topic in SNS's terms.
+func verbOf(a access.Action) string {
+	switch a {
+	case access.Produce:
+		return "publish to"
+	case access.Consume:
+		return "change the subscriptions of"
+	default:
+		return a.String()
+	}
 }
 
 // findTopic looks up the request's topic. The permission is checked first, so that a caller without
@@ -161,14 +175,21 @@ func (r *request) visibleTopics() ([]*metadata.SNSTopic, error) {
 // holds the key of the last item listed, so that changes between two pages skip no other item. The
 // list must be sorted by key.
 func pageOf[T any](all []T, token string, key func(T) string) (page []T, next string, err error) {
-	after, err := base64.RawURLEncoding.DecodeString(token)
-	if err != nil {
-		return nil, "", invalid("NextToken")
+	raw, _ := base64.RawURLEncoding.DecodeString(token) // an invalid token fails the comparison
+	after := string(raw[min(len(raw), crc32.Size):])
+	if token != "" && token != tokenOf(after) {
+		return nil, "", invalid("NextToken: it must be one that an earlier page has returned")
 	}
-	if page = slices.DeleteFunc(all, func(item T) bool { return key(item) <= string(after) }); len(page) <= maxListed {
+	if page = slices.DeleteFunc(all, func(item T) bool { return key(item) <= after }); len(page) <= maxListed {
 		return page, "", nil
 	}
-	return page[:maxListed], base64.RawURLEncoding.EncodeToString([]byte(key(page[maxListed-1]))), nil
+	return page[:maxListed], tokenOf(key(page[maxListed-1])), nil
+}
+
+// tokenOf returns the token for the items after a key. Its checksum tells it from any other text.
+func tokenOf(key string) string {
+	sum := binary.BigEndian.AppendUint32(nil, crc32.ChecksumIEEE([]byte(key)))
+	return base64.RawURLEncoding.EncodeToString(append(sum, key...))
 }
 
 func mapOf(attributes []attribute) map[string]string {

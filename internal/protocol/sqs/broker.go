@@ -36,13 +36,13 @@ func (e *overBroker) Queue(tenant, name string) Queue {
 	return nil
 }
 
-// usable reports whether SQS can use a queue: it must be durable, and not a stream.
+// usable reports whether SQS can use a queue, which may be nil.
 func usable(q *queues.Queue) bool {
-	if q == nil || q.IsStream() {
+	if q == nil {
 		return false
 	}
 	d := q.Definition()
-	return d == nil || d.Durable
+	return d == nil || d.UsableBySQS()
 }
 
 func (e *overBroker) Queues(tenant string) iter.Seq[Queue] {

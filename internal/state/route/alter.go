@@ -17,8 +17,8 @@ type AlterExchange struct {
 	Was, Arguments Table
 }
 
-// Subscribe is Bind, except that a binding with the same ends and key counts as existing whatever
-// its arguments are. Result.Binding is the oldest such binding.
+// Subscribe is Bind, except that it adds nothing if FindSubscription finds a binding. Result.Binding
+// is that binding, or the new one.
 type Subscribe struct{ Ends }
 
 // AlterBinding replaces the arguments of a binding, if they still equal Was. The binding keeps its
@@ -83,19 +83,29 @@ func (s *State) alterExchange(cmd *AlterExchange) error {
 	return nil
 }
 
-func (s *State) subscribe(e *Ends, topics Topics) (Result, error) {
-	_, b, err := s.resolve(e, topics)
+// CheckSubscribe returns the binding that a Subscribe would find, or else nil and the error that it
+// would have. It changes nothing.
+func (s *State) CheckSubscribe(e *Ends, topics Topics) (*Binding, error) {
+	x, b, err := s.resolve(e, topics)
+	if err == nil {
+		err = b.interpret(x.Kind)
+	}
 	if err != nil {
-		return Result{}, err
+		return nil, err
 	}
 	to := s.to[b.Dest]
-	for old := range to.All() {
-		if old.Source == b.Source && old.Key == b.Key {
-			return Result{Binding: old}, nil
-		}
+	if old := FindSubscription(to.All(), b); old != nil {
+		return old, nil
+	}
+	return nil, s.roomForBinding()
+}
+
+func (s *State) subscribe(e *Ends, topics Topics) (Result, error) {
+	if old, err := s.CheckSubscribe(e, topics); old != nil || err != nil {
+		return Result{Binding: old}, err
 	}
 	r, err := s.bind(e, topics)
-	r.Binding = s.byKey[b.key()]
+	r.Binding = s.Binding(s.lastBinding)
 	return r, err
 }
 

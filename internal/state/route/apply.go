@@ -143,7 +143,9 @@ func (s *State) deleteTenant(cmd *DeleteTenant) error {
 	return nil
 }
 
-func (s *State) declare(cmd *DeclareExchange) (Result, error) {
+// CheckDeclare returns what applying the command would, except that a new exchange has no ID yet. It
+// changes nothing.
+func (s *State) CheckDeclare(cmd *DeclareExchange) (Result, error) {
 	if s.tenants[cmd.Tenant] == nil {
 		return Result{}, fmt.Errorf("%w: '%s'", ErrUnknownTenant, cmd.Tenant)
 	}
@@ -169,12 +171,19 @@ func (s *State) declare(cmd *DeclareExchange) (Result, error) {
 	if err := s.room(1); err != nil {
 		return Result{}, err
 	}
-	s.pages.Touch(rootPage)
-	s.lastExchange++
-	x.ID = s.lastExchange
-	s.pages.Touch(pageKey{kind: pageExchange, number: uint64(x.ID)})
-	s.addExchange(x)
 	return Result{Created: true, Exchange: x}, nil
+}
+
+func (s *State) declare(cmd *DeclareExchange) (Result, error) {
+	r, err := s.CheckDeclare(cmd)
+	if r.Created {
+		s.pages.Touch(rootPage)
+		s.lastExchange++
+		r.Exchange.ID = s.lastExchange
+		s.pages.Touch(pageKey{kind: pageExchange, number: uint64(r.Exchange.ID)})
+		s.addExchange(r.Exchange)
+	}
+	return r, err
 }
 
 func (s *State) deleteExchange(cmd *DeleteExchange) error {
@@ -346,8 +355,8 @@ func (s *State) bind(e *Ends, topics Topics) (Result, error) {
 	if s.byKey[b.key()] != nil {
 		return Result{}, nil
 	}
-	if len(s.bindings)-s.left >= MaxBindings {
-		return Result{}, fmt.Errorf("%w: a cluster has at most %d bindings", ErrTooMany, MaxBindings)
+	if err := s.roomForBinding(); err != nil {
+		return Result{}, err
 	}
 	s.pages.Touch(rootPage)
 	s.lastBinding++
@@ -355,6 +364,13 @@ func (s *State) bind(e *Ends, topics Topics) (Result, error) {
 	s.pages.Touch(bindingPage(b.Number))
 	s.addBinding(b)
 	return Result{Created: true}, nil
+}
+
+func (s *State) roomForBinding() error {
+	if len(s.bindings)-s.left >= MaxBindings {
+		return fmt.Errorf("%w: a cluster has at most %d bindings", ErrTooMany, MaxBindings)
+	}
+	return nil
 }
 
 func (s *State) unbind(e *Ends, topics Topics) error {

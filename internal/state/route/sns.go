@@ -2,6 +2,7 @@ package route
 
 import (
 	"bytes"
+	"iter"
 	"maps"
 	"slices"
 	"strings"
@@ -82,6 +83,41 @@ func (t Table) WithSNSAttributes(all map[string]string) (with Table) {
 	}
 	return with
 }
+
+// FindSubscription returns the candidate that equals a binding, or else the first one that differs from
+// it only in SNS attributes, or nil. An application thus still finds its binding after the attributes
+// were changed through SNS.
+func FindSubscription(candidates iter.Seq[*Binding], want *Binding) (found *Binding) {
+	for b := range candidates {
+		switch {
+		case b.Source != want.Source || b.Dest != want.Dest || b.Key != want.Key:
+		case bytes.Equal(b.Arguments, want.Arguments):
+			return b
+		case found != nil || b.Arguments.SNSAttributes() == nil && want.Arguments.SNSAttributes() == nil:
+		case b.Arguments.hasOtherArguments(want.Arguments) && want.Arguments.hasOtherArguments(b.Arguments):
+			found = b
+		}
+	}
+	return found
+}
+
+// hasOtherArguments reports whether t has the arguments of o that are no SNS attributes. It compares
+// values, because an export of definitions keeps neither their order nor the widths of numbers.
+func (t Table) hasOtherArguments(o Table) bool {
+	values := map[string]Value{}
+	for name, v := range t.All() {
+		values[string(name)] = v
+	}
+	for name, v := range o.All() {
+		if has, ok := values[string(name)]; !bytes.HasPrefix(name, []byte(snsPrefix)) && (!ok || !has.Equal(v)) {
+			return false
+		}
+	}
+	return true
+}
+
+// UsableBySQS reports whether SQS and SNS know the queue: it must be durable, and not a stream.
+func (q *Queue) UsableBySQS() bool { return q.Durable && !q.IsStream() }
 
 // CompileFilter compiles a FilterPolicy for a FilterPolicyScope. The policy "" gives nil.
 func CompileFilter(policy, scope string) (*filterpolicy.Policy, error) {

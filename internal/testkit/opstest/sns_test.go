@@ -28,7 +28,7 @@ func (n *node) publishSNS(topic, body, kind string) {
 
 func TestSNS(t *testing.T) {
 	t.Parallel()
-	everywhere(t, map[string]func(*node){"front ends": manageSNS, "definitions": defineSNS, "refusals": refuseSNS})
+	everywhere(t, map[string]func(*node){"front ends": manageSNS, "definitions": defineSNS, "bindings": compareSNSBindings, "refusals": refuseSNS})
 }
 
 func manageSNS(n *node) {
@@ -149,5 +149,31 @@ func defineSNS(n *node) {
 	out, _, code := n.tryCLI(`{"sns_subscriptions":[{"topic":"t","queue":"q","attributes":{"FilterPolicy":{"a":1}}}]}`, "definitions", "import", "-", "--dry-run")
 	if n.contains(out, "must be an object or an array"); code == 0 {
 		n.t.Error("the dry run accepts an invalid filter")
+	}
+}
+
+// compareSNSBindings compares an export with subscriptions that AMQP's bindings have created.
+func compareSNSBindings(n *node) {
+	run := func(file string, flags ...string) string {
+		out, errs, code := n.tryCLI(file, append(texts("definitions", "import", "-", "--vhost", "bound"), flags...)...)
+		if code != 0 {
+			n.t.Fatalf("%s%s", out, errs)
+		}
+		return out
+	}
+	n.cli("vhost", "create", "bound")
+	run(`{"sqs_queues": [{"name": "twice"}, {"name": "plain"}], "sns_topics": [{"name": "t"}], "bindings": [
+		{"source": "t", "destination": "twice", "destination_type": "queue", "routing_key": "a", "arguments": {"x-sns-FilterPolicy": "{\"k\":[\"a\"]}"}},
+		{"source": "t", "destination": "twice", "destination_type": "queue", "routing_key": "b", "arguments": {"x-sns-FilterPolicy": "{\"k\":[\"b\"]}"}},
+		{"source": "t", "destination": "plain", "destination_type": "queue", "routing_key": ""}]}`)
+	exported := n.cli("definitions", "export", "--vhost", "bound")
+	n.contains(run(exported, "--dry-run"), "3 definitions as on the server")
+
+	n.cli("sns", "alter-subscription", "t", "plain", "--vhost", "bound", "--filter", `{"k":["c"]}`)
+	for _, out := range texts(run(exported, "--dry-run"), run(exported)) {
+		n.contains(out, "queue 'plain'", "different attributes: FilterPolicy")
+	}
+	if all := n.snsTopic("t?tenant=bound").Subscriptions; len(all) != 3 {
+		n.t.Errorf("the import has added a subscription: %+v", all)
 	}
 }

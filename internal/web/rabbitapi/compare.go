@@ -9,8 +9,6 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
-	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
-	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
 // This file is the dry run of an import. It has a path of its own, because a server that did not know
@@ -97,12 +95,12 @@ func (x *exchangeInfo) compare(b *broker.Broker) (bool, error) {
 }
 
 func (x *bindingInfo) compare(b *broker.Broker) (bool, error) {
-	args, err := wire.FromJSON(x.Arguments)
+	binding, err := x.binding()
 	if err != nil {
 		return false, err
 	}
-	if attributes := route.Table(args).SNSAttributes(); len(attributes) > 0 && x.Kind == "queue" {
-		return b.Metadata.CompareSubscription(x.Vhost, x.Source, x.Destination, attributes)
+	if !binding.ToExchange && (len(binding.Arguments.SNSAttributes()) > 0 || b.Metadata.SNSTopic(x.Vhost, x.Source) != nil) {
+		return b.Metadata.CompareSNSBinding(binding)
 	}
 	return false, errNotCompared
 }

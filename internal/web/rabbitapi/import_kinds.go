@@ -317,21 +317,25 @@ func (x *queueInfo) definition(im *importing) definition {
 	}}
 }
 
+func (x *bindingInfo) binding() (*metadata.Binding, error) {
+	args, err := wire.FromJSON(x.Arguments)
+	if err == nil && x.Kind != "queue" && x.Kind != "exchange" {
+		err = fmt.Errorf("destination_type is queue or exchange, not '%s'", x.Kind)
+	}
+	return &metadata.Binding{
+		Tenant: x.Vhost, Source: x.Source, Destination: x.Destination, ToExchange: x.Kind == "exchange", Key: x.Key, Arguments: route.Table(args),
+	}, err
+}
+
 func (x *bindingInfo) definition(im *importing) definition {
 	x.Vhost = im.home(x.Vhost)
 	what := fmt.Sprintf("binding of %s '%s' to exchange '%s' in vhost '%s'", x.Kind, x.Destination, x.Source, x.Vhost)
 	return definition{what, func() error {
-		args, err := wire.FromJSON(x.Arguments)
-		switch {
-		case err != nil:
+		binding, err := x.binding()
+		if err != nil {
 			return err
-		case x.Kind != "queue" && x.Kind != "exchange":
-			return fmt.Errorf("destination_type is queue or exchange, not '%s'", x.Kind)
 		}
-		binding := &metadata.Binding{
-			Tenant: x.Vhost, Source: x.Source, Destination: x.Destination, ToExchange: x.Kind == "exchange", Key: x.Key, Arguments: route.Table(args),
-		}
-		err = broker.Await(func(done func(error)) { im.broker.Bind(im.client, binding, nil, done) })
+		err = broker.Await(func(done func(error)) { im.broker.Metadata.ImportBinding(im.client, binding, done) })
 		// RabbitMQ also exports the bindings of its clients' temporary queues, so a binding
 		// that cannot be created for these reasons is only a warning.
 		return pass(kept(err), broker.ErrUnknownQueue, broker.ErrUnknownExchange, broker.ErrReserved, broker.ErrLocked)

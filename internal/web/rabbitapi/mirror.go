@@ -37,6 +37,8 @@ type sharedDefinition struct {
 	// value is the entry, such as a *userInfo, and text its JSON.
 	value any
 	text  json.RawMessage
+	// inPlace means that the local definition differs only in SNS attributes, and is altered.
+	inPlace bool
 }
 
 // sharedDocument is the response of /v1/mirror/definitions.
@@ -71,7 +73,7 @@ func (d *sharedDocument) shared() []sharedDefinition {
 		sharedList("access_rules", d.AccessRules, func(r *ruleInfo) any { return r }),
 		sharedList("policies", d.Policies, func(p *policyInfo) any { return []string{p.Vhost, p.Name} }),
 		sharedList("exchanges", d.Exchanges, func(x *exchangeInfo) any { return []string{x.Vhost, x.Name} }),
-		sharedList("bindings", d.Bindings, func(x *bindingInfo) any { return x }),
+		sharedList("bindings", d.Bindings, func(x *bindingInfo) any { return x.withoutSNS() }),
 		sharedList("parameters", d.Parameters, func(p *parameterInfo) any { return []string{p.Vhost, p.Component, p.Name} }),
 		sharedList("access_keys", d.AccessKeys, func(k *sharedAccessKey) any { return k.ID }),
 		sharedList("tokens", d.Tokens, func(t *sharedToken) any { return t.ID }),
@@ -85,7 +87,7 @@ func sharedList[T any](part string, list []T, identity func(*T) any) []sharedDef
 	for i := range list {
 		x := &list[i]
 		id := text(identity(x))
-		shared[i] = sharedDefinition{part, id, mirror.KeyOf(part, id), x, json.RawMessage(text(x))}
+		shared[i] = sharedDefinition{part: part, identity: id, key: mirror.KeyOf(part, id), value: x, text: json.RawMessage(text(x))}
 	}
 	return shared
 }
@@ -112,7 +114,6 @@ func SharedDefinitions(n ops.Node, asking string) []byte {
 // returned, and returns those that it leaves out. It never deletes a vhost. It blocks, and goes on after a
 // definition has failed.
 func Follow(n ops.Node, document []byte) ([]mirror.Skipped, error) {
-	b := n.Broker()
 	source, local, owned, err := loadBothSides(n, document)
 	if err != nil {
 		return nil, err
@@ -121,6 +122,12 @@ func Follow(n ops.Node, document []byte) ([]mirror.Skipped, error) {
 	if len(jobs) == 0 { // the mirror was switched or deleted meanwhile, so clients may have changed the copies
 		return nil, nil
 	}
+	return follow(n, source, local, owned, jobs)
+}
+
+// follow is Follow, given the results of loadBothSides and the mirrors of the source.
+func follow(n ops.Node, source *sharedDocument, local []sharedDefinition, owned map[mirror.Key]bool, jobs []uint64) ([]mirror.Skipped, error) {
+	b := n.Broker()
 	wanted, skipped := withoutClashes(source.shared(), local, owned)
 	imported, removed, kept := compareShared(b, wanted, local, owned)
 	keepLogins(slices.Concat(wanted, local), jobs, kept)
@@ -289,17 +296,21 @@ func userOf(value any) string {
 func importShared(n ops.Node, all []sharedDefinition) error {
 	lists, parts := map[string][]json.RawMessage{}, map[string]json.RawMessage{}
 	var later []mirrorOnly
+	var failed error
 	for _, x := range all {
-		if c, ok := x.value.(mirrorOnly); ok {
+		switch c, ok := x.value.(mirrorOnly); {
+		case ok:
 			later = append(later, c)
-		} else {
+		case x.inPlace:
+			failed = cmp.Or(failed, alterShared(n.Broker(), x.value))
+		default:
 			lists[x.part] = append(lists[x.part], x.text)
 		}
 	}
 	for part, list := range lists {
 		parts[part] = json.RawMessage(text(list))
 	}
-	failed := importParts(n, shard.NoClient, "", parts)
+	failed = cmp.Or(failed, importParts(n, shard.NoClient, "", parts))
 	for _, c := range later {
 		if err := broker.Await(func(done func(error)) { c.put(n, done) }); err != nil {
 			failed = cmp.Or(failed, fmt.Errorf("copying %s: %w", c.describe(), err))
@@ -314,18 +325,20 @@ func compareShared(b *broker.Broker, source, local []sharedDefinition, owned map
 	imported, removed []sharedDefinition, kept map[mirror.Key]bool,
 ) {
 	kept = map[mirror.Key]bool{}
-	here, replaced := map[mirror.Key]json.RawMessage{}, map[mirror.Key]bool{}
+	here, replaced := map[mirror.Key]sharedDefinition{}, map[mirror.Key]bool{}
 	for _, x := range local {
-		here[x.key] = x.text
+		here[x.key] = x
 	}
 	for _, x := range source {
 		was, exists := here[x.key]
 		if !exists && bindsOtherQueue(b, x.value) {
 			continue
 		}
-		if kept[x.key] = true; !bytes.Equal(was, x.text) || bindsReplaced(x.value, replaced) {
+		lost := bindsReplaced(x.value, replaced)
+		if kept[x.key] = true; lost || !bytes.Equal(was.text, x.text) {
+			x.inPlace = !lost && differsInSNS(was.value, x.value)
 			imported = append(imported, x)
-			replaced[x.key] = x.part == "exchanges" // an import cannot change an exchange
+			replaced[x.key] = x.part == "exchanges" && !x.inPlace // an import cannot change an exchange
 		}
 	}
 	for _, x := range local {
@@ -336,8 +349,7 @@ func compareShared(b *broker.Broker, source, local []sharedDefinition, owned map
 	return imported, removed, kept
 }
 
-// bindsReplaced reports whether a definition is a binding that is deleted with a replaced exchange. That
-// happens whenever an SNS topic's tags or attributes change.
+// bindsReplaced reports whether a definition is a binding that is deleted with a replaced exchange.
 func bindsReplaced(value any, replaced map[mirror.Key]bool) bool {
 	x, ok := value.(*bindingInfo)
 	isReplaced := func(exchange string) bool {

@@ -197,7 +197,7 @@ func (g copyGuard) routeCommand(cmd route.Command) error {
 			Source: c.Source, Destination: c.Destination, ToExchange: c.ToExchange, Key: c.Key, Arguments: c.Arguments,
 		})
 		x.Properties = ""
-		return g.check("bindings", x, fmt.Sprintf("the binding of '%s' to '%s'", x.Destination, x.Source))
+		return g.check("bindings", x.withoutSNS(), fmt.Sprintf("the binding of '%s' to '%s'", x.Destination, x.Source))
 	}
 	return nil
 }

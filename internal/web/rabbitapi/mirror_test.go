@@ -8,8 +8,8 @@ import (
 
 // Replacing an exchange deletes its bindings, so they are copied again at once.
 func TestBindingsOfAChangedExchangeAreCopied(t *testing.T) {
-	withTags := func(tags string) []sharedDefinition {
-		d, err := readShared([]byte(`{"cluster":"00","exchanges":[{"vhost":"v","name":"x","type":"fanout","arguments":{"x-sns-Tags":"` + tags + `"}}],
+	withAlternate := func(name string) []sharedDefinition {
+		d, err := readShared([]byte(`{"cluster":"00","exchanges":[{"vhost":"v","name":"x","type":"fanout","arguments":{"alternate-exchange":"` + name + `"}}],
 			"bindings":[{"vhost":"v","source":"x","destination":"q","destination_type":"queue"},{"vhost":"v","source":"y","destination":"x","destination_type":"exchange"},
 			{"vhost":"v","source":"y","destination":"x","destination_type":"queue"}]}`))
 		if err != nil {
@@ -17,11 +17,11 @@ func TestBindingsOfAChangedExchangeAreCopied(t *testing.T) {
 		}
 		return d.shared()
 	}
-	local, owned := withTags("old"), map[mirror.Key]bool{}
+	local, owned := withAlternate("old"), map[mirror.Key]bool{}
 	for _, x := range local {
 		owned[x.key] = true
 	}
-	if imported, removed, _ := compareShared(nil, withTags("new"), local, owned); len(imported) != 3 || len(removed) != 1 {
+	if imported, removed, _ := compareShared(nil, withAlternate("new"), local, owned); len(imported) != 3 || len(removed) != 1 {
 		t.Errorf("%d definitions are imported and %d removed, want 3 and 1", len(imported), len(removed))
 	}
 }
