@@ -1,6 +1,9 @@
 package filterpolicy
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
 // Attribute is an attribute of a message.
 type Attribute struct {
@@ -110,7 +113,7 @@ func (k *key) matchesNested(members []value) bool {
 		case rest != "":
 		case m.kind == object && merged == nil:
 			// The capacity is cut so that a later append copies the cached members.
-			merged = m.items[:len(m.items):len(m.items)]
+			merged = slices.Clip(m.items)
 		case m.kind == object:
 			merged = append(merged, m.items...)
 		case m.kind == array:

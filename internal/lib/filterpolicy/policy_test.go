@@ -3,6 +3,7 @@ package filterpolicy
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -13,8 +14,11 @@ var bodyCases = []struct {
 	yes, no []string
 }{
 	{`{}`, []string{`{}`, `text`}, nil},
-	{`{"a":["x","y"],"b":[1]}`, []string{`{"a":"x","b":1}`, ` { "b" : 1.0e0 , "\u0061" : [ "z" , [ "\u0079" ] ] } `},
-		[]string{`{"a":"x"}`, `{"a":"X","b":1}`, `{"a":"x","b":"1"}`, `{"a":"x","b":1} {}`, `[{"a":"x","b":1}]`, `x`, ``}},
+	{
+		`{"a":["x","y"],"b":[1]}`,
+		[]string{`{"a":"x","b":1}`, ` { "b" : 1.0e0 , "\u0061" : [ "z" , [ "\u0079" ] ] } `},
+		[]string{`{"a":"x"}`, `{"a":"X","b":1}`, `{"a":"x","b":"1"}`, `{"a":"x","b":1} {}`, `[{"a":"x","b":1}]`, `x`, ``},
+	},
 	{`{"a":[true,null,""]}`, []string{`{"a":true}`, `{"a":null}`, `{"a":""}`}, []string{`{"a":"true"}`, `{"a":false}`, `{"a":"null"}`, `{}`, `{"a":{}}`}},
 	{`{"a":[100.123456789,0]}`, []string{`{"a":100.1234567}`, `{"a":-0}`}, []string{`{"a":100.1234}`, `{"a":1e999}`}},
 	{`{"a":[{"prefix":"1"},{"suffix":".png"}]}`, []string{`{"a":"12"}`, `{"a":"x.png"}`}, []string{`{"a":12}`, `{"a":"x.png1"}`}},
@@ -25,18 +29,33 @@ var bodyCases = []struct {
 	{`{"a":[{"anything-but":{"suffix":"x"}}]}`, []string{`{"a":"xz"}`}, []string{`{"a":"zx"}`}},
 	{`{"a":[{"anything-but":{"wildcard":"*x*"}}]}`, []string{`{"a":"abc"}`}, []string{`{"a":"axc"}`}},
 	{`{"a":[{"numeric":[">",0,"<=",5]}]}`, []string{`{"a":0.00001}`, `{"a":5}`}, []string{`{"a":0}`, `{"a":5.00001}`, `{"a":"3"}`}},
-	{`{"a":[{"numeric":["<",-1]},{"numeric":["=",3.015e2]},{"numeric":[">=",1e9]}]}`,
-		[]string{`{"a":-1.1}`, `{"a":301.5}`, `{"a":1e9}`, `{"a":1e999}`}, []string{`{"a":-1}`, `{"a":301}`, `{"a":null}`}},
+	{
+		`{"a":[{"numeric":["<",-1]},{"numeric":["=",3.015e2]},{"numeric":[">=",1e9]}]}`,
+		[]string{`{"a":-1.1}`, `{"a":301.5}`, `{"a":1e9}`, `{"a":1e999}`},
+		[]string{`{"a":-1}`, `{"a":301}`, `{"a":null}`},
+	},
 	{`{"a":[{"exists":true}]}`, []string{`{"a":""}`, `{"a":[false]}`}, []string{`{"a":null}`, `{"a":[]}`, `{"a":{"b":1}}`, `{}`}},
 	{`{"a":{"b":[{"exists":false}]}}`, []string{`{}`, `{"a":1}`, `{"a":[]}`, `{"a":{"c":1}}`}, []string{`{"a":{"b":1}}`, `{"a":[{"b":1}]}`, `text`}},
-	{`{"a":[{"cidr":"10.0.0.0/24"},{"cidr":"2001:db8::/64"}]}`, []string{`{"a":"10.0.0.255"}`, `{"a":"2001:0db8::1"}`},
-		[]string{`{"a":"10.0.1.0"}`, `{"a":"10.0.0.256"}`, `{"a":10}`}},
-	{`{"a":[{"wildcard":"ab*b*ba"},{"wildcard":"\\*\\\\"}]}`, []string{`{"a":"abbba"}`, `{"a":"ab-b-ba"}`, `{"a":"*\\"}`},
-		[]string{`{"a":"abba"}`, `{"a":"abbbax"}`, `{"a":"x\\"}`, `{"a":"*\\x"}`}},
-	{`{"a":{"b":[1]},"a.c":[2]}`, []string{`{"a":{"b":1,"c":2}}`, `{"a.b":1,"a.c":2}`, `{"a":{"c":2},"a.b":1}`, `{"a":[[{"b":0},{"b":1,"c":2}]]}`},
-		[]string{`{"a":[{"b":1},{"c":2}]}`, `{"b":1,"c":2}`, `{"ax":{"b":1,"c":2}}`}},
-	{`{"$or":[{"a":[1]},{"b":[1]}],"d":{"s":[1],"$or":[{"x":[1]},{"y":[1]}]}}`, []string{`{"a":1,"d":{"s":1,"y":1}}`, `{"b":1,"d":{"s":1,"x":1}}`},
-		[]string{`{"d":{"s":1,"x":1}}`, `{"a":1,"d":{"s":1}}`, `{"a":1,"x":1,"d":{"s":1}}`}},
+	{
+		`{"a":[{"cidr":"10.0.0.0/24"},{"cidr":"2001:db8::/64"}]}`,
+		[]string{`{"a":"10.0.0.255"}`, `{"a":"2001:0db8::1"}`},
+		[]string{`{"a":"10.0.1.0"}`, `{"a":"10.0.0.256"}`, `{"a":10}`},
+	},
+	{
+		`{"a":[{"wildcard":"ab*b*ba"},{"wildcard":"\\*\\\\"}]}`,
+		[]string{`{"a":"abbba"}`, `{"a":"ab-b-ba"}`, `{"a":"*\\"}`},
+		[]string{`{"a":"abba"}`, `{"a":"abbbax"}`, `{"a":"x\\"}`, `{"a":"*\\x"}`},
+	},
+	{
+		`{"a":{"b":[1]},"a.c":[2]}`,
+		[]string{`{"a":{"b":1,"c":2}}`, `{"a.b":1,"a.c":2}`, `{"a":{"c":2},"a.b":1}`, `{"a":[[{"b":0},{"b":1,"c":2}]]}`},
+		[]string{`{"a":[{"b":1},{"c":2}]}`, `{"b":1,"c":2}`, `{"ax":{"b":1,"c":2}}`},
+	},
+	{
+		`{"$or":[{"a":[1]},{"b":[1]}],"d":{"s":[1],"$or":[{"x":[1]},{"y":[1]}]}}`,
+		[]string{`{"a":1,"d":{"s":1,"y":1}}`, `{"b":1,"d":{"s":1,"x":1}}`},
+		[]string{`{"d":{"s":1,"x":1}}`, `{"a":1,"d":{"s":1}}`, `{"a":1,"x":1,"d":{"s":1}}`},
+	},
 	{`{"a":[1,2],"$or":[{"a":[2,3]},{"b":[1]}]}`, []string{`{"a":2}`, `{"a":1,"b":1}`}, []string{`{"a":1}`, `{"a":3}`}},
 	{`{"$or":[{"prefix":"a"},{"prefix":"b"}]}`, []string{`{"$or":"ax"}`}, []string{`{"prefix":"a"}`}},
 }
@@ -53,7 +72,7 @@ func mustCompile(t *testing.T, policy string, scope Scope) *Policy {
 func TestBodies(t *testing.T) {
 	for _, c := range bodyCases {
 		p := mustCompile(t, c.policy, Body)
-		for i, body := range append(c.yes[:len(c.yes):len(c.yes)], c.no...) {
+		for i, body := range slices.Concat(c.yes, c.no) {
 			if got := p.Matches(&Message{Body: []byte(body)}); got != (i < len(c.yes)) {
 				t.Errorf("%s on %s: %v", c.policy, body, got)
 			}
@@ -63,8 +82,13 @@ func TestBodies(t *testing.T) {
 
 func TestAttributes(t *testing.T) {
 	m := &Message{Body: []byte(`{"body":1}`), Attributes: []Attribute{
-		{"s", "String", "100"}, {"n", "Number.price", "+1e2"}, {"list", "String.Array", `["x", 5, true, null]`},
-		{"one", "String.Array", "7"}, {"broken", "String.Array", "x"}, {"bin", "Binary", "x"}, {"a.b", "String.custom", "x"},
+		{"s", "String", "100"},
+		{"n", "Number.price", "+1e2"},
+		{"list", "String.Array", `["x", 5, true, null]`},
+		{"one", "String.Array", "7"},
+		{"broken", "String.Array", "x"},
+		{"bin", "Binary", "x"},
+		{"a.b", "String.custom", "x"},
 		{"nan", "Number", "NaN"},
 	}}
 	for policy, want := range map[string]bool{
@@ -97,11 +121,18 @@ func numbers(n int) string { return "[" + strings.Repeat("1,", n-1) + "1]" }
 
 func TestRefusals(t *testing.T) {
 	cases := [][2]string{
-		{``, "failed to parse JSON"}, {`{} x`, "failed to parse JSON"}, {"{\"a\":[\"\xff\"]}", "not UTF-8"}, {`[]`, "not an object"},
-		{`{"a":"x"}`, `"a" must be an object or an array`}, {`{"a":[]}`, "Empty arrays"}, {`{"a":{}}`, "Empty objects"},
-		{`{"a":[1],"a":[2]}`, "twice"}, {`{"$or":[{"a":[1]}]}`, "Unrecognized match type a"},
+		{``, "failed to parse JSON"},
+		{`{} x`, "failed to parse JSON"},
+		{"{\"a\":[\"\xff\"]}", "not UTF-8"},
+		{`[]`, "not an object"},
+		{`{"a":"x"}`, `"a" must be an object or an array`},
+		{`{"a":[]}`, "Empty arrays"},
+		{`{"a":{}}`, "Empty objects"},
+		{`{"a":[1],"a":[2]}`, "twice"},
+		{`{"$or":[{"a":[1]}]}`, "Unrecognized match type a"},
 		{`{"a":[1],"b":[1],"c":[1],"d":[1],"$or":[{"e":[1]},{"f":[1]}]}`, "more than 5 keys"},
-		{`{"a":` + numbers(151) + `}`, "too complex"}, {`{"a":{"b":` + numbers(76) + `}}`, "too complex"},
+		{`{"a":` + numbers(151) + `}`, "too complex"},
+		{`{"a":{"b":` + numbers(76) + `}}`, "too complex"},
 		{`{"a":[1,2],"$or":[{"b":` + numbers(70) + `},{"c":` + numbers(6) + `}]}`, "too complex"},
 		{`{"a":[{"anything-but":{"prefix":["a"` + strings.Repeat(`,"a"`, 150) + `]}}]}`, "too complex"},
 		{`{"` + strings.Repeat("a.", maxDepth) + `a":[1]}`, "levels deep"},

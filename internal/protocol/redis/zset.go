@@ -66,8 +66,8 @@ func (s *session) callSet(commands []queued) {
 	results, err := s.operate(key, operations)
 	size := item.SizeOfResults(results)
 	s.B = slices.Grow(s.B, replyBytes(size))
-	for i := range calls {
-		if s.answering = commands[i].command; s.refused(calls[i].refused) || s.failed(err) {
+	for i, q := range commands {
+		if s.answering = q.command; s.refused(calls[i].refused) || s.failed(err) {
 			continue
 		}
 		r := results[0]
