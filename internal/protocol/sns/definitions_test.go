@@ -124,7 +124,8 @@ func TestPermissions(t *testing.T) {
 	topic := c.topic("t")
 	s, resource := c.subscribe(topic, "q", raw), "ResourceArn="+topicPrefix+"t"
 	changes := [][]string{
-		append([]string{"Subscribe"}, subscribing(topic, "q")...), {"Unsubscribe", s},
+		append([]string{"Subscribe"}, subscribing(topic, "q")...),
+		{"Unsubscribe", s},
 		{"SetSubscriptionAttributes", s, "AttributeName=RawMessageDelivery", "AttributeValue=false"},
 	}
 	for permission, requests := range map[string][][]string{
@@ -195,8 +196,11 @@ func TestThroughputScopeChangesOneWay(t *testing.T) {
 	c := newClient(t)
 	topic := c.topic("t.fifo", "FifoTopic=true")
 	for _, step := range [][2]string{
-		{"Topic", "AttributesResponse>"}, {"MessageGroup", "AttributesResponse>"}, {"MessageGroup", "AttributesResponse>"},
-		{"Topic", "cannot be changed back"}, {"", "cannot be changed back"},
+		{"Topic", "AttributesResponse>"},
+		{"MessageGroup", "AttributesResponse>"},
+		{"MessageGroup", "AttributesResponse>"},
+		{"Topic", "cannot be changed back"},
+		{"", "cannot be changed back"},
 	} {
 		c.want(step[1], "SetTopicAttributes", topic, "AttributeName=FifoThroughputScope", "AttributeValue="+step[0])
 	}
