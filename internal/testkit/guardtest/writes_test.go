@@ -62,11 +62,15 @@ const kinesisTooLarge = "must have length less than"
 // counts the message's attributes.
 const sqsTooLarge = "must be shorter than"
 
-// topicOf returns the ARN of an SNS topic that delivers raw to the target.
+// topicOf returns the ARN of an SNS topic that delivers raw to the target. Subscribe refuses
+// streams, so they are bound to the topic's exchange instead.
 func (n *node) topicOf(target string) string {
 	arn := strings.TrimSuffix(topicARN, topic) + target
-	n.askAWS("sns:CreateTopic", `{"Name":%q}`, target)
-	n.askAWS("sns:Subscribe", `{"TopicArn":%q,"Protocol":"sqs","Endpoint":%q,"Attributes":{"RawMessageDelivery":"true"}}`, arn, sqsARN(target))
+	n.acknowledged(n.askAWS("sns:CreateTopic", `{"Name":%q}`, target), "TopicArn")
+	answer := n.askAWS("sns:Subscribe", `{"TopicArn":%q,"Protocol":"sqs","Endpoint":%q,"Attributes":{"RawMessageDelivery":"true"}}`, arn, sqsARN(target))
+	if !n.acknowledged(answer, "SubscriptionArn", "bind it through AMQP") {
+		n.acknowledged(n.askHTTP("POST /api/bindings/%2F/e/"+target+"/q/"+target, "{}"), "201 ")
+	}
 	return arn
 }
 
