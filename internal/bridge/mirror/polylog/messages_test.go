@@ -79,9 +79,16 @@ func FuzzOffsets(f *testing.F) {
 	fuzzMessage(f, groupFields, nil, encode([]source.Group{seed}, groupFields))
 }
 
-// The seed follows docs/format/mirror.md: bucket 5 has the string k, and is all that differs.
+// The seeds follow docs/format/mirror.md. Only bucket 5 differs, and it has the string k or the member m of the
+// sorted set k.
 func FuzzItems(f *testing.F) {
-	fuzzMessage(f, changesFields, nil, []byte("\x01\x01"+"\x01\x05"+"\x01"+"\x00\x05redis\x01k"+"\x01\x00\x01v\x00"+"\x02\x00"))
+	const (
+		head   = "\x01\x01" + "\x01\x05" + "\x01" + "\x00\x05redis\x01k"
+		text   = "\x01\x00\x01v\x00" + "\x00\x00\x00" + "\x00"
+		member = "\x01\x00\x00\x00" + "\x01\x02\x82\x04" + "\x01\x01m\x00"
+		tail   = "\x02\x00"
+	)
+	fuzzMessage(f, changesFields, nil, []byte(head+text+tail), []byte(head+member+tail))
 }
 
 // Whatever a source answers, the mirror can read its own note of that.
