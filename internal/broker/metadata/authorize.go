@@ -21,6 +21,9 @@ import (
 // records also needs the right to read its original.
 func (x *Metadata) AuthorizeUser(who access.Principal, a access.Action, r access.Resource) error {
 	r.Tenant = shard.TenantKey(r.Tenant)
+	if x.deniesSNSTopic(who, a, r) {
+		return access.Refusal(who, a, r)
+	}
 	t := x.resolve(r)
 	err := x.authorizeNames(who, a, r, t)
 	for _, original := range x.guards(a, t) {
@@ -29,6 +32,17 @@ func (x *Metadata) AuthorizeUser(who access.Principal, a access.Action, r access
 		}
 	}
 	return err
+}
+
+// deniesSNSTopic reports whether r is an SNS topic, and a rule denies the action on topics of its name.
+// An exchange without SNS attributes counts only in requests of SNS: AMQP applications often give an
+// exchange the name of a queue, and a rule for that queue must not stop them.
+func (x *Metadata) deniesSNSTopic(who access.Principal, a access.Action, r access.Resource) bool {
+	if r.Type != access.Exchange || !x.users.Load().Denies(who, a, access.Resource{Tenant: r.Tenant, Type: access.Topic, Name: r.Name}) {
+		return false
+	}
+	t := x.SNSTopic(r.Tenant, r.Name)
+	return r.Naming == access.SNSName || t != nil && t.Arguments.SNSAttributes() != nil
 }
 
 // guards returns the other topics on which an action on t must be allowed too.
@@ -135,7 +149,7 @@ func (x *Metadata) deniedPartitions(users *access.Snapshot, who access.Principal
 }
 
 // AccessVersion returns a number that changes whenever AuthorizeUser may answer differently:
-// when rights change, and when a name resolves to another topic.
+// when rights change, and when a name resolves to another topic or exchange.
 func (x *Metadata) AccessVersion() uint64 { return x.node.Routes.Version() }
 
 // appendAliases appends all names of t except the one that the client asked for. t may be nil.

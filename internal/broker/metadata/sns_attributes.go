@@ -29,6 +29,18 @@ type snsError struct {
 func (e *snsError) Error() string { return e.text }
 func (e *snsError) Unwrap() error { return e.is }
 
+// ParameterError refuses a parameter of an SNS topic or subscription. SNS's clients expect the
+// parameter's name before the reason, and other front ends show only the reason.
+type ParameterError struct {
+	// Parameter is Amazon's text for the parameter.
+	Parameter string
+	snsError
+}
+
+func refusedParameter(parameter string, is error, format string, args ...any) error {
+	return &ParameterError{parameter, snsError{fmt.Sprintf(format, args...), is}}
+}
+
 func invalidSNS(format string, args ...any) error {
 	return &snsError{fmt.Sprintf(format, args...), route.ErrInvalidArgument}
 }

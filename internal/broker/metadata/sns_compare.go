@@ -28,13 +28,16 @@ func (x *Metadata) CompareSNSExchange(s *ExchangeSpec) (exists bool, err error) 
 // CompareSubscription reports whether a queue is subscribed to a topic.
 func (x *Metadata) CompareSubscription(tenant, topic, queue string, attributes map[string]string) (exists bool, err error) {
 	asked, err := parseSubscription(attributes)
+	if to := x.TopicOf(tenant, queue); err == nil && to != nil {
+		err = checkEndpoint(queue, to.Definition, len(to.Partitions))
+	}
 	if err != nil {
 		return false, err
 	}
 	if t := x.SNSTopic(tenant, topic); t != nil {
 		for _, s := range x.Subscriptions(t) {
 			if s.Queue == queue {
-				return true, sameSubscription(asked, s.binding)
+				return true, repeatsSubscribe(asked, s.binding)
 			}
 		}
 	}

@@ -16,6 +16,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
+// ErrFIFOQueue refuses to subscribe a FIFO queue to a standard topic. It wraps ErrInvalidArgument.
+var ErrFIFOQueue = refusedParameter("Invalid parameter: Endpoint", route.ErrInvalidArgument, "FIFO SQS Queues can not be subscribed to standard SNS topics")
+
 // Subscription is an immutable view of an SNS subscription: the binding of a topic to a queue,
 // whichever protocol created it. It is deleted with either of them.
 type Subscription struct {
@@ -81,8 +84,8 @@ func (x *Metadata) Subscribe(client shard.Client, t *SNSTopic, queue string, att
 	e := route.Ends{Tenant: t.Tenant, Source: t.Name, Destination: queue, Arguments: route.Table(nil).WithSNSAttributes(all)}
 	x.subscribe(client, &e, 0, func() (*route.Binding, error) {
 		to := x.machine.catalog.Lookup(t.Tenant, queue) // subscribe has checked that it exists
-		if !definitionOf(to).UsableBySQS() {
-			return nil, invalidSNS("Endpoint: %.300q is a stream or a transient queue, which SQS does not serve; bind it through AMQP", queue)
+		if err := checkEndpoint(queue, definitionOf(to), len(to.Partitions)); err != nil {
+			return nil, err
 		}
 		bindings := x.machine.routes.BindingsTo(route.Dest{Topic: to.ID})
 		for b := range bindings.All() {
@@ -93,7 +96,7 @@ func (x *Metadata) Subscribe(client shard.Client, t *SNSTopic, queue string, att
 		return x.machine.routes.CheckSubscribe(&e, x.machine)
 	}, func(b *route.Binding, err error) {
 		if err == nil {
-			err = sameSubscription(asked, b)
+			err = repeatsSubscribe(asked, b)
 		}
 		if err != nil {
 			done(nil, err)
@@ -101,6 +104,27 @@ func (x *Metadata) Subscribe(client shard.Client, t *SNSTopic, queue string, att
 		}
 		done(new(newSubscription(t, queue, b, 0)), nil)
 	})
+}
+
+// checkEndpoint returns nil if SQS serves a queue or topic. A topic's definition may be nil.
+func checkEndpoint(name string, definition *route.Queue, partitions int) error {
+	what := "is a stream or a transient queue"
+	if partitions > 1 {
+		what = "has several partitions"
+	} else if definition == nil || definition.UsableBySQS() {
+		return nil
+	}
+	return refusedParameter("Endpoint", route.ErrInvalidArgument, "%.300q %s, which SQS does not serve; bind it through AMQP", name, what)
+}
+
+// repeatsSubscribe returns nil if a Subscribe with the given attributes may return an existing binding.
+// A binding of AMQP is raw although no request said so, and must not pass for the default, wrapped one.
+func repeatsSubscribe(asked map[string]string, b *route.Binding) error {
+	if asked[route.RawMessageDelivery] == "" && b.Arguments.SNSAttribute(route.RawMessageDelivery) == "" {
+		return refusedParameter("Attributes", route.ErrNotEquivalent,
+			"Subscription already exists with different attributes: an AMQP binding delivers to this queue raw; ask for raw delivery, or change that subscription")
+	}
+	return sameSubscription(asked, b)
 }
 
 // subscribe checks a subscription, and creates it unless find returns a binding or an error. find runs
@@ -159,7 +183,7 @@ func (m *machine) forSubscription(cmd route.Command, b *Binding) (proposed, guar
 
 func sameSubscription(asked map[string]string, b *route.Binding) error {
 	if name := subscriptionRules.differing(asked, b.Arguments); name != "" {
-		return &snsError{"Attributes Reason: Subscription already exists with different attributes: " + name, route.ErrNotEquivalent}
+		return refusedParameter("Attributes", route.ErrNotEquivalent, "Subscription already exists with different attributes: %s", name)
 	}
 	return nil
 }
@@ -181,7 +205,7 @@ func (x *Metadata) checkSubscription(e *route.Ends, old *route.Binding, by uint6
 		return err
 	}
 	if s, err := lease.DecodeSettings(to.Lease); err == nil && s.Grouped && !source.FIFO && old == nil {
-		return invalidSNS("Invalid parameter: Endpoint Reason: FIFO SQS Queues can not be subscribed to standard SNS topics")
+		return ErrFIFOQueue
 	}
 	if err := checkSize(e.Arguments); err != nil {
 		return err

@@ -118,9 +118,7 @@ func (s *SNSTopicSpec) declaration() (*route.DeclareExchange, error) {
 	if all[tagsAttribute], err = encodeTags(s.Tags); err != nil {
 		return nil, err
 	}
-	if s.Region != sqsmessage.DefaultRegion {
-		all[route.Region] = s.Region
-	}
+	all[route.Region] = cmp.Or(s.Region, sqsmessage.DefaultRegion) // always set, for deniesSNSTopic
 	return &route.DeclareExchange{
 		Tenant: shard.TenantKey(s.Tenant), Name: s.Name, Type: route.Fanout.String(), Durable: true, Arguments: route.Table(nil).WithSNSAttributes(all),
 	}, nil
@@ -151,7 +149,7 @@ func checkSNSDeclaration(cmd *route.DeclareExchange) (map[string]string, error) 
 
 func checkFIFOAttributes(all map[string]string, fifo bool) error {
 	if !fifo && (all[route.ContentBasedDeduplication] == "true" || all[route.FIFOThroughputScope] != "") {
-		return invalidSNS("Attributes Reason: %s and %s can only be set for FIFO topics", route.ContentBasedDeduplication, route.FIFOThroughputScope)
+		return refusedParameter("Attributes", route.ErrInvalidArgument, "%s and %s can only be set for FIFO topics", route.ContentBasedDeduplication, route.FIFOThroughputScope)
 	}
 	return nil
 }
@@ -191,9 +189,9 @@ func sameTopic(asked map[string]string, x *Exchange) error {
 	case "":
 		return nil
 	case tagsAttribute:
-		return &snsError{"Tags Reason: Topic already exists with different tags", route.ErrNotEquivalent}
+		return refusedParameter("Tags", route.ErrNotEquivalent, "Topic already exists with different tags")
 	default:
-		return &snsError{"Attributes Reason: Topic already exists with different attributes: " + name, route.ErrNotEquivalent}
+		return refusedParameter("Attributes", route.ErrNotEquivalent, "Topic already exists with different attributes: %s", name)
 	}
 }
 

@@ -157,7 +157,7 @@ func typedMessage(r *record.Record) sqsmessage.Message {
 	for i := range m.Attributes {
 		a := &m.Attributes[i]
 		v, _ := headers.Lookup(a.Name)
-		if _, isNumber := v.Float(); isNumber {
+		if _, isNumber := v.Float(); isNumber || v.Type == route.TypeDecimal {
 			a.Type = "Number"
 		} else if v.Type == route.TypeArray {
 			a.Type = "String.Array"

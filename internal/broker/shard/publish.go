@@ -206,9 +206,13 @@ func (p *appendProposal) selectTargets(s *Shard) []Target {
 	return kept
 }
 
-// isRetry reports whether an idempotent producer's batch is already stored. A full queue must not
-// refuse it: the producer would take a stored batch for a failed one.
+// isRetry reports whether a batch with a deduplication key or an idempotent producer is already
+// stored. A full queue must not refuse it: the producer would take a stored batch for a failed one.
 func (p *appendProposal) isRetry(s *Shard, target record.PartitionID) bool {
+	if p.conds.DedupKey != (dedup.Key{}) {
+		_, stored := s.dedupKeys.Find(s.encoding, target, p.conds.DedupKey)
+		return stored
+	}
 	h, _ := record.ParseHeader(p.batch) // validated on admission
 	if !h.HasProducer() {
 		return false

@@ -134,7 +134,7 @@ func (c *condition) matches(members []value, name string) bool {
 	present := false
 	for i := range members {
 		matched := members[i].name == name && members[i].anyItem(func(item *value) bool {
-			present = present || item.isScalar()
+			present = present || item.isScalar() && item.kind != null
 			return item.isScalar() && c.accepts(item)
 		})
 		if matched {

@@ -35,6 +35,7 @@ var bodyCases = []struct {
 		[]string{`{"a":-1}`, `{"a":301}`, `{"a":null}`},
 	},
 	{`{"a":[{"exists":true}]}`, []string{`{"a":""}`, `{"a":[false]}`}, []string{`{"a":null}`, `{"a":[]}`, `{"a":{"b":1}}`, `{}`}},
+	{`{"a":[{"exists":false}]}`, []string{`{"a":null}`, `{"a":[]}`, `{"a":{"b":1}}`, `{}`}, []string{`{"a":""}`, `{"a":[null,false]}`}},
 	{`{"a":{"b":[{"exists":false}]}}`, []string{`{}`, `{"a":1}`, `{"a":[]}`, `{"a":{"c":1}}`}, []string{`{"a":{"b":1}}`, `{"a":[{"b":1}]}`, `text`}},
 	{
 		`{"a":[{"cidr":"10.0.0.0/24"},{"cidr":"2001:db8::/64"}]}`,

@@ -109,15 +109,16 @@ func (ch *channel) allowsPublish() error {
 		ch.countExchange()
 		c.name, c.count, c.allowedBy = string(c.exchange), nil, nil
 	}
-	snapshot := ch.server.opts.Broker.Metadata.AccessSnapshot()
-	if snapshot == c.allowedBy {
+	meta := ch.server.opts.Broker.Metadata
+	snapshot, version := meta.AccessSnapshot(), meta.AccessVersion()
+	if snapshot == c.allowedBy && version == c.allowedAt {
 		return nil
 	}
 	if err := ch.allows(access.Produce, access.Exchange, c.name); err != nil {
 		return err
 	}
 	if u := snapshot.User(ch.principal.Name); u == nil || len(u.Topics) == 0 {
-		c.allowedBy = snapshot
+		c.allowedBy, c.allowedAt = snapshot, version
 		return nil
 	}
 	return ch.allowsKey(access.Produce, c.name, string(c.key))

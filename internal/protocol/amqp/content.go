@@ -12,8 +12,9 @@ type content struct {
 	exchange, key []byte
 	name          string // exchange name, cached between messages
 	// allowedBy is the access snapshot that allowed publishing to that exchange with any
-	// routing key, or nil.
+	// routing key, or nil. allowedAt is the AccessVersion of that moment.
 	allowedBy *access.Snapshot
+	allowedAt uint64
 	// The fields in and out count messages that have not yet been added to the exchange's
 	// counters (exchange_counts.go). The field count points to those counters, and is nil until
 	// they are looked up.

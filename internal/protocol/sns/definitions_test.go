@@ -186,7 +186,7 @@ func TestExchangesAndBindingsAreTopicsAndSubscriptions(t *testing.T) {
 	c.want("no topic has this name", "CreateTopic", "Name=direct")
 	c.want("no topic has this name", "CreateTopic", with([]string{"Name=plain.fifo"}, "FifoTopic=true")...)
 	c.want(entry("DisplayName", "kept"), "GetTopicAttributes", topic)
-	c.want(entry("FilterPolicy", `{"a":["b"]}`), "GetSubscriptionAttributes", c.subscribe(topic, "q"))
+	c.want(entry("FilterPolicy", `{"a":["b"]}`), "GetSubscriptionAttributes", c.subscribe(topic, "q", raw))
 	c.ok("Publish", topic, "Message=filtered out")
 	c.ok("Publish", attributed(topic, "raw", "a", "String", "b")...)
 	c.holds("q", "raw")
@@ -222,7 +222,7 @@ func TestApplicationFindsItsAlteredBinding(t *testing.T) {
 	c := newClient(t)
 	own := route.AppendText(nil, "own", "1")
 	b, topic := c.bound(own), c.topic("t")
-	c.ok("SetSubscriptionAttributes", c.subscribe(topic, "q"), "AttributeName=FilterPolicy", `AttributeValue={"a":["b"]}`)
+	c.ok("SetSubscriptionAttributes", c.subscribe(topic, "q", raw), "AttributeName=FilterPolicy", `AttributeValue={"a":["b"]}`)
 	c.bound(own)
 	c.want(entry("SubscriptionsConfirmed", "1"), "GetTopicAttributes", topic)
 	c.ok("Publish", topic, "Message=filtered out")
@@ -248,7 +248,7 @@ func TestOnlyAStoredChangeRaisesTheFeatureLevel(t *testing.T) {
 		c.broker.DeclareQueue(nil, spec, func(_ *queues.Queue, _ bool, err error) { done(err) })
 	})
 	topic, resource := c.topic("t"), "ResourceArn="+topicPrefix+"t"
-	s := c.subscribe(topic, "q")
+	s := c.subscribe(topic, "q", raw)
 	long := `{"a":["` + strings.Repeat("x", route.MaxTableLen-20) + `"]}`
 	c.want("there is no queue", "Subscribe", subscribing(topic, "missing")...)
 	c.want("SQS does not serve", "Subscribe", subscribing(topic, "stream")...)

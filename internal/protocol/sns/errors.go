@@ -63,7 +63,7 @@ var brokerErrors = [...]struct {
 	{broker.ErrUpgradeUnfinished, errState},
 	{broker.ErrResting, errState},
 	{broker.ErrMirrored, errState},
-	{broker.ErrRejected, errThrottled},
+	{broker.ErrRejected, errThrottled.Say("A queue that subscribes to the topic is full. Retry when its consumers have caught up, or raise its maximum length.")},
 	{broker.ErrBusy, errThrottled},
 	{broker.ErrDiskFull, errThrottled},
 	{broker.ErrNoRoom, errThrottled},
@@ -84,6 +84,9 @@ func ofBroker(err error) error {
 	}
 	if _, ok := errors.AsType[*sqsmessage.AttributeError](err); ok {
 		return errValue.Say("%s", err)
+	}
+	if e, ok := errors.AsType[*metadata.ParameterError](err); ok {
+		return invalid("%s Reason: %s", e.Parameter, e)
 	}
 	for _, x := range brokerErrors {
 		switch {

@@ -130,6 +130,7 @@ func TestRetryFillsTheGaps(t *testing.T) {
 	c.want("Throttled", "Publish", topic, "Message=two", "MessageGroupId=g")
 	c.await(func(done func(error)) { c.broker.EmptyQueue(nil, c.broker.Queue("", "full"), done) })
 	c.ok("Publish", topic, "Message=two", "MessageGroupId=g")
+	c.ok("Publish", topic, "Message=two", "MessageGroupId=g") // the queue is full again, but has this message
 	c.holds("full", "two")
 	if got := c.bodies("wrapped.fifo"); len(got) != 2 || !strings.Contains(got[1], `"Message":"two"`) {
 		t.Errorf("wrapped.fifo holds %q", got)
@@ -192,4 +193,15 @@ func TestTopicBehindAnotherTopic(t *testing.T) {
 	if got := c.bodies("both"); len(got) != 2 || got[0] != "matches" || !strings.Contains(got[1], topicPrefix+"second") {
 		t.Errorf("the queue holds %q", got)
 	}
+}
+
+func TestSubscribeDoesNotTakeABindingForWrapped(t *testing.T) {
+	c := newClient(t)
+	topic := c.topic("t")
+	c.queue("q")
+	c.await(func(done func(error)) {
+		c.broker.Bind(nil, &metadata.Binding{Source: "t", Destination: "q", Key: "k"}, nil, done)
+	})
+	c.want("Attributes Reason: Subscription already exists", "Subscribe", subscribing(topic, "q")...)
+	c.subscribe(topic, "q", raw)
 }

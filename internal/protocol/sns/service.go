@@ -87,7 +87,7 @@ func emptyResult(op aws.Operation) aws.Operation {
 }
 
 func topicResource(tenant, name string) access.Resource {
-	return access.Resource{Tenant: tenant, Type: access.Exchange, Name: name}
+	return access.Resource{Tenant: tenant, Type: access.Exchange, Name: name, Naming: access.SNSName}
 }
 
 // allowed returns nil if the caller may perform an action on a topic or a queue.

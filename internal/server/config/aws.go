@@ -19,7 +19,7 @@ func (a *AWS) check() error { return a.TLS.check("aws") }
 func (*AWS) settings() []setting {
 	return []setting{
 		{
-			"aws.listen", "address of Amazon's services (SQS, Kinesis); empty disables them, port 0 takes a free one; disabled if the default port is busy",
+			"aws.listen", "address of Amazon's services (SQS, SNS, Kinesis); empty disables them, port 0 takes a free one; disabled if the default port is busy",
 			func(c *Config) any { return &c.AWS.Listen }, listenAddress,
 		},
 		{

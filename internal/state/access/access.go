@@ -77,8 +77,8 @@ type Resource struct {
 	Tenant string // "" is the default tenant
 	Type   Type
 	Name   string
-	// Naming selects the protocol's rules for resolving Name if Type is Topic. Resources of
-	// other types have only one name.
+	// Naming selects the protocol's rules for resolving Name if Type is Topic or Exchange.
+	// Resources of other types have only one name.
 	Naming Naming
 }
 
@@ -91,6 +91,7 @@ const (
 	KafkaName                 // also the alias of a stream whose name is not a valid Kafka topic name
 	RedisKey                  // also topic:{n}, for one partition of a topic
 	KinesisName               // like OwnName, but error messages say "stream"
+	SNSName                   // an exchange that is addressed as an SNS topic
 )
 
 // String returns tenant/type/name.

@@ -52,3 +52,6 @@ func (r Rule) MayOverlap(p Pattern) bool {
 	}
 	return true
 }
+
+// Refusal returns the error with which Snapshot.Authorize refuses action a on r.
+func Refusal(who Principal, a Action, r Resource) error { return &refusal{who, a, r} }

@@ -28,7 +28,7 @@ func (n *node) publishSNS(topic, body, kind string) {
 
 func TestSNS(t *testing.T) {
 	t.Parallel()
-	everywhere(t, map[string]func(*node){"front ends": manageSNS, "definitions": defineSNS, "bindings": compareSNSBindings, "refusals": refuseSNS})
+	everywhere(t, map[string]func(*node){"front ends": manageSNS, "definitions": defineSNS, "bindings": compareSNSBindings, "refusals": refuseSNS, "dry run": refuseInDryRun})
 }
 
 func manageSNS(n *node) {
@@ -175,5 +175,28 @@ func compareSNSBindings(n *node) {
 	}
 	if all := n.snsTopic("t?tenant=bound").Subscriptions; len(all) != 3 {
 		n.t.Errorf("the import has added a subscription: %+v", all)
+	}
+}
+
+// refuseInDryRun checks that a dry run fails for the files that an import fails for.
+func refuseInDryRun(n *node) {
+	n.cli("sns", "create", "checked")
+	n.api("PUT", "/v1/topics/spread", `{"partitions":3}`)
+	for reason, file := range map[string]string{
+		"the vhost 'nope'":    `"sns_topics": [{"name": "t", "vhost": "nope"}]`,
+		"the queue 'typo'":    `"sns_subscriptions": [{"topic": "checked", "queue": "typo"}]`,
+		"no SNS topic 'typo'": `"sqs_queues": [{"name": "new"}], "sns_subscriptions": [{"topic": "typo", "queue": "new"}]`,
+		"FIFO SQS Queues":     `"sqs_queues": [{"name": "new.fifo"}], "sns_subscriptions": [{"topic": "checked", "queue": "new.fifo"}]`,
+		"several partitions":  `"sns_subscriptions": [{"topic": "checked", "queue": "spread"}]`,
+		"the exchange 'typo'": `"bindings": [{"vhost": "/", "source": "typo", "destination": "spread", "arguments": {"x-sns-RawMessageDelivery": "false"}}]`,
+	} {
+		out, _, dry := n.tryCLI("{"+file+"}", "definitions", "import", "-", "--dry-run")
+		_, _, imported := n.tryCLI("{"+file+"}", "definitions", "import", "-")
+		if n.contains(out, reason); dry == 0 || imported == 0 {
+			n.t.Errorf("%s: the dry run exits with %d, and the import with %d", file, dry, imported)
+		}
+	}
+	if out, _, code := n.tryCLI(`{"vhosts": [{"name": "next"}], "sns_topics": [{"name": "t", "vhost": "next"}]}`, "definitions", "import", "-", "--dry-run"); code != 0 {
+		n.t.Errorf("a vhost of the file counts as unknown: %s", out)
 	}
 }

@@ -1,6 +1,7 @@
 package rabbitapi
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"maps"
@@ -38,6 +39,7 @@ func (a *api) compareDefinitions(q *request) {
 		im.checkPart(part, parts[part])
 	}
 	c := apitypes.Comparison{NotCompared: map[string]int64{}}
+	listed := listedObjects{}
 	for i := range kinds {
 		k := &kinds[i]
 		var items []json.RawMessage
@@ -45,14 +47,14 @@ func (a *api) compareDefinitions(q *request) {
 			im.note(k.field(), errors.New("it is not a list"))
 		}
 		for _, text := range items {
-			im.compareOne(k, text, &c)
+			im.compareOne(k, text, listed, &c)
 		}
 	}
 	c.Different, c.More, c.Failed = im.report.LeftOut, c.More+im.report.More, im.report.Failed
 	q.answer(c)
 }
 
-func (im *importing) compareOne(k *kind, text json.RawMessage, c *apitypes.Comparison) {
+func (im *importing) compareOne(k *kind, text json.RawMessage, listed listedObjects, c *apitypes.Comparison) {
 	d, entry, ok := im.readOne(k, text)
 	if !ok {
 		return
@@ -60,6 +62,9 @@ func (im *importing) compareOne(k *kind, text json.RawMessage, c *apitypes.Compa
 	exists, err := false, errNotCompared
 	if x, ok := entry.(comparableDefinition); ok {
 		exists, err = x.compare(im.broker)
+	}
+	if !exists && (err == nil || errors.Is(err, errNotCompared)) {
+		err = cmp.Or(listed.add(im.broker, entry), err)
 	}
 	switch {
 	case errors.Is(err, errNotCompared):

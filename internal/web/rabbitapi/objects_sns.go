@@ -44,10 +44,14 @@ func (x *subscriptionInfo) definition(im *importing) definition {
 	return definition{called(fmt.Sprintf("subscription of queue '%s' to SNS topic", x.Queue), x.Topic, x.Vhost), func() error {
 		t := im.broker.Metadata.SNSTopic(x.Vhost, x.Topic)
 		if t == nil {
-			return fmt.Errorf("there is no SNS topic '%s'; list it under 'sns_topics'", x.Topic)
+			return errNoSNSTopic(x.Topic)
 		}
 		return kept(broker.Await(func(done func(error)) {
 			im.broker.Metadata.Subscribe(im.client, t, x.Queue, x.Attributes, func(_ *metadata.Subscription, err error) { done(err) })
 		}))
 	}}
+}
+
+func errNoSNSTopic(name string) error {
+	return fmt.Errorf("there is no SNS topic '%s'; list it under 'sns_topics'", name)
 }
