@@ -287,6 +287,9 @@ func (b *Broker) Help() (helped bool) { return b.opts.Host.Help() }
 // Health returns the state of this node's store and memory.
 func (b *Broker) Health() shard.Health { return b.node.Health() }
 
+// Alarm returns why this node refuses to store more, or nil: ErrMemoryLow, ErrDiskFull, ErrStorage.
+func (b *Broker) Alarm() error { return b.node.Alarm() }
+
 // NewWaiter returns a waiter that calls wake once for each Wait that is not canceled. wake runs
 // on a shard's loop, on a timer or inside Wait; it must not block and must not call the
 // waiter's methods.

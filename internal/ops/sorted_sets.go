@@ -12,6 +12,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/item"
 )
 
+// latestJSONTime is the end of the year 9999, in ms since the Unix epoch. RFC 3339 has no later time.
+const latestJSONTime = 253_402_300_799_000
+
 // SortedSets returns the Redis sorted sets that the principal may describe, sorted by name. It
 // fails if a remote shard does not answer, since that shard's sets are unknown.
 func (o *Operator) SortedSets(ctx context.Context) ([]apitypes.SortedSet, error) {
@@ -34,7 +37,7 @@ func (o *Operator) SortedSets(ctx context.Context) ([]apitypes.SortedSet, error)
 		x := apitypes.SortedSet{Members: s.Set.Len, Bytes: s.Set.Bytes, LimitBytes: item.MaxSetBytes}
 		x.Name, x.NameBase64 = binaryName(s.Name)
 		if x.Mirrored = o.broker.Items.MirrorRefusal(&s.Item) != nil; s.Ends != 0 {
-			x.Expires = new(time.UnixMilli(int64(s.Ends)).UTC())
+			x.Expires = new(time.UnixMilli(min(int64(s.Ends), latestJSONTime)).UTC())
 		}
 		all = append(all, x)
 	}

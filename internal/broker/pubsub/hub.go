@@ -51,7 +51,7 @@ func (m *Message) key() key { return key{m.Tenant, m.Kind, m.Channel} }
 // Resource returns the resource whose permissions govern a channel: the topic of the same name,
 // which need not exist.
 func Resource(tenant, channel string) access.Resource {
-	return access.Resource{Tenant: tenant, Type: access.Topic, Name: channel, Naming: access.RedisKey}
+	return access.Resource{Tenant: tenant, Type: access.Topic, Name: channel}
 }
 
 // Options holds a hub's dependencies. All but Budget are required. The functions must not block.

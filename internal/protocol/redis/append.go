@@ -158,6 +158,7 @@ func (s *session) settle() {
 	s.complete()
 	for i, a := range s.flying {
 		s.noteOutcome(a.Err)
+		s.multi.noteFailure(a.Err)
 		s.flying[i] = nil
 		a.answers, a.part, a.retry = nil, nil, retry{}
 		if errors.Is(a.Err, broker.ErrUnknownFate) {

@@ -23,11 +23,16 @@ func (s *session) allows(a access.Action, t access.Type, name string) bool {
 	if s.authorize(a, t, name) == nil {
 		return true
 	}
+	s.noteDenial(a, t, name)
+	return false
+}
+
+// noteDenial audits a missing permission, and ends the session of a deleted user.
+func (s *session) noteDenial(a access.Action, t access.Type, name string) {
 	s.server.opts.Audit.Denied(s.entry(audit.Of(t, name), "may not "+a.String()+" it"))
 	if s.principal.Name != "" && !s.server.opts.Broker.Metadata.AccessSnapshot().IsCurrent(s.principal) {
 		s.over = true // its user was deleted: only a new login can succeed
 	}
-	return false
 }
 
 // denied reports whether an explicit deny rule forbids action a on a resource, and audits the

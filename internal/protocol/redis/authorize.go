@@ -1,6 +1,34 @@
 package redis
 
-import "github.com/polylog-mq/polylog/internal/state/access"
+import (
+	"strings"
+
+	"github.com/polylog-mq/polylog/internal/state/access"
+)
+
+// authorize returns nil if the client may perform an action on a resource. A right on a topic covers
+// the key topic:{n}, but not an older string or sorted set that has this name.
+func (s *session) authorize(a access.Action, t access.Type, name string) error {
+	r := access.Resource{Tenant: s.tenant, Type: t, Name: name, Naming: access.RedisKey}
+	err := s.server.opts.Access.Authorize(s.principal, a, r)
+	if err != nil || !strings.HasSuffix(name, "}") || s.streak.command.onlyForStreams() {
+		return err
+	}
+	r.Naming = access.OwnName
+	if err := s.server.opts.Access.Authorize(s.principal, a, r); err != nil && s.mayHoldValue([]byte(name)) {
+		return err
+	}
+	return nil
+}
+
+// mayHoldValue returns false if a key is known to hold no string or sorted set. It blocks.
+func (s *session) mayHoldValue(key []byte) bool {
+	if s.barrier(s.server.opts.Broker.Items.ItemShard(s.itemKey(key), true)) != nil {
+		return true
+	}
+	i, err := s.value(key)
+	return i != nil || err != nil
+}
 
 // denial returns why the client may not run a command on these keys, "" if it may.
 func (s *session) denial(c *command, keys [][]byte) string {

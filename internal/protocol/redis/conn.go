@@ -269,7 +269,8 @@ func (c *conn) fill() error {
 	if c.start == c.end {
 		c.start, c.end = 0, 0
 		if len(c.in) > c.kept(keptBuffer) {
-			c.in = nil
+			c.in, c.session.packer = nil, packer{} // the packer's buffers have grown with the command
+			c.parser.Release()
 		}
 	}
 	if err := c.grow(c.parser.Missing(c.in[c.start:c.end])); err != nil {

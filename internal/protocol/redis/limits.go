@@ -86,6 +86,9 @@ const (
 	// unsentPushesDivisor.
 	maxUnsentPushes     = 32 << 20
 	unsentPushesDivisor = 4
+	// laggingPushes is the bytes of waiting messages above which a subscriber is disconnected once the
+	// memory budget is overdrawn, so that the rest is left to the subscribers that keep up.
+	laggingPushes = 128 << 10
 
 	// defaultTrimStep is how many entries a trim with ~ removes at a time, and trimSteps how
 	// many such steps it takes without a LIMIT. Both match Redis' defaults.

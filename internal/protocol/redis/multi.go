@@ -21,6 +21,10 @@ type transaction struct {
 	spoiled bool
 	// removed is set once the reply holds members that may no longer be in their sorted set.
 	removed bool
+	// guarded is set while a transaction runs that has passed admitTransaction, and halted once one of
+	// its commits has failed.
+	guarded, halted bool
+
 	queue   []queued
 	bytes   int
 	watched []watched
@@ -162,9 +166,23 @@ func execCommand(s *session, _ [][]byte) {
 		}
 	}
 	s.sendAll()
-	s.Array(len(t.queue))
+	if spansCommits(t.queue) {
+		release, err := s.admitTransaction(t.queue)
+		if err != nil {
+			s.Error("EXECABORT Transaction discarded because of: " + errorText(err))
+			return
+		}
+		defer release()
+		s.multi.guarded = true
+	}
+	s.runTransaction(t.queue)
+}
+
+// runTransaction runs the commands of a transaction, and writes the reply of EXEC.
+func (s *session) runTransaction(queue []queued) {
+	s.Array(len(queue))
 	s.multi.running, s.multi.started = true, s.server.opts.Clock.Mono()
-	for queue := t.queue; len(queue) > 0; {
+	for len(queue) > 0 {
 		if n := setCommandsAt(queue); n > 0 {
 			s.runSetCommands(queue[:n])
 			queue = queue[n:]
@@ -177,7 +195,7 @@ func execCommand(s *session, _ [][]byte) {
 		}
 	}
 	s.commit()
-	s.multi.running, s.multi.removed = false, false
+	s.multi = transaction{}
 }
 
 // runBriefly runs one command of a transaction after the EXEC reply has reached its size limit.

@@ -43,7 +43,8 @@ func (s *session) channelDenial(c *command, args [][]byte) string {
 		channels = channels[:1]
 	}
 	for _, channel := range channels {
-		if r := pubsub.Resource(s.tenant, string(channel)); !s.allows(c.onChannels, r.Type, r.Name) {
+		if !s.mayOnChannel(c.onChannels, string(channel)) {
+			s.noteDenial(c.onChannels, access.Topic, string(channel))
 			return "NOPERM No permissions to access a channel"
 		}
 	}

@@ -3,6 +3,7 @@ package redis
 import (
 	"fmt"
 	"io"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -125,6 +126,41 @@ func TestSlowSubscriberIsDisconnected(t *testing.T) {
 	}
 	if info := publisher.do("INFO", "stats"); !strings.Contains(info, "client_output_buffer_limit_disconnections:1\r\n") {
 		t.Error(info)
+	}
+}
+
+// Subscribers that never read must not take the memory of one that keeps up.
+func TestStalledSubscribersAreDisconnectedFirst(t *testing.T) {
+	_, s := serve(t)
+	s.opts.Budget.SetLimit(32 << 20)
+	const stalled = 80
+	for i := range stalled {
+		pipeClient(t, s).do("SUBSCRIBE", strconv.Itoa(i))
+	}
+	quick, publisher, payload := pipeClient(t, s), pipeClient(t, s), strings.Repeat("x", 65_000)
+	quick.do("PSUBSCRIBE", "*")
+	for i := range 15 * stalled {
+		if publisher.do("PUBLISH", strconv.Itoa(i%stalled), payload); !strings.HasSuffix(quick.next(), payload) {
+			t.Fatalf("message %d is missing", i)
+		}
+	}
+}
+
+func TestIdleConnectionsKeepNoLargeCommand(t *testing.T) {
+	_, s := serve(t)
+	const connections, size = 100, 500_000
+	heap := func() int {
+		var m runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&m)
+		return int(m.HeapAlloc)
+	}
+	before := heap()
+	for range connections {
+		pipeClient(t, s).expect(":0", "PUBLISH", "nobody", strings.Repeat("x", size))
+	}
+	if kept := heap() - before; kept > connections*size/2 {
+		t.Errorf("%d idle connections keep %d bytes", connections, kept)
 	}
 }
 

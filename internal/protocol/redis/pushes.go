@@ -55,8 +55,9 @@ func (p *pushes) Deliver(m *pubsub.Message, kind pubsub.Kind, name string) bool 
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	held, size := p.reserved.Size(), len(m.Channel)+len(m.Payload)
-	limit := min(maxUnsentPushes, p.conn.session.server.opts.Budget.Limit()/unsentPushesDivisor)
-	if held > 0 && int64(held+size) > limit || !p.reserved.Overdraw(held+size) {
+	all := p.conn.session.server.opts.Budget
+	limit := min(maxUnsentPushes, all.Limit()/unsentPushesDivisor)
+	if held > 0 && int64(held+size) > limit || held > laggingPushes && all.AnswersOverdrawn() || !p.reserved.Overdraw(held+size) {
 		return p.client.Answers.Closed() // a client that has gone was not too slow
 	}
 	if held == 0 {

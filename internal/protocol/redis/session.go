@@ -187,7 +187,9 @@ func (s *session) run(c *command, args [][]byte) {
 	}
 	s.track(c)
 	s.streak.calls++
-	if s.answering = c; !s.failed(s.refresh(c, args)) && s.stillMay(c, args) {
+	s.answering = c
+	err := s.refresh(c, args)
+	if s.multi.noteFailure(err); !s.failed(err) && !s.refused(s.multi.haltRefusal(c)) && s.stillMay(c, args) {
 		if s.multi.running && len(s.B) >= s.maxReply() {
 			s.runBriefly(c, args)
 			return
@@ -216,10 +218,6 @@ func (s *session) refuse(c *command, args [][]byte) string {
 // known reports whether the client is authenticated, or needs no authentication.
 func (s *session) known() bool {
 	return s.principal.Name != "" || s.authorize(access.Describe, access.Cluster, "") == nil
-}
-
-func (s *session) authorize(a access.Action, t access.Type, name string) error {
-	return s.server.opts.Access.Authorize(s.principal, a, access.Resource{Tenant: s.tenant, Type: t, Name: name, Naming: access.RedisKey})
 }
 
 // alsoMay checks a second permission, which some uses of a command need. If it is missing,

@@ -90,7 +90,10 @@ func (s *session) find(key []byte) (*stream, kind, error) {
 }
 
 // wantsStream reports whether the running command works only on streams.
-func (s *session) wantsStream() bool { return s.answering != nil && s.answering.name[0] == 'x' }
+func (s *session) wantsStream() bool { return s.answering.onlyForStreams() }
+
+// onlyForStreams reports whether a command, which may be nil, works only on streams.
+func (c *command) onlyForStreams() bool { return c != nil && c.full[0] == 'x' }
 
 func (s *Server) find(tenant string, key []byte) (*stream, kind) {
 	t := s.opts.Broker.Metadata.TopicOf(tenant, string(key))
@@ -174,6 +177,7 @@ func (s *session) create(key []byte) (st *stream, ok bool) {
 		s.changed(access.Topic, string(key))
 	}
 	if err != nil {
+		s.multi.noteFailure(err)
 		return nil, wasDeleted(err) || !s.failed(err)
 	}
 	if s.failed(s.refreshKey(key)) || !s.alsoMay(s.answering.needs, key) { // authorize again: rules for the new stream's Kafka name now apply too

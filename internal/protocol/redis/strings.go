@@ -67,6 +67,7 @@ func (s *session) change(key []byte, fn func(was *item.Item) (*item.Put, bool)) 
 			s.server.opts.Broker.Items.PutItem(s.client(), c, true, func(_ *item.Item, err error) { done(err) })
 		})
 		if !errors.Is(err, item.ErrChanged) {
+			s.multi.noteFailure(err)
 			return err
 		}
 	}

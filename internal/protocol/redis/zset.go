@@ -2,6 +2,7 @@ package redis
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"math"
 	"slices"
@@ -46,6 +47,7 @@ func (s *session) runSetCommands(commands []queued) {
 	}
 	s.answering = commands[0].command
 	if err := s.refresh(s.answering, commands[0].args); err != nil {
+		s.multi.noteFailure(err)
 		for range commands {
 			s.Error(errorText(err))
 		}
@@ -64,6 +66,7 @@ func (s *session) callSet(commands []queued) {
 		}
 	}
 	results, err := s.operate(key, operations)
+	s.multi.noteFailure(err)
 	size := item.SizeOfResults(results)
 	s.B = slices.Grow(s.B, replyBytes(size))
 	for i, q := range commands {
@@ -86,7 +89,7 @@ func (s *session) callSet(commands []queued) {
 // parseSetCall parses a command, and checks the permissions that dispatch has not.
 func (s *session) parseSetCall(q queued) setCall {
 	if s.multi.running {
-		if text := s.commandDenial(q.command, q.args); text != "" {
+		if text := cmp.Or(s.multi.haltRefusal(q.command), s.commandDenial(q.command, q.args)); text != "" {
 			return setCall{refused: text}
 		}
 	}
@@ -94,7 +97,9 @@ func (s *session) parseSetCall(q queued) setCall {
 	if c.refused == "" && (c.Kind == item.Pop || c.Flags&item.Increment != 0) && !s.allows(access.Consume, access.Topic, string(key)) {
 		c.refused = refusal(s.principal, "", true)
 	}
-	s.markPutBack(key, &c.Operation)
+	if s.markPutBack(key, &c.Operation); s.multi.guarded && c.Kind == item.Add {
+		c.Flags |= item.PutBack // it was admitted, and may be gone from another key by now
+	}
 	return c
 }
 

@@ -105,6 +105,13 @@ func TestLimitsOfASortedSet(t *testing.T) {
 	worker.expect(full, "ZADD", "z", "1", "small")
 	worker.expect(fmt.Sprint(":", fit+1), "ZCARD", "z")
 
+	// A transaction that would move a member into the full set changes nothing, in either order.
+	worker.expect(":1", "ZADD", "from", "1", "job")
+	for _, move := range [][]string{{"ZADD z 1 job", "ZREM from job"}, {"ZREM from job", "ZADD z 1 job"}} {
+		worker.transact("-EXECABORT Transaction discarded because of: "+full[1:], move...)
+	}
+	worker.transact("*2 :1 :1", "ZREM from job", "ZADD to 1 job")
+
 	const tooLong = "-ERR a sorted set's key may have 4096 bytes, and a member 524288"
 	producer.expect(tooLong, "ZADD", "y", "1", strings.Repeat("x", item.MaxValue+1))
 	producer.expect(tooLong, "ZADD", strings.Repeat("y", item.MaxNameLen+1), "1", "a")
@@ -145,7 +152,40 @@ func TestSortedSetsWaitForTheUpgrade(t *testing.T) {
 	if got := c.do("ZADD", "z", "1", "a"); !strings.Contains(got, "finish-upgrade") {
 		t.Errorf("ZADD is answered with %s", got)
 	}
+	c.do("XADD", "s", "1-1", "job", "a")
+	c.transact("-EXECABORT", "XDEL s 1-1", "ZADD z 1 a")
+	c.expect(":1", "XLEN", "s")
 	fs.pinned.Store(false)
 	c.expect(":1", "ZADD", "z", "1", "a")
 	c.expect("-"+errWrongType, "EVALSHA", "c3f8721cbb97f72bc19e972846bd7aaf91901658", "1", "z", "") // a set is no lock with an empty token
+}
+
+// transact runs commands in a transaction, whose reply must start with want.
+func (c *client) transact(want string, commands ...string) {
+	c.tb.Helper()
+	c.do("MULTI")
+	for _, command := range commands {
+		c.expect("+QUEUED", strings.Fields(command)...)
+	}
+	if got := c.do("EXEC"); !strings.HasPrefix(got, want) {
+		c.tb.Errorf("%.60q\n got %q\nwant %q", commands, got, want)
+	}
+}
+
+func TestMemberStaysIfItsStreamRefusesIt(t *testing.T) {
+	address, _ := serve(t)
+	c, half := dial(t, address), strings.Repeat("x", maxBulk*3/4)
+	c.do("ZADD", "due", "1", "job")
+	c.transact("*3 -ERR Elements are too large to be stored -ERR not done, because an earlier command of the transaction has failed :1",
+		"XADD s * a "+half+" b "+half, "ZREM due job", "ZCARD due")
+	c.transact("*2 -"+errWrongType+" :1", "ZADD s 1 job", "ZREM due job") // as in Redis
+}
+
+func TestEmptiedSetLosesItsExpiry(t *testing.T) {
+	address, _ := serve(t)
+	c := dial(t, address)
+	c.do("ZADD", "z", "1", "a")
+	c.do("EXPIREAT", "z", "9999999999")
+	c.transact("*3 :1 :1 :9999999999", "ZADD z 1 b", "ZREM z a", "EXPIRETIME z")
+	c.transact("*3 :1 :1 :-1", "ZREM z b", "ZADD z 1 c", "EXPIRETIME z")
 }

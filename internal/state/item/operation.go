@@ -56,8 +56,8 @@ const (
 	Increment
 	// CountChanged makes Result.N include the members whose scores have changed.
 	CountChanged
-	// PutBack marks a member that its client has just popped. It may take the set up to putBackBytes over
-	// MaxSetBytes, because a refusal would lose it.
+	// PutBack marks a member that its client has just popped, or moves here from another key. It may take the set up to
+	// putBackBytes over MaxSetBytes, because a refusal would lose it.
 	PutBack
 )
 
@@ -135,6 +135,7 @@ type draft struct {
 	changed []Digest
 	room    int64 // for further results, in bytes
 	copied  bool  // a mirror is writing, whose source may hold members that were put back
+	emptied bool  // an operation has left the set without members
 }
 
 // Read returns the results of operations, and discards their writes. maxResult bounds the sum of Member.Size over
@@ -149,6 +150,7 @@ func (d *draft) runAll(operations []Operation) ([]Result, error) {
 	for i := range operations {
 		op, before := &operations[i], d.bytes
 		results[i] = d.run(op)
+		d.emptied = d.emptied || d.len() == 0
 		limit := int64(MaxSetBytes)
 		if op.Flags&PutBack != 0 || d.copied {
 			limit += putBackBytes

@@ -94,6 +94,8 @@ func (s *State) ApplySet(now record.LogTime, c *SetCommand) ([]Result, error) {
 		return nil, ErrTooMany
 	case !live:
 		s.remove(old)
+	case d.emptied && !d.copied: // the key was deleted in between, with its expiry time
+		next.Version, next.Ends = 0, 0
 	}
 	for _, digest := range d.changed {
 		s.memberPages.Touch(memberKey{c.Key, digest})

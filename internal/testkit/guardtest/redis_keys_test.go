@@ -71,6 +71,26 @@ func TestSortedSetHidesALaterTopic(t *testing.T) {
 	)
 }
 
+// Creating a topic must not give access to another user's value or channel that is named like its partition.
+func TestRightOnATopicCoversNoValue(t *testing.T) {
+	n := start(t)
+	n.wantAnswers("ZADD jobs:{0} 1 a", ":1", "SET jobs:{1} v", "+OK")
+	n.createTopic("jobs", 3)
+	n.addPolicymaker("eve", "^jobs$")
+	for _, command := range []string{"ZPOPMIN jobs:{0}", "GET jobs:{1}", "DEL jobs:{0}", "SUBSCRIBE jobs:{2}", "PUBLISH jobs:{2} m"} {
+		n.wantRedis(false, "eve", command)
+	}
+	n.wantRedis(true, "eve", "TYPE jobs:{2}")
+}
+
+func TestDistantExpiryIsListed(t *testing.T) {
+	n := start(t)
+	n.wantAnswers("ZADD far 1 a", ":1", "EXPIREAT far 1798472567000", ":1")
+	if got := n.askHTTP("GET /v1/sorted-sets", ""); !strings.Contains(got, "9999-12-31T23:59:59Z") {
+		t.Error(got)
+	}
+}
+
 func TestOperatorsSeeSortedSets(t *testing.T) {
 	n := start(t)
 	n.wantAnswers("ZADD due 1 a 2 b", ":2", "SET text v", "+OK")

@@ -182,6 +182,7 @@ var lostShardChecks = map[string]func(*node){
 				ambiguous++
 			}
 			n.contains(n.tryRedis("XLEN", key), want)
+			n.contains(n.tryRedis("XINFO", "GROUPS", key), strings.Replace(want, ":1", "*", 1))
 		}
 		if ambiguous == 0 {
 			n.t.Error("no stream of shard 1 has a name that hashes to shard 2")

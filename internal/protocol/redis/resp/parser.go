@@ -73,6 +73,9 @@ func (p *Parser) Next(b []byte) (args [][]byte, n int, err error) {
 	return p.end(b, p.pos)
 }
 
+// Release forgets the arguments of earlier commands, which would keep their buffer in memory.
+func (p *Parser) Release() { clear(p.args[:cap(p.args)]) }
+
 // argument takes the next argument of a command.
 func (p *Parser) argument(b []byte) (ok bool, err error) {
 	if p.bulk == 0 {
