@@ -19,7 +19,7 @@ const (
 
 // Health returns the cluster's health and, if it is degraded or copying, the reason. Without
 // a split, it is HealthOK exactly if SafeToStop holds for every node, except at the moment at which
-// a larger cluster changes a shard's voters or creates a shard.
+// a larger cluster changes a shard's voters or leader, or creates a shard.
 func (s *Status) Health() (health, why string) {
 	if advice := s.splitAdvice(); advice != "" {
 		return HealthDegraded, advice
@@ -37,7 +37,7 @@ func (s *Status) Health() (health, why string) {
 	for i := range s.Shards {
 		shard := &s.Shards[i]
 		switch n, up := len(shard.Voters), len(s.working(shard)); {
-		case s.beingCreated(shard):
+		case s.beingCreated(shard), s.changesLeader(shard):
 		case n > 1 && slices.ContainsFunc(shard.Voters, func(v record.NodeID) bool { return s.leftWithout(shard, v) <= n/2 }):
 			return HealthDegraded, "no further node can be lost" + s.causes()
 		case up == 0:
@@ -87,6 +87,12 @@ func (s *Status) beingCreated(shard *ShardStatus) bool {
 	return shard.creating && s.living(shard) == len(shard.Voters)
 }
 
+// changesLeader reports whether a shard is between two leaders, as it is in most moves: the old one
+// reports that it has stepped down before the new one reports that it leads.
+func (s *Status) changesLeader(shard *ShardStatus) bool {
+	return shard.Leader == 0 && shard.ledLately && s.living(shard) == len(shard.Voters)
+}
+
 // SafeToStop returns why the given members should not be stopped together now, or "" if it is safe:
 // each of their shards must keep a majority of voters that work.
 func (s *Status) SafeToStop(ids ...record.NodeID) string {
@@ -105,6 +111,10 @@ func (s *Status) SafeToStop(ids ...record.NodeID) string {
 		case !votes:
 		case n == 1:
 			return onlyVoter(shard)
+		case s.beingCreated(shard) && (shard.Leader == 0 || len(shard.Lagging) > 0):
+			return fmt.Sprintf("shard %d is being created", shard.ID)
+		case s.changesLeader(shard):
+			return fmt.Sprintf("the leader of shard %d is changing", shard.ID)
 		case shard.Leader == 0:
 			return fmt.Sprintf("shard %d has no leader%s", shard.ID, s.listCauses(!shard.Unavailable))
 		case s.leftWithout(shard, ids...) <= n/2:
@@ -248,10 +258,15 @@ func (s *Status) listCauses(withLag bool) string {
 	return text
 }
 
+// lacksLeader reports whether a shard has no leader, other than for a moment of routine work.
+func (s *Status) lacksLeader(shard *ShardStatus) bool {
+	return shard.Leader == 0 && !s.beingCreated(shard) && !s.changesLeader(shard)
+}
+
 // leaderless counts the shards without a leader.
 func (s *Status) leaderless() (n int) {
 	for i := range s.Shards {
-		if shard := &s.Shards[i]; shard.Leader == 0 && !s.beingCreated(shard) {
+		if s.lacksLeader(&s.Shards[i]) {
 			n++
 		}
 	}

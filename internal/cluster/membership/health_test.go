@@ -23,6 +23,23 @@ func TestHealthWhileVotersChange(t *testing.T) {
 	}
 }
 
+// A hand-over raises no alarm, but an election that takes long or follows a failure does.
+func TestHealthBetweenTwoLeaders(t *testing.T) {
+	for _, c := range []struct {
+		ledLately bool
+		third     State
+		want      string
+	}{{true, Alive, HealthOK}, {false, Alive, HealthDegraded}, {true, Unreachable, HealthDegraded}} {
+		s := Status{spread: true, Shards: []ShardStatus{{ID: 1, Voters: []record.NodeID{1, 2, 3}, ledLately: c.ledLately}}}
+		for i, state := range []State{Alive, Alive, c.third, Alive} {
+			s.Nodes = append(s.Nodes, NodeStatus{Node: &member.Node{ID: record.NodeID(i + 1)}, State: state})
+		}
+		if got, why := s.Health(); got != c.want || s.SafeToStop(1) == "" {
+			t.Errorf("%+v: the health is %s (%s), and stopping a voter gives %q", c, got, why, s.SafeToStop(1))
+		}
+	}
+}
+
 // The health of a cluster with one voter and one learner is "copying", or "degraded" if the
 // voter is unreachable. The learner never campaigns, so the shard's leader stays known.
 func TestHealthOfACopy(t *testing.T) {

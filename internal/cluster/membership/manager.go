@@ -174,6 +174,7 @@ func New(o Options) *Manager {
 	m.absent, m.missing, m.began = map[record.NodeID]*absence{}, gaps{}, m.env.Now()
 	m.asks.waiting = map[uint64]*future[answer]{}
 	m.reports.env, m.reports.of, m.reports.inSync = m.env, map[record.NodeID]*report{}, inSync{}
+	m.reports.ledAt = map[record.ShardID]time.Time{}
 	m.Peers = m.env.NewPeers(transport.Options{
 		Logger: o.Logger, Host: hostOf{m}, Worker: m, Gate: m, Members: m.members, Level: m.env.Level, Secret: o.Secret,
 		Refused: m.turnAway, Seeds: o.Addresses.Seeds,

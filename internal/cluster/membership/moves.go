@@ -40,17 +40,22 @@ func (m *Manager) addMoves(s *Status, members *member.Snapshot) {
 		return
 	}
 	facts := m.facts(members)
+	for i := range s.Shards {
+		if shard := &s.Shards[i]; !s.lacksLeader(shard) { // the planner only waits for the next report
+			facts.Groups[shard.ID] = member.GroupFacts{Bytes: facts.Groups[shard.ID].Bytes}
+		}
+	}
 	plan := members.Plan(facts)
 	s.Settled = len(plan.Commands) == 0
 	for i := range s.Shards {
 		shard := &s.Shards[i]
 		p := members.Placement(shard.ID)
 		growing := len(p.Voters) == 1 && len(p.Learners) > 1 && shard.ID != record.MetadataShard
-		if growing || p.Move.To != 0 || !p.Done() && p.Revision > 0 && members.FeatureLevel() >= member.Level2 {
+		if growing || s.changesLeader(shard) || p.Move.To != 0 || !p.Done() && p.Revision > 0 && members.FeatureLevel() >= member.Level2 {
 			s.Settled = false
 		}
 		if p.Move.To != 0 {
-			s.Moves = append(s.Moves, m.describeMove(shard, p))
+			s.Moves = append(s.Moves, m.describeMove(s, shard, p))
 		}
 	}
 	for _, w := range plan.Waiting {
@@ -60,11 +65,11 @@ func (m *Manager) addMoves(s *Status, members *member.Snapshot) {
 }
 
 // describeMove describes the move that a shard has under way.
-func (m *Manager) describeMove(shard *ShardStatus, p *member.Placement) Move {
+func (m *Manager) describeMove(s *Status, shard *ShardStatus, p *member.Placement) Move {
 	move := Move{Shard: shard.ID, From: p.Move.From, To: p.Move.To, Reason: p.Move.Reason, Copied: shard.Bytes, Bytes: shard.Bytes}
 	target := m.reports.get(move.To)
 	switch {
-	case shard.Leader == 0:
+	case s.lacksLeader(shard):
 		move.Blocked = string(m.members().LeaderlessObstacle(shard.ID))
 	case !target.state().counts() && target.state() != Starting:
 		move.Blocked = fmt.Sprintf("node %d %s", move.To, troubles[target.state()])

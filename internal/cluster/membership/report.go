@@ -109,6 +109,8 @@ type reports struct {
 	of  map[record.NodeID]*report
 	// inSync is derived from all reports so far.
 	inSync inSync
+	// ledAt is when a node last reported that it leads each group.
+	ledAt map[record.ShardID]time.Time
 }
 
 func (r *reports) take(from record.NodeID, kind byte, body []byte) error {
@@ -125,6 +127,17 @@ func (r *reports) put(from record.NodeID, got *report) {
 	defer r.mu.Unlock()
 	r.of[from] = got
 	r.inSync.note(from, got)
+	for id := range got.Leads {
+		r.ledAt[id] = got.at
+	}
+}
+
+// ledLately reports whether a group had a leader within handOverTime.
+func (r *reports) ledLately(id record.ShardID) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	at, ok := r.ledAt[id]
+	return ok && r.env.since(at) < handOverTime
 }
 
 // forget treats a node whose connection has ended as dead until it reports again.

@@ -120,6 +120,8 @@ type ShardStatus struct {
 	// move is the move under way. creating is set until a new shard's first placement is reached.
 	move     member.Move
 	creating bool
+	// ledLately is set in a larger cluster if the shard had a leader within handOverTime.
+	ledLately bool
 	// keeper is the node that has yet to carry out the shard's recovery, or 0.
 	keeper record.NodeID
 }
@@ -176,6 +178,7 @@ func (m *Manager) shardStatus(members *member.Snapshot, id record.ShardID, l lea
 		return shard
 	}
 	shard.Bytes, shard.move, shard.creating = l.Bytes, p.Move, p.Initial && !p.Done()
+	shard.ledLately = spread && (shard.Leader != 0 || m.reports.ledLately(id))
 	if len(p.Voters) == 1 && members.Recovering(id, p.Voters[0]) {
 		shard.keeper = p.Voters[0]
 	}

@@ -58,7 +58,7 @@ func (s *Snapshot) PlanMove(f Facts, id record.ShardID, from, to record.NodeID) 
 	g, target := p.groups[i], p.byID[to]
 	switch {
 	case !slices.Contains(g.Voters, from):
-		return nil, fmt.Errorf("node %d does not vote in shard %d; its voters are %v", from, id, g.Voters)
+		return nil, fmt.Errorf("node %d does not vote in shard %d; 'polylog cluster status -o wide' shows its voters", from, id)
 	case slices.Contains(g.Voters, to):
 		return nil, fmt.Errorf("node %d has a replica of shard %d already", to, id)
 	case target == nil:
