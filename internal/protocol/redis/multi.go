@@ -21,9 +21,9 @@ type transaction struct {
 	spoiled bool
 	// removed is set once the reply holds members that may no longer be in their sorted set.
 	removed bool
-	// guarded is set while a transaction runs that has passed admitTransaction, and halted once one of
-	// its commits has failed.
-	guarded, halted bool
+	// admitted is set while a transaction runs that has passed admitTransaction. halted is set once the
+	// server has refused or failed one of a transaction's commands.
+	admitted, halted bool
 
 	queue   []queued
 	bytes   int
@@ -173,7 +173,7 @@ func execCommand(s *session, _ [][]byte) {
 			return
 		}
 		defer release()
-		s.multi.guarded = true
+		s.multi.admitted = true
 	}
 	s.runTransaction(t.queue)
 }

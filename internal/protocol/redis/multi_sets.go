@@ -45,13 +45,16 @@ func (s *session) admitTransaction(queue []queued) (release func(), err error) {
 	return b.Items.AdmitToSets(writes)
 }
 
-// noteFailure halts a guarded transaction after an error, which may be nil. As in Redis, it continues after a command
+// noteFailure halts a running transaction after an error, which may be nil. As in Redis, it continues after a command
 // that does not fit its key's type or ids.
 func (t *transaction) noteFailure(err error) {
-	if t.guarded && err != nil && !errors.Is(err, item.ErrNotSet) && !errors.Is(err, broker.ErrIDOrder) {
-		t.halted = true
+	if t.running && err != nil && !errors.Is(err, item.ErrNotSet) && !errors.Is(err, broker.ErrIDOrder) && !errors.Is(err, broker.ErrNoMoreIDs) {
+		t.halt()
 	}
 }
+
+// halt makes a running transaction skip its remaining writes.
+func (t *transaction) halt() { t.halted = t.running }
 
 // haltRefusal returns why a command of a transaction is skipped, "" if it is not.
 func (t *transaction) haltRefusal(c *command) string {

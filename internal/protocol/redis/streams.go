@@ -153,9 +153,13 @@ func (s *session) make(key []byte) (st *stream, ok bool) {
 	st, ok = s.read(key)
 	for try := 0; ok && st == nil; try++ { // another client may delete the new stream at once
 		if try == maxRecreations {
-			return nil, !s.failed(broker.ErrUnknownPartition)
+			ok = !s.failed(broker.ErrUnknownPartition)
+		} else {
+			st, ok = s.create(key)
 		}
-		st, ok = s.create(key)
+		if !ok {
+			s.multi.halt()
+		}
 	}
 	return st, ok
 }
@@ -177,7 +181,6 @@ func (s *session) create(key []byte) (st *stream, ok bool) {
 		s.changed(access.Topic, string(key))
 	}
 	if err != nil {
-		s.multi.noteFailure(err)
 		return nil, wasDeleted(err) || !s.failed(err)
 	}
 	if s.failed(s.refreshKey(key)) || !s.alsoMay(s.answering.needs, key) { // authorize again: rules for the new stream's Kafka name now apply too

@@ -145,6 +145,7 @@ func set(s *session, args [][]byte) {
 	}
 	if len(args[2]) > item.MaxValue || len(args[1]) > item.MaxNameLen {
 		s.Error("ERR string exceeds maximum allowed size")
+		s.multi.halt()
 		return
 	}
 	if x.get && !s.alsoMay(access.Consume, args[1]) {

@@ -73,6 +73,7 @@ func xadd(s *session, args [][]byte) {
 	}
 	if a.trim.By != redisstream.TrimNothing && s.denied(access.Delete, access.Topic, args[1]) {
 		s.Error("NOPERM User " + s.principal.String() + " has no permissions to trim this stream: leave out MAXLEN and MINID")
+		s.multi.halt()
 		return
 	}
 	st, ok := s.read(args[1])
@@ -90,6 +91,8 @@ func xadd(s *session, args [][]byte) {
 	// If the stream was just deleted, the append fails too, and retryDeleted repeats both in order.
 	if err := s.prepare(st, &a.trim, 1); wasDeleted(err) || !s.failed(err) {
 		s.add(st, &a)
+	} else {
+		s.multi.halt()
 	}
 }
 

@@ -97,7 +97,7 @@ func (s *session) parseSetCall(q queued) setCall {
 	if c.refused == "" && (c.Kind == item.Pop || c.Flags&item.Increment != 0) && !s.allows(access.Consume, access.Topic, string(key)) {
 		c.refused = refusal(s.principal, "", true)
 	}
-	if s.markPutBack(key, &c.Operation); s.multi.guarded && c.Kind == item.Add {
+	if s.markPutBack(key, &c.Operation); s.multi.admitted && c.Kind == item.Add {
 		c.Flags |= item.PutBack // it was admitted, and may be gone from another key by now
 	}
 	return c

@@ -181,6 +181,19 @@ func TestMemberStaysIfItsStreamRefusesIt(t *testing.T) {
 	c.transact("*2 -"+errWrongType+" :1", "ZADD s 1 job", "ZREM due job") // as in Redis
 }
 
+func TestNoRemovalFollowsARefusedAddition(t *testing.T) {
+	b, end := openBroker(t, vfs.NewMem())
+	t.Cleanup(end)
+	owner, _ := serveOver(t, b, b)
+	restricted, _ := serveOver(t, b, forbid{access.Create, access.Topic})
+	c, large := dial(t, restricted), strings.Repeat("x", maxBulk*3/4)
+	dial(t, owner).transact("*3", "XADD from 1-1 job a", "XADD to 1-1 job b", "ZADD due 1 job")
+	for _, addition := range []string{"XADD new * job a", "SET value " + large, "XADD to * a " + large + " b " + large} {
+		c.transact("*4 -", addition, "XLEN from", "XDEL from 1-1", "DEL due")
+		c.transact("*2 :1 :1", "XLEN from", "ZCARD due")
+	}
+}
+
 func TestEmptiedSetLosesItsExpiry(t *testing.T) {
 	address, _ := serve(t)
 	c := dial(t, address)
