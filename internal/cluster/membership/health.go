@@ -82,9 +82,9 @@ func (s *Status) UnderReplicated() (count int) {
 	return count
 }
 
-// beingCreated reports whether a shard is new, and only waits for its first election.
+// beingCreated reports whether a shard is new, and only waits for its first election or its leader's report.
 func (s *Status) beingCreated(shard *ShardStatus) bool {
-	return shard.creating && s.living(shard) == len(shard.Voters)
+	return (shard.creating || shard.createdLately) && s.living(shard) == len(shard.Voters)
 }
 
 // changesLeader reports whether a shard is between two leaders, as it is in most moves: the old one

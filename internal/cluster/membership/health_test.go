@@ -40,6 +40,19 @@ func TestHealthBetweenTwoLeaders(t *testing.T) {
 	}
 }
 
+func TestNewShardIsNotYetBehind(t *testing.T) {
+	for createdLately, want := range map[bool]string{true: HealthOK, false: HealthDegraded} {
+		voters := []record.NodeID{1, 2, 3}
+		s := Status{spread: true, Shards: []ShardStatus{{ID: 1, Leader: 1, Voters: voters, Lagging: voters[1:], createdLately: createdLately}}}
+		for _, id := range voters {
+			s.Nodes = append(s.Nodes, NodeStatus{Node: &member.Node{ID: id}, State: Alive})
+		}
+		if got, _ := s.Health(); got != want || s.SafeToStop(1) == "" {
+			t.Errorf("created lately %t: %s, want %s; stopping the leader gives %q", createdLately, got, want, s.SafeToStop(1))
+		}
+	}
+}
+
 // The health of a cluster with one voter and one learner is "copying", or "degraded" if the
 // voter is unreachable. The learner never campaigns, so the shard's leader stays known.
 func TestHealthOfACopy(t *testing.T) {

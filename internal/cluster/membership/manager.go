@@ -125,6 +125,8 @@ type Manager struct {
 	finishing atomic.Int32           // calls of FinishUpgrade under way
 	// recovering holds the shards that continueRecoveries is working on.
 	recovering sync.Map
+	// creatingAt is when a step last saw a shard that was being created, or nil.
+	creatingAt atomic.Pointer[time.Time]
 	// diverged is Folder.DivergedNodes, for readers that must not wait for the folder.
 	diverged atomic.Pointer[[]record.NodeID]
 
@@ -335,6 +337,7 @@ func (m *Manager) step(ctx context.Context, s *member.Snapshot) {
 		return
 	}
 	m.logRetiring(s)
+	m.noteCreation(s)
 	m.followUpgrade(s)
 	m.report(s)
 	m.watchNodes(s)

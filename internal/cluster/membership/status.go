@@ -120,8 +120,9 @@ type ShardStatus struct {
 	// move is the move under way. creating is set until a new shard's first placement is reached.
 	move     member.Move
 	creating bool
-	// ledLately is set in a larger cluster if the shard had a leader within handOverTime.
-	ledLately bool
+	// ledLately is set in a larger cluster if the shard had a leader within handOverTime, and
+	// createdLately if it is that new: its followers may not have been reported as in sync yet.
+	ledLately, createdLately bool
 	// keeper is the node that has yet to carry out the shard's recovery, or 0.
 	keeper record.NodeID
 }
@@ -179,6 +180,9 @@ func (m *Manager) shardStatus(members *member.Snapshot, id record.ShardID, l lea
 	}
 	shard.Bytes, shard.move, shard.creating = l.Bytes, p.Move, p.Initial && !p.Done()
 	shard.ledLately = spread && (shard.Leader != 0 || m.reports.ledLately(id))
+	if at := m.creatingAt.Load(); at != nil && p.Initial {
+		shard.createdLately = m.env.since(*at) < handOverTime
+	}
 	if len(p.Voters) == 1 && members.Recovering(id, p.Voters[0]) {
 		shard.keeper = p.Voters[0]
 	}
@@ -193,6 +197,14 @@ func (m *Manager) shardStatus(members *member.Snapshot, id record.ShardID, l lea
 		return spread && id != record.MetadataShard && !slices.Contains(shard.Voters, n)
 	})
 	return shard
+}
+
+// noteCreation records the time if a shard is being created.
+func (m *Manager) noteCreation(members *member.Snapshot) {
+	creating := func(id record.ShardID) bool { return members.Placement(id).Initial && !members.Placement(id).Done() }
+	if members.Size() > member.Replicas && slices.ContainsFunc(m.broker.Shards(), creating) {
+		m.creatingAt.Store(new(m.env.Now()))
+	}
 }
 
 // describeNode fills in what a node has reported.
@@ -227,7 +239,7 @@ func (s *Status) countShard(shard *ShardStatus) {
 		if n.Keeps++; id == shard.Leader {
 			n.Leads++
 		}
-		if n.State.counts() && !shard.creating && slices.Contains(shard.Lagging, id) {
+		if n.State.counts() && !shard.creating && !shard.createdLately && slices.Contains(shard.Lagging, id) {
 			n.State = Behind
 		}
 	}
