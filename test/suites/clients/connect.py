@@ -54,7 +54,7 @@ def await_state(name, want):
 
 
 def settings(name):
-    return {"name": name, "connector.class": "polylog.HttpSink", "topics": name, "header.Token": "secret",
+    return {"name": name, "connector.class": "polylog.HttpSink", "topics": name, "stream.format": "stored", "header.Token": "secret",
             "url": "http://127.0.0.1:%d/%s" % (endpoint.server_port, name)}
 
 
