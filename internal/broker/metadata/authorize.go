@@ -89,7 +89,7 @@ func (x *Metadata) Denies(who access.Principal, a access.Action, r access.Resour
 		return false
 	}
 	denies := func(r access.Resource) bool { return x.deniesNames(who, a, r) }
-	return denies(r) || slices.ContainsFunc(x.guards(a, x.resolve(r)), denies)
+	return denies(r) || x.deniesSNSTopic(who, a, r) || slices.ContainsFunc(x.guards(a, x.resolve(r)), denies)
 }
 
 // deniesNames is Denies for one object.

@@ -29,7 +29,7 @@ func (x *Metadata) CompareSNSExchange(s *ExchangeSpec) (exists bool, err error) 
 func (x *Metadata) CompareSubscription(tenant, topic, queue string, attributes map[string]string) (exists bool, err error) {
 	asked, err := parseSubscription(attributes)
 	if to := x.TopicOf(tenant, queue); err == nil && to != nil {
-		err = checkEndpoint(queue, to.Definition, len(to.Partitions))
+		err = CheckEndpoint(queue, to.Definition, len(to.Partitions))
 	}
 	if err != nil {
 		return false, err

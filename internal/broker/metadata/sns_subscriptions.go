@@ -84,7 +84,7 @@ func (x *Metadata) Subscribe(client shard.Client, t *SNSTopic, queue string, att
 	e := route.Ends{Tenant: t.Tenant, Source: t.Name, Destination: queue, Arguments: route.Table(nil).WithSNSAttributes(all)}
 	x.subscribe(client, &e, 0, func() (*route.Binding, error) {
 		to := x.machine.catalog.Lookup(t.Tenant, queue) // subscribe has checked that it exists
-		if err := checkEndpoint(queue, definitionOf(to), len(to.Partitions)); err != nil {
+		if err := CheckEndpoint(queue, definitionOf(to), len(to.Partitions)); err != nil {
 			return nil, err
 		}
 		bindings := x.machine.routes.BindingsTo(route.Dest{Topic: to.ID})
@@ -106,8 +106,9 @@ func (x *Metadata) Subscribe(client shard.Client, t *SNSTopic, queue string, att
 	})
 }
 
-// checkEndpoint returns nil if SQS serves a queue or topic. A topic's definition may be nil.
-func checkEndpoint(name string, definition *route.Queue, partitions int) error {
+// CheckEndpoint returns nil if SQS serves a queue or topic, and otherwise an error that wraps
+// ErrInvalidArgument. A topic's definition may be nil.
+func CheckEndpoint(name string, definition *route.Queue, partitions int) error {
 	what := "is a stream or a transient queue"
 	if partitions > 1 {
 		what = "has several partitions"

@@ -143,6 +143,9 @@ func checkSNSDeclaration(cmd *route.DeclareExchange) (map[string]string, error) 
 	if err != nil {
 		return nil, err
 	}
+	if cmd.Name != "" && route.Reserved(cmd.Name) {
+		return nil, &snsError{"Name: names that start with amq. are reserved", route.ErrReserved}
+	}
 	fifo := all[route.FIFOTopic] == "true"
 	return all, cmp.Or(checkTopicName(cmd.Name, fifo), checkFIFOAttributes(all, fifo))
 }
@@ -262,6 +265,9 @@ func (c *SNSTopicChange) appliedTo(t *SNSTopic) (map[string]string, error) {
 	all[route.Region] = t.Arguments.SNSAttribute(route.Region)
 	if all[tagsAttribute], err = encodeTags(tags); err != nil {
 		return nil, err
+	}
+	if t.Arguments.SNSAttributes() != nil && route.Table(nil).WithSNSAttributes(all) == nil {
+		all[route.Region] = sqsmessage.DefaultRegion // removing the last attribute must not lift denials
 	}
 	return all, checkFIFOAttributes(changed, t.FIFO)
 }

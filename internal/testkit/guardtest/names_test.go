@@ -117,6 +117,10 @@ func (n *node) addUser(name string, rules ...access.Rule) {
 // request can allow them, and rules on a partition do not affect them.
 var creates = regexp.MustCompile(`^(CreateTopics|queue\.declare|sqs:CreateQueue|kinesis:CreateStream|PUT /api/queues/[^/]*/[^/]*)$`)
 
+// onChannel matches the operations on Redis channels. A channel that is named like a partition is no
+// part of that topic; see TestRightOnATopicCoversNoValue.
+var onChannel = regexp.MustCompile(`^S?(PUBLISH|SUBSCRIBE)$`)
+
 // TestEveryNameOfAnObject runs every operation on objects that have several names. A rule on any
 // name must have the effect of a rule on the name in the request, and a denied user must neither
 // see nor change the object.
@@ -165,6 +169,9 @@ type nameWalk struct {
 // each operation.
 func (w *nameWalk) compare(name string, deny bool, want map[string]int) {
 	for op, got := range w.refusals(name, deny) {
+		if !deny && onChannel.MatchString(op) {
+			continue
+		}
 		if got != want[op] && (deny && name != w.o.partition || !creates.MatchString(op)) {
 			w.t.Errorf("%s on %s with a rule for %s (deny: %t): %d refusals, want %d", op, w.o.in(w.p), name, deny, got, want[op])
 		}

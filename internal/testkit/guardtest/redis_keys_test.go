@@ -74,13 +74,13 @@ func TestSortedSetHidesALaterTopic(t *testing.T) {
 // Creating a topic must not give access to another user's value or channel that is named like its partition.
 func TestRightOnATopicCoversNoValue(t *testing.T) {
 	n := start(t)
-	n.wantAnswers("ZADD jobs:{0} 1 a", ":1", "SET jobs:{1} v", "+OK")
-	n.createTopic("jobs", 3)
-	n.addPolicymaker("eve", "^jobs$")
-	for _, command := range []string{"ZPOPMIN jobs:{0}", "GET jobs:{1}", "DEL jobs:{0}", "SUBSCRIBE jobs:{2}", "PUBLISH jobs:{2} m"} {
+	n.wantAnswers("ZADD tasks:{0} 1 a", ":1", "SET tasks:{1} v", "+OK")
+	n.createTopic("tasks", 3)
+	n.addPolicymaker("eve", "^tasks$")
+	for _, command := range []string{"ZPOPMIN tasks:{0}", "GET tasks:{1}", "DEL tasks:{0}", "SUBSCRIBE tasks:{2}", "PUBLISH tasks:{2} m"} {
 		n.wantRedis(false, "eve", command)
 	}
-	n.wantRedis(true, "eve", "TYPE jobs:{2}")
+	n.wantRedis(true, "eve", "TYPE tasks:{2}")
 }
 
 func TestDistantExpiryIsListed(t *testing.T) {

@@ -167,7 +167,7 @@ func compareSNSBindings(n *node) {
 		{"source": "t", "destination": "twice", "destination_type": "queue", "routing_key": "b", "arguments": {"x-sns-FilterPolicy": "{\"k\":[\"b\"]}"}},
 		{"source": "t", "destination": "plain", "destination_type": "queue", "routing_key": ""}]}`)
 	exported := n.cli("definitions", "export", "--vhost", "bound")
-	n.contains(run(exported, "--dry-run"), "3 definitions as on the server")
+	n.contains(run(exported, "--dry-run"), "4 definitions as on the server")
 
 	n.cli("sns", "alter-subscription", "t", "plain", "--vhost", "bound", "--filter", `{"k":["c"]}`)
 	for _, out := range texts(run(exported, "--dry-run"), run(exported)) {
@@ -187,8 +187,9 @@ func refuseInDryRun(n *node) {
 		"the queue 'typo'":    `"sns_subscriptions": [{"topic": "checked", "queue": "typo"}]`,
 		"no SNS topic 'typo'": `"sqs_queues": [{"name": "new"}], "sns_subscriptions": [{"topic": "typo", "queue": "new"}]`,
 		"FIFO SQS Queues":     `"sqs_queues": [{"name": "new.fifo"}], "sns_subscriptions": [{"topic": "checked", "queue": "new.fifo"}]`,
+		"are reserved":        `"sns_topics": [{"name": "amq.fifo"}]`,
+		`"wide" has several`:  `"topics": [{"name": "wide", "partitions": 2}], "sns_subscriptions": [{"topic": "checked", "queue": "wide"}]`,
 		"several partitions":  `"sns_subscriptions": [{"topic": "checked", "queue": "spread"}]`,
-		"the exchange 'typo'": `"bindings": [{"vhost": "/", "source": "typo", "destination": "spread", "arguments": {"x-sns-RawMessageDelivery": "false"}}]`,
 	} {
 		out, _, dry := n.tryCLI("{"+file+"}", "definitions", "import", "-", "--dry-run")
 		_, _, imported := n.tryCLI("{"+file+"}", "definitions", "import", "-")

@@ -19,8 +19,8 @@ const (
 // reference names an object. A vhost has no name within its vhost.
 type reference struct{ namespace, vhost, name string }
 
-// listedObjects are the objects that the earlier entries of a dry run would create.
-type listedObjects map[reference]bool
+// listedObjects are the objects that the earlier entries of a dry run would create, each with its entry.
+type listedObjects map[reference]any
 
 // add notes the object of an entry that the server lacks. It fails if the entry needs another object
 // that neither the server nor the file has.
@@ -28,12 +28,10 @@ func (l listedObjects) add(b *broker.Broker, entry any) error {
 	var own reference
 	switch x := entry.(type) {
 	case *vhostInfo:
-		l[reference{inVhosts, x.Name, ""}] = true
+		l[reference{inVhosts, x.Name, ""}] = entry
 		return nil
 	case *subscriptionInfo:
 		return l.checkSubscription(b, x)
-	case *bindingInfo:
-		return l.checkBinding(b, x)
 	case *exchangeInfo:
 		own = reference{inExchanges, x.Vhost, x.Name}
 	case *snsTopicInfo:
@@ -51,28 +49,27 @@ func (l listedObjects) add(b *broker.Broker, entry any) error {
 	default:
 		return nil
 	}
-	l[own] = true
+	l[own] = entry
 	return l.need(reference{inVhosts, own.vhost, ""}, b.Metadata.Tenant(own.vhost))
 }
 
 // need returns nil if the server or the file has an object.
 func (l listedObjects) need(r reference, onServer bool) error {
-	if onServer || l[r] {
+	if onServer || l[r] != nil {
 		return nil
 	}
 	return fmt.Errorf("neither the server nor the file has the %s '%s'", r.namespace, cmp.Or(r.name, r.vhost))
 }
 
-func (l listedObjects) needQueue(b *broker.Broker, vhost, name string) error {
-	return l.need(reference{inQueues, vhost, name}, b.Metadata.TopicOf(vhost, name) != nil)
-}
-
 func (l listedObjects) checkSubscription(b *broker.Broker, x *subscriptionInfo) error {
-	if b.Metadata.SNSTopic(x.Vhost, x.Topic) == nil && !l[reference{inExchanges, x.Vhost, x.Topic}] {
+	if b.Metadata.SNSTopic(x.Vhost, x.Topic) == nil && l[reference{inExchanges, x.Vhost, x.Topic}] == nil {
 		return errNoSNSTopic(x.Topic)
 	}
-	if err := l.needQueue(b, x.Vhost, x.Queue); err != nil {
+	if err := l.need(reference{inQueues, x.Vhost, x.Queue}, b.Metadata.TopicOf(x.Vhost, x.Queue) != nil); err != nil {
 		return err
+	}
+	if t, ok := l[reference{inQueues, x.Vhost, x.Queue}].(*topicInfo); ok && t.Partitions != nil {
+		return metadata.CheckEndpoint(x.Queue, nil, int(*t.Partitions))
 	}
 	grouped := strings.HasSuffix(x.Queue, ".fifo")
 	if q := b.Queue(x.Vhost, x.Queue); q != nil {
@@ -82,14 +79,4 @@ func (l listedObjects) checkSubscription(b *broker.Broker, x *subscriptionInfo) 
 		return metadata.ErrFIFOQueue
 	}
 	return nil
-}
-
-// checkBinding checks the bindings that describe subscriptions; the dry run does not compare others.
-func (l listedObjects) checkBinding(b *broker.Broker, x *bindingInfo) error {
-	binding, err := x.binding()
-	if err != nil || binding.ToExchange || binding.Arguments.SNSAttributes() == nil {
-		return err
-	}
-	source := reference{inExchanges, x.Vhost, x.Source}
-	return cmp.Or(l.need(source, b.Metadata.Exchange(x.Vhost, x.Source) != nil), l.needQueue(b, x.Vhost, binding.Destination))
 }

@@ -42,6 +42,10 @@ func (q *request) denies(a access.Action, vhost, queue string) bool {
 	return q.broker.Metadata.Denies(q.principal(), a, access.Resource{Tenant: vhost, Type: access.Topic, Name: queue})
 }
 
+func (q *request) deniesSNSTopic(a access.Action, vhost, topic string) bool {
+	return q.broker.Metadata.Denies(q.principal(), a, access.Resource{Tenant: vhost, Type: access.Exchange, Name: topic})
+}
+
 // withoutLogin returns the local vhosts that the URIs can access without the user's own
 // credentials. Such a URI either has no password, or logs in as guest, who is admitted because
 // the link connects from this machine.
@@ -230,6 +234,11 @@ func (q *request) authorizePolicy(p *policyInfo) error {
 		p.Definition["federation-upstream-set"] != nil || p.Definition["federation-upstream-pattern"] != nil {
 		err = cmp.Or(err, q.authorizeUpstreams(p.Vhost, name))
 	}
+	for _, key := range []string{"alternate-exchange", "dead-letter-exchange"} {
+		if target, _ := p.Definition[key].(string); q.deniesSNSTopic(access.Produce, p.Vhost, target) {
+			err = cmp.Or(err, q.authorize(access.Produce, p.Vhost, access.Exchange, target))
+		}
+	}
 	exchange, _ := p.Definition["dead-letter-exchange"].(string)
 	if target, _ := p.Definition["dead-letter-routing-key"].(string); exchange == "" && target != "" && q.denies(access.Produce, p.Vhost, target) {
 		err = cmp.Or(err, q.authorize(access.Produce, p.Vhost, access.Topic, target))
@@ -238,10 +247,10 @@ func (q *request) authorizePolicy(p *policyInfo) error {
 }
 
 // authorizeScope refuses a policy if its pattern matches any name that one of the user's deny
-// rules covers, whether or not an object has that name yet.
+// rules covers, whether or not an object has that name yet. For exchanges, only SNS topics that exist count.
 func (q *request) authorizeScope(p *policyInfo) error {
 	denials := q.broker.Metadata.AccessSnapshot().TopicDenials(q.principal(), shard.TenantKey(p.Vhost))
-	if q.admin || len(denials) == 0 || p.ApplyTo == routing.ToExchanges {
+	if q.admin || len(denials) == 0 {
 		return nil
 	}
 	pattern, err := access.NewPattern(p.Pattern)
@@ -251,12 +260,20 @@ func (q *request) authorizeScope(p *policyInfo) error {
 	refusal := func(what string) error {
 		return fmt.Errorf("policy '%s' can apply to %s: use a narrower pattern, such as ^name$ or ^prefix, or ask an administrator", p.Name, what)
 	}
+	actions := []access.Action{access.Consume, access.Produce, access.Delete, access.Alter, access.AlterConfigs}
+	if p.ApplyTo == routing.ToExchanges {
+		for _, t := range q.broker.Metadata.SNSTopics(p.Vhost) {
+			if pattern.Match(t.Name) && slices.ContainsFunc(actions, func(a access.Action) bool { return q.deniesSNSTopic(a, p.Vhost, t.Name) }) {
+				return refusal("the SNS topic '" + t.Name + "', on which user '" + q.user + "' has a denial")
+			}
+		}
+		return nil
+	}
 	for _, r := range denials {
 		if r.MayOverlap(pattern) {
 			return refusal("names of the rule \"" + r.String() + "\"")
 		}
 	}
-	actions := []access.Action{access.Consume, access.Produce, access.Delete, access.Alter, access.AlterConfigs}
 	for t := range q.broker.Metadata.TopicsOf(p.Vhost) { // a deny rule may use another name of the same object
 		if pattern.Match(t.Name) && slices.ContainsFunc(actions, func(a access.Action) bool { return q.denies(a, p.Vhost, t.Name) }) {
 			return refusal("'" + t.Name + "', on which user '" + q.user + "' has a denial")
