@@ -228,6 +228,22 @@ func (c *copier) place(p *partition, t *source.Topic) {
 	}
 }
 
+// stopAtGap is stop for records that the source has removed, unless the copy has them by now. That
+// happens to a deposed task, which learns of its successor only when it writes.
+func (c *copier) stopAtGap(p *partition, reason error) {
+	p.busy = true
+	c.broker.Mirrors.Positions([]*shard.Partition{p.Partition}, then(c.task, func(here []mirrors.Position, err error) {
+		switch p.busy = false; {
+		case err != nil:
+			p.failed(c.env.Mono(), err)
+		case here[0].End > p.end:
+			p.loaded = false
+		case !p.dropped:
+			c.stop(p, reason)
+		}
+	}))
+}
+
 // stop logs that a partition's topic is no longer copied. If that fails, the reason is found again.
 func (c *copier) stop(p *partition, reason error) {
 	note := p.topic.Note

@@ -195,7 +195,7 @@ func (c *copier) take(r *response, p *partition, f *source.Fetched) {
 		}
 		p.from, p.lastEpoch = f.Start, source.NoEpoch
 	case errors.Is(f.Err, source.ErrRemoved):
-		c.stop(p, fmt.Errorf("%w: offsets %d to %d of partition %d; 'polylog mirror resume --accept-gaps' goes on without them",
+		c.stopAtGap(p, fmt.Errorf("%w: offsets %d to %d of partition %d; 'polylog mirror resume --accept-gaps' goes on without them",
 			f.Err, p.from, f.Start-1, p.Number()))
 	case errors.Is(f.Err, source.ErrTruncated), errors.Is(f.Err, source.ErrUnreadable):
 		c.stop(p, fmt.Errorf("partition %d: %w", p.Number(), f.Err))

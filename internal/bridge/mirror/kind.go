@@ -12,6 +12,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/lib/budget"
 	"github.com/polylog-mq/polylog/internal/lib/clock"
+	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	jobstate "github.com/polylog-mq/polylog/internal/state/job"
 )
@@ -55,8 +56,22 @@ func (*Kind) Rights(*job.Job) []job.Right {
 	return []job.Right{{Action: access.Admin, Resource: access.Resource{Type: access.Cluster}}}
 }
 
-// NewTasks implements job.Kind. A cluster's shards never change.
-func (*Kind) NewTasks(*job.Job) []job.TaskDefinition { return nil }
+// NewTasks implements job.Kind. It returns a copier for each shard that the cluster has added since the mirror
+// was created, once that shard has one of the mirror's partitions.
+func (k *Kind) NewTasks(j *job.Job) (missing []job.TaskDefinition) {
+	served := map[record.ShardID]bool{}
+	for _, copier := range j.Tasks[1:] {
+		served[copier.Home] = true
+	}
+	for _, t := range TopicsOf(k.Broker, j.ID) {
+		for _, p := range t.Partitions {
+			if !served[p.Shard()] {
+				served[p.Shard()], missing = true, append(missing, job.TaskDefinition{Home: p.Shard()})
+			}
+		}
+	}
+	return missing
+}
 
 // Open implements job.Kind.
 func (k *Kind) Open(env *job.Env) (job.Task, error) {

@@ -54,6 +54,21 @@ func moveUnderMirror(how mirror.Switch) func(*world) {
 	}
 }
 
+func withMirrorAndGrowth(o *Options) {
+	sized(3, 0, time.Minute)(o)
+	o.Queues, o.Shards, o.Jobs, o.withoutClients = 0, 1, true, true
+}
+
+// growUnderMirror lets a mirror reach its source only after the cluster has added shards, so that its
+// topics lie in those.
+func (w *world) growUnderMirror() {
+	w.startMirror(mirror.Promote)
+	m := w.mirror
+	m.from.cutUntil = math.MaxInt64
+	w.when(func() bool { return m.id != 0 }, func() { w.addNodes(1) })
+	w.when(func() bool { return w.groupCount() > 2 && w.changing == "" }, func() { m.from.cutUntil = 0 })
+}
+
 // mirrorKind returns the kind of job that copies the world's foreignCluster.
 func (p *process) mirrorKind(c clock.Clock, logger *slog.Logger) job.Kind {
 	return &mirror.Kind{Broker: p.broker, Clock: c, Logger: logger, Dial: func(*mirror.Spec) (source.Source, error) {

@@ -102,7 +102,11 @@ func (w *world) retireNode(n *node, cancel bool) {
 					return err
 				}
 				return nil
-			}, func() { n.retiring = false })
+			}, func() {
+				if n.retiring = false; n.lost != "" { // this may have cancelled the retirement that abandon has asked for
+					w.requestRetirement(n.id, func() {})
+				}
+			})
 		})
 	})
 }

@@ -75,6 +75,7 @@ var scenarios = []scenario{
 	{"gateway-churn", withGateway(50 * time.Second), (*world).churnGateways},
 	{"gateway-too-early", func(o *Options) { oldPrograms(o); o.Safety = 10 * time.Second }, (*world).joinOldCluster},
 	{"mirror-promote", withMirror, moveUnderMirror(mirror.Promote)},
+	{"mirror-added-shards", withMirrorAndGrowth, (*world).growUnderMirror},
 	{"mirror-failover", withMirror, moveUnderMirror(mirror.Failover)},
 	{"connectors", onlyConnectors(3, time.Minute), (*world).cutOffConnectors},
 	{"frozen-connectors", onlyConnectors(1, 55*time.Second), (*world).freezeConnectors},
