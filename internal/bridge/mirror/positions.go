@@ -85,7 +85,11 @@ func (c *controller) reached(r *round, topics []Topic, here local) (reached, pos
 
 // applyPositions applies the newest positions that the copy has reached, if there are any.
 func (c *controller) applyPositions(here local, done func()) {
-	topics := slices.DeleteFunc(slices.Clone(c.topics), func(t Topic) bool { return !t.takesPositions() })
+	topics := slices.DeleteFunc(slices.Clone(c.topics), func(t Topic) bool {
+		p := c.progress[t.ID]
+		t.Note.Synced = t.Note.Synced || p != nil && p.caughtUp
+		return !t.takesPositions()
+	})
 	if c.wentBack() {
 		c.oldest = nil
 	}
@@ -100,6 +104,11 @@ func (c *controller) applyPositions(here local, done func()) {
 	included := map[record.TopicID]bool{}
 	for _, t := range topics {
 		included[t.ID] = true
+	}
+	for id, p := range c.progress {
+		if !p.caughtUp && len(topics) > 0 {
+			p.owed = cmp.Or(r.ends[id], p.owed)
+		}
 	}
 	applied := func(err error) {
 		if c.report.outcome(applying, err); err == nil {

@@ -23,6 +23,11 @@ type progress struct {
 	drainedAt time.Duration
 	// positionsAt is the start of the last round whose positions were applied to the topic.
 	positionsAt time.Duration
+	// caughtUp is set once the copy has reached a goal; from then on it holds positions back. owed has the
+	// ends of the last round whose positions were applied without it, or is nil. The first copy is complete only
+	// when it has those too, since they may be the output of input that counts as processed.
+	caughtUp bool
+	owed     *ends
 }
 
 // local holds the positions of the partitions of each topic here.
@@ -108,11 +113,12 @@ func (c *controller) compare(t Topic, here []mirrors.Position) (behind bool) {
 		if p.goal != nil && e != nil && e.lack(here, end) == 0 {
 			r.DelayMs = (now - e.answered).Milliseconds()
 			r.CompleteAt = c.kind.Clock.Now().Add(e.asked - now).UnixMilli()
-			if p.goal, note.Synced, note.AcceptGaps = p.latest, true, false; e == p.latest {
+			if p.goal, p.caughtUp, note.AcceptGaps = p.latest, true, false; e == p.latest {
 				p.goal = nil
 			}
 		}
 	}
+	note.Synced = note.Synced || p.caughtUp && (p.owed == nil || p.owed.lack(here, stable) == 0)
 	if p.latest != nil {
 		if r.Lag = p.latest.lack(here, end); r.Lag == 0 && len(here) >= len(p.latest.high) {
 			p.drainedAt = cmp.Or(p.drainedAt, now)
