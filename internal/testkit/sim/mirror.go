@@ -191,7 +191,7 @@ func (m *mirrorClient) moveGroup(b *broker.Broker, done func(func())) {
 func (m *mirrorClient) leaveSource() {
 	c, now := m.from, m.w.clock.Mono()
 	if m.switching = true; m.how == mirror.Promote {
-		c.stalledUntil = now + 12*time.Second
+		c.stalledUntil = now + 30*time.Second
 	} else {
 		c.lingers = true
 	}
