@@ -49,13 +49,7 @@ func New(o Options) *Shovels { return &Shovels{opts: o} }
 func (s *Shovels) Run(ctx context.Context) {
 	defer s.fleet.Wait()
 	for {
-		parameters, changed := s.opts.Broker.Metadata.WatchParameters()
-		wanted := map[metadata.ParameterKey]string{}
-		for _, p := range parameters {
-			if p.Component == Component {
-				wanted[p.Key] = string(p.Value)
-			}
-		}
+		wanted, changed := s.wanted()
 		s.fleet.Adjust(ctx, wanted, func(k metadata.ParameterKey, value string, r *link.Runner) *shovel {
 			return newShovel(&s.opts, k, value, r)
 		})
@@ -67,11 +61,27 @@ func (s *Shovels) Run(ctx context.Context) {
 	}
 }
 
-// Status describes all shovels, sorted by vhost and name.
+// wanted returns the values of the shovels' parameters, and a channel that is closed on the next change.
+func (s *Shovels) wanted() (map[metadata.ParameterKey]string, <-chan struct{}) {
+	parameters, changed := s.opts.Broker.Metadata.WatchParameters()
+	values := map[metadata.ParameterKey]string{}
+	for _, p := range parameters {
+		if p.Component == Component {
+			values[p.Key] = string(p.Value)
+		}
+	}
+	return values, changed
+}
+
+// Status describes all shovels, sorted by vhost and name. It leaves out a deleted shovel at once, although Run
+// stops that shovel a moment later.
 func (s *Shovels) Status() []Status {
 	var list []Status
+	wanted, _ := s.wanted()
 	for _, sh := range s.fleet.Members() {
-		list = append(list, sh.now())
+		if _, ok := wanted[sh.key]; ok {
+			list = append(list, sh.now())
+		}
 	}
 	slices.SortFunc(list, func(a, b Status) int { return cmp.Or(cmp.Compare(a.Vhost, b.Vhost), cmp.Compare(a.Name, b.Name)) })
 	return list
