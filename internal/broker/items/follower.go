@@ -168,7 +168,7 @@ func (f *Follower) compareItems(p *plan, theirs, here []keyed) {
 // unlessOvertaken drops the errors that the next round resolves: the item has expired, a client has created it, or
 // the buckets that delete what is in the way have not come yet.
 func unlessOvertaken(err error) error {
-	if errors.Is(err, item.ErrChanged) || errors.Is(err, item.ErrNotSet) || errors.Is(err, item.ErrSetFull) {
+	if errors.Is(err, item.ErrChanged) || errors.Is(err, item.ErrWrongType) || errors.Is(err, item.ErrSetFull) {
 		return nil
 	}
 	return err

@@ -90,7 +90,8 @@ func (x *Items) component(id record.ShardID) *component {
 // and passes done the resulting item, nil if it was deleted. With spread the table's
 // items are distributed over the shards by name; otherwise they share one. Errors:
 // item.ErrChanged, item.ErrTooMany, ErrNotLeader, ErrBusy, those of Mirrors.ItemRefusal; and for
-// a write that creates or grows an item ErrFull, ErrMemoryLow, ErrDiskFull.
+// a write that creates or grows an item ErrFull, ErrMemoryLow, ErrDiskFull. A write that loses
+// its key to WithClaim fails with item.ErrWrongType.
 //
 // If the write is held up and the client has gone, the write fails with ErrUnavailable. That error
 // also replaces item.ErrChanged, so that the caller does not repeat the write on top of a later one.
@@ -148,10 +149,10 @@ func (x *Items) propose(client shard.Client, home record.ShardID, c *item.Put, d
 		done(nil, replica.ErrNotLeader)
 		return
 	}
-	x.node.Proposer(home).Propose(client, shard.KindItem, c.AppendTo(nil), func(r any, err error) {
+	x.submit(&proposal{client: client, home: home, key: c.Key, command: c.AppendTo(nil), began: x.node.Clock.Mono(), done: func(r any, err error) {
 		i, _ := r.(*item.Item)
 		done(i, err)
-	})
+	}})
 }
 
 // Table returns a snapshot of a table's items, in no order. They must share one shard.
@@ -190,6 +191,9 @@ func (c *component) Kinds() []shard.Kind { return []shard.Kind{shard.KindItem} }
 func (c *component) Apply(e *replica.Entry, _ shard.Kind, payload []byte, _ int, local *shard.Command) error {
 	if item.IsSetCommand(payload) {
 		return c.applySet(e.Now, payload, local)
+	}
+	if item.IsClaim(payload) {
+		return c.applyClaim(e.Now, payload, local)
 	}
 	cmd, err := item.DecodePut(payload)
 	if err != nil {

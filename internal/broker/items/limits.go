@@ -1,6 +1,12 @@
 package items
 
+import "time"
+
 const (
+	// A write of a claimed key looks at the claim every claimRetry, and fails after claimTimeout.
+	claimRetry   = 20 * time.Millisecond
+	claimTimeout = 5 * time.Second
+
 	// memoryDivisor limits the total size of all items to memory.refuse-above divided by this
 	// number. Items live in memory, and a checkpoint or a snapshot needs several times their
 	// size.

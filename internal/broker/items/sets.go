@@ -44,7 +44,7 @@ func (x *Items) RunOnSet(client shard.Client, k item.Key, was *item.Item, operat
 }
 
 // MeasureOnSet returns the size of the results that RunOnSet would return now, and changes nothing. It blocks only
-// if the shard is remote. Errors: item.ErrNotSet, and those of item.Members.Read and shard.Node.Query.
+// if the shard is remote. Errors: item.ErrWrongType, and those of item.Members.Read and shard.Node.Query.
 func (x *Items) MeasureOnSet(k item.Key, operations []item.Operation, maxResult int64) (item.ResultSize, error) {
 	q := &sizeQuery{setQuery: setQuery{items: x, key: k, maxResult: min(max(maxResult, 0), item.MaxResultBytes), operations: operations}}
 	err := x.node.AwaitQuery(x.home(k, true), q, shard.Recent)
@@ -86,7 +86,7 @@ func (x *Items) writeSet(client shard.Client, c *item.SetCommand, done func([]it
 				finish(nil, err)
 				return
 			}
-			x.node.Proposer(home).Propose(client, shard.KindItem, c.AppendTo(nil), finish)
+			x.submit(&proposal{client: client, home: home, key: c.Key, command: c.AppendTo(nil), began: began, done: finish})
 		})
 	})
 }
@@ -182,7 +182,7 @@ func (q *setQuery) Answer(s *shard.Shard, done func(error)) {
 	if !i.Live(now) {
 		members = item.Members{}
 	} else if !i.IsSet() {
-		done(item.ErrNotSet)
+		done(item.ErrWrongType)
 		return
 	}
 	var err error

@@ -8,13 +8,13 @@ import (
 
 // AdmitToSets checks that the limits and the feature level allow writes to several sorted sets, and stores nothing.
 // The memory for new members stays reserved until release is called, so the caller may add them with the flag
-// item.PutBack. It blocks. Errors: those of RunOnSet, except item.ErrNotSet. After an error nothing is reserved.
+// item.PutBack. It blocks. Errors: those of RunOnSet, except item.ErrWrongType. After an error nothing is reserved.
 func (x *Items) AdmitToSets(writes map[item.Key][]item.Operation) (release func(), err error) {
 	reserved, creates := int64(0), false
 	release = func() { x.growing.Add(-reserved) }
 	for k, operations := range writes {
 		growth, err := x.admitToSet(k, operations)
-		if err != nil && !errors.Is(err, item.ErrNotSet) {
+		if err != nil && !errors.Is(err, item.ErrWrongType) {
 			release()
 			return nil, err
 		}

@@ -56,7 +56,7 @@ var wireErrors = [...]error{
 
 	topic.ErrMirrored, topic.ErrPromoting, group.ErrMoved,
 
-	item.ErrNotSet, item.ErrResultTooLarge, item.ErrSetFull,
+	item.ErrWrongType, item.ErrResultTooLarge, item.ErrSetFull, item.ErrClaimed,
 }
 
 // peerError is an error that occurred on another node.

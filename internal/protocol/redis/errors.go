@@ -40,7 +40,7 @@ var errorCodes = []struct {
 	{broker.ErrNoMoreIDs, "ERR The stream has exhausted the last possible ID, unable to add more items"},
 	{broker.ErrItemsFull, "OOM values take as much memory as they may: delete some, or raise memory.refuse-above"},
 	{item.ErrTooMany, "OOM there are as many values as there may be"},
-	{item.ErrNotSet, errWrongType},
+	{item.ErrWrongType, errWrongType},
 	{item.ErrSetFull, "OOM a sorted set holds at most " + strconv.Itoa(item.MaxSetBytes>>20) + " MiB, and nothing was changed: remove members, or use several keys"},
 	{item.ErrResultTooLarge, "ERR the reply would be too large, and nothing was changed: ask for fewer members"},
 	{broker.ErrTooLarge, "ERR Elements are too large to be stored"},

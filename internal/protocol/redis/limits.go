@@ -37,6 +37,9 @@ const (
 	// maxPolledCommands is the longest pipeline that the poller runs.
 	maxPolledCommands = 3
 
+	// creationLocks is how many streams a single node can create at the same time.
+	creationLocks = 1 << 10
+
 	// gathered is how many bytes of answers are gathered before they are written.
 	gathered = 64 << 10
 	// piecewiseBytes is the size above which a range of entries is measured before it is written.

@@ -48,7 +48,7 @@ func (s *session) admitTransaction(queue []queued) (release func(), err error) {
 // noteFailure halts a running transaction after an error, which may be nil. As in Redis, it continues after a command
 // that does not fit its key's type or ids.
 func (t *transaction) noteFailure(err error) {
-	if t.running && err != nil && !errors.Is(err, item.ErrNotSet) && !errors.Is(err, broker.ErrIDOrder) && !errors.Is(err, broker.ErrNoMoreIDs) {
+	if t.running && err != nil && !errors.Is(err, item.ErrWrongType) && !errors.Is(err, broker.ErrIDOrder) && !errors.Is(err, broker.ErrNoMoreIDs) {
 		t.halt()
 	}
 }

@@ -63,6 +63,8 @@ type Server struct {
 	errors   tally        // error replies, by code
 	tuning   tuning
 	watchers sync.Mutex // see lockWatchers
+	// creations are shared by the keys with the same hash; see creationLock.
+	creations [creationLocks]sync.RWMutex
 
 	streamCounts streamCounts
 

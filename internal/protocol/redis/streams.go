@@ -170,13 +170,7 @@ func (s *session) create(key []byte) (st *stream, ok bool) {
 	if !s.alsoMay(access.Create, key) {
 		return nil, false
 	}
-	created := false
-	err := s.await(func(done func(error)) {
-		s.server.opts.Broker.CreateStream(s.client(), s.tenant, string(key), func(_ *shard.Topic, isNew bool, err error) {
-			created = isNew
-			done(err)
-		})
-	})
+	created, err := s.createStream(key)
 	if created {
 		s.changed(access.Topic, string(key))
 	}

@@ -63,7 +63,7 @@ func (s *session) change(key []byte, fn func(was *item.Item) (*item.Put, bool)) 
 		if c.Key = s.itemKey(key); was != nil {
 			c.Was = was.Version
 		}
-		err = s.await(func(done func(error)) {
+		err = s.awaitValue(key, was == nil, func(done func(error)) {
 			s.server.opts.Broker.Items.PutItem(s.client(), c, true, func(_ *item.Item, err error) { done(err) })
 		})
 		if !errors.Is(err, item.ErrChanged) {

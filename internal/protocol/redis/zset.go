@@ -132,7 +132,7 @@ func (s *session) operate(key []byte, operations []item.Operation) ([]item.Resul
 		// Workers that poll an empty set cost no commit, and a write that stores nothing keeps the feature level.
 		staysEmpty := was == nil && !item.Creates(operations)
 		room, reply := s.maxResult(), scoresBytes(operations)
-		if !staysEmpty || slices.ContainsFunc(operations, func(op item.Operation) bool { return op.Kind == item.Add }) {
+		if !staysEmpty || slices.ContainsFunc(operations, addsToSet) {
 			if room, reply, err = s.measureResults(key, operations, outgrown); err != nil {
 				return nil, err
 			}
@@ -153,9 +153,11 @@ func (s *session) operate(key []byte, operations []item.Operation) ([]item.Resul
 	}
 }
 
+func addsToSet(op item.Operation) bool { return op.Kind == item.Add }
+
 // runOperations calls items.Items.RunOnSet, and waits for its results.
 func (s *session) runOperations(key []byte, was *item.Item, operations []item.Operation, room int64) (results []item.Result, err error) {
-	err = s.await(func(done func(error)) {
+	err = s.awaitValue(key, slices.ContainsFunc(operations, addsToSet), func(done func(error)) {
 		s.server.opts.Broker.Items.RunOnSet(s.client(), s.itemKey(key), was, operations, room, func(r []item.Result, err error) {
 			results = r
 			done(err)
@@ -164,14 +166,14 @@ func (s *session) runOperations(key []byte, was *item.Item, operations []item.Op
 	return results, err
 }
 
-// sortedSet returns the sorted set at a key, nil if the key is free, and item.ErrNotSet if it holds another type.
+// sortedSet returns the sorted set at a key, nil if the key is free, and item.ErrWrongType if it holds another type.
 func (s *session) sortedSet(key []byte) (*item.Item, error) {
 	i, err := s.value(key)
 	if err != nil || i.IsSet() {
 		return i, err
 	}
 	if _, is := s.server.find(s.tenant, key); i != nil || is != nothing {
-		return nil, item.ErrNotSet
+		return nil, item.ErrWrongType
 	}
 	return nil, nil
 }

@@ -7,4 +7,6 @@
 //
 // An item may also be a sorted set (ADR 64). A SetCommand changes single members, and is evaluated
 // when it is applied, so concurrent commands never conflict. Each member has a page of its own.
+//
+// A Claim keeps a key free while a stream of the same name is created (ADR 65).
 package item

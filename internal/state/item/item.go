@@ -32,6 +32,8 @@ const (
 var (
 	// ErrChanged means that the item's version differs from Put.Was.
 	ErrChanged = errors.New("the item has changed")
+	// ErrWrongType means that the key holds something that the command cannot use or replace.
+	ErrWrongType = errors.New("the key holds another type")
 	// ErrTooMany means that the shard has no room for another item.
 	ErrTooMany = errors.New("too many items")
 )
@@ -216,10 +218,11 @@ func (c *Put) AppendTo(dst []byte) []byte {
 
 // The first byte of a command.
 const (
-	kindPut  = 1
-	kindCopy = 2
-	kindKeep = 3
-	kindSet  = 4
+	kindPut   = 1
+	kindCopy  = 2
+	kindKeep  = 3
+	kindSet   = 4
+	kindClaim = 5
 )
 
 // DecodePut decodes a command written by AppendTo. It does not retain b.
@@ -261,7 +264,7 @@ func readKey(r *codec.Reader) Key {
 }
 
 // Apply applies a command and returns the resulting item, or nil if it was deleted. Errors:
-// ErrChanged, ErrTooMany.
+// ErrChanged, ErrClaimed, ErrTooMany.
 func (s *State) Apply(now record.LogTime, c *Put) (*Item, error) {
 	e := s.find(c.Key)
 	was := uint64(0)
@@ -274,6 +277,8 @@ func (s *State) Apply(now record.LogTime, c *Put) (*Item, error) {
 	case c.Delete:
 		s.remove(e)
 		return nil, nil
+	case was == 0 && s.isClaimed(now, c.Key, c.Mirror):
+		return nil, ErrClaimed
 	case e == nil && s.count == MaxItems:
 		return nil, ErrTooMany
 	}

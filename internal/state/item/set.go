@@ -20,8 +20,6 @@ const (
 
 // Errors of sorted sets. After each of them the set is unchanged.
 var (
-	// ErrNotSet means that the item is a plain value.
-	ErrNotSet = errors.New("the item is not a sorted set")
 	// ErrSetFull refuses members that would take a set over MaxSetBytes.
 	ErrSetFull = errors.New("the sorted set is full")
 	// ErrResultTooLarge refuses operations whose results would exceed their limit.
@@ -67,15 +65,15 @@ func (s *State) EachSet(visit func(Key, *Item)) {
 	}
 }
 
-// ApplySet applies a command, and returns a result for each operation. Errors: ErrNotSet, ErrSetFull,
-// ErrResultTooLarge, ErrTooMany, and ErrChanged if the set has another mirror than the command expects.
+// ApplySet applies a command, and returns a result for each operation. Errors: ErrWrongType, ErrSetFull,
+// ErrResultTooLarge, ErrClaimed, ErrTooMany, and ErrChanged if the set has another mirror than the command expects.
 func (s *State) ApplySet(now record.LogTime, c *SetCommand) ([]Result, error) {
 	old, d, next := s.find(c.Key), draft{room: c.MaxResult, copied: c.Mirror != 0}, Item{Mirror: c.Mirror}
 	live := old != nil && old.Live(now)
 	if live {
 		switch {
 		case !old.IsSet():
-			return nil, ErrNotSet
+			return nil, ErrWrongType
 		case old.Mirror == c.Mirror:
 			next.Version = old.Version
 		case old.Mirror != c.Promoted || c.Promoted == 0:
@@ -90,6 +88,8 @@ func (s *State) ApplySet(now record.LogTime, c *SetCommand) ([]Result, error) {
 	case d.len() == 0:
 		s.remove(old)
 		return results, nil
+	case !live && s.isClaimed(now, c.Key, c.Mirror):
+		return nil, ErrClaimed
 	case old == nil && s.count == MaxItems:
 		return nil, ErrTooMany
 	case !live:

@@ -9,7 +9,7 @@ import (
 
 // This file has the commands and pages of sorted sets (docs/format/item.md).
 
-// IsSetCommand reports whether a logged command is a SetCommand, and not a Put.
+// IsSetCommand reports whether a logged command is a SetCommand.
 func IsSetCommand(b []byte) bool { return len(b) > 0 && b[0] == kindSet }
 
 // AppendTo appends the logged form.

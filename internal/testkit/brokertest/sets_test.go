@@ -113,7 +113,7 @@ func TestMirrorsCopySortedSets(t *testing.T) {
 	key, taken := item.Key{Table: items.RedisTable, Name: "z"}, item.Key{Table: items.RedisTable, Name: "taken"}
 	run := func(b *broker.Broker, k item.Key, op item.Operation) []item.Member {
 		members, err := onSet(b, broker.Await, k, op)
-		if err != nil && !errors.Is(err, item.ErrNotSet) {
+		if err != nil && !errors.Is(err, item.ErrWrongType) {
 			t.Fatal(err)
 		}
 		return members

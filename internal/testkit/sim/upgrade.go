@@ -102,7 +102,7 @@ func (p *process) checkOldLevel(m *replica.Message) {
 var oldKinds = map[shard.Kind][]byte{
 	shard.KindAppend: nil, shard.KindTopic: {6, 23}, shard.KindGroup: nil, shard.KindCatalog: {21, 22, 23, 24}, shard.KindTxn: nil, shard.KindMark: nil,
 	shard.KindLease: nil, shard.KindMove: nil, shard.KindSchedule: nil, shard.KindSequenced: nil, shard.KindRedisStream: nil,
-	shard.KindItem: nil, shard.KindShare: nil, shard.KindBundle: nil, shard.KindRoute: nil, shard.KindAccess: {19, 20},
+	shard.KindItem: {2, 3, 4, 5}, shard.KindShare: nil, shard.KindBundle: nil, shard.KindRoute: nil, shard.KindAccess: {19, 20},
 	shard.KindParameter: nil, shard.KindMember: {9, 10, 11, 12, 13, 14, 15, 16}, shard.KindSetting: nil,
 }
 
