@@ -187,16 +187,8 @@ func (b *Broker) ListQueues(tenant string) iter.Seq[*queues.Queue] {
 	}
 }
 
-// Bind adds a binding; an existing one is not an error. Source and destination must exist:
-// ErrUnknownExchange, ErrUnknownQueue (a *NotFoundError tells which). ErrReserved for the
-// default exchange, ErrInvalidArgument for a binding that the exchange's type does not accept.
-// An exclusive queue may be bound only by the session that owns it: ErrLocked. The caller's
-// session may be nil.
-func (b *Broker) Bind(client shard.Client, x *metadata.Binding, by *queues.Session, done func(err error)) {
-	b.Metadata.Bind(client, x, by.Number(), done)
-}
-
-// Unbind removes a binding; a missing one is not an error. Errors as for Bind.
+// Unbind removes a binding; a missing one is not an error. The caller's session may be nil.
+// Errors as for Metadata.Bind.
 func (b *Broker) Unbind(client shard.Client, x *metadata.Binding, by *queues.Session, done func(err error)) {
 	b.Metadata.Unbind(client, x, by.Number(), done)
 }

@@ -7,7 +7,6 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
-	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp"
@@ -73,11 +72,22 @@ func (o *Operator) DeclareExchange(ctx context.Context, name string, n *apitypes
 	if err != nil {
 		return x, false, cmp.Or(denied, fromAMQP(err))
 	}
-	if created, err = broker.AwaitValueContext(ctx, func(done func(bool, error)) { o.broker.Metadata.DeclareExchange(shard.ClientOf(ctx), spec, done) }); err != nil {
+	if created, err = broker.AwaitValueContext(ctx, func(done func(bool, error)) {
+		o.broker.Metadata.DeclareExchangeFor(o.deniable(), shard.ClientOf(ctx), spec, done)
+	}); err != nil {
 		return x, false, err
 	}
 	x, err = o.exchange(access.Create, name)
 	return x, created, err
+}
+
+// deniable returns the principal whose denials apply to the operator. None apply to an administrator, except in
+// RabbitMQ's API.
+func (o *Operator) deniable() access.Principal {
+	if !o.amqpClient && o.RequireAdministrator() == nil {
+		return access.Principal{}
+	}
+	return o.Who
 }
 
 // DeleteExchange deletes an exchange with its bindings.
@@ -124,15 +134,19 @@ func (o *Operator) Bindings(ctx context.Context, source string) ([]apitypes.Bind
 // Bind adds a binding; an existing one is not an error. As in AMQP, the principal must be allowed
 // to read from the source and to write to the destination.
 func (o *Operator) Bind(ctx context.Context, b *apitypes.Binding) error {
-	return o.changeBinding(ctx, b, o.broker.Bind)
+	return o.changeBinding(ctx, b, func(client shard.Client, x *metadata.Binding, done func(error)) {
+		o.broker.Metadata.BindFor(o.deniable(), client, x, 0, done)
+	})
 }
 
 // Unbind removes a binding; a missing one is not an error. It needs the same permissions as Bind.
 func (o *Operator) Unbind(ctx context.Context, b *apitypes.Binding) error {
-	return o.changeBinding(ctx, b, o.broker.Unbind)
+	return o.changeBinding(ctx, b, func(client shard.Client, x *metadata.Binding, done func(error)) {
+		o.broker.Unbind(client, x, nil, done)
+	})
 }
 
-func (o *Operator) changeBinding(ctx context.Context, b *apitypes.Binding, change func(shard.Client, *metadata.Binding, *queues.Session, func(error))) error {
+func (o *Operator) changeBinding(ctx context.Context, b *apitypes.Binding, change func(shard.Client, *metadata.Binding, func(error))) error {
 	destination := access.Topic
 	switch b.DestinationType {
 	case toQueue, "":
@@ -153,5 +167,5 @@ func (o *Operator) changeBinding(ctx context.Context, b *apitypes.Binding, chang
 			return fromAMQP(err)
 		}
 	}
-	return broker.AwaitContext(ctx, func(done func(error)) { change(shard.ClientOf(ctx), x, nil, done) })
+	return broker.AwaitContext(ctx, func(done func(error)) { change(shard.ClientOf(ctx), x, done) })
 }

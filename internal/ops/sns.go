@@ -88,6 +88,9 @@ func (o *Operator) CreateSNSTopic(ctx context.Context, name string, n apitypes.N
 // AlterSNSTopic changes an SNS topic's attributes and tags.
 func (o *Operator) AlterSNSTopic(ctx context.Context, name string, c apitypes.SNSTopicChange) error {
 	t, err := o.snsTopic(access.Alter, name)
+	if err == nil && o.RequireAdministrator() != nil { // the first attribute makes SNS trust the exchange's bindings
+		err = o.broker.Metadata.CheckProtected(t)
+	}
 	if err != nil {
 		return err
 	}

@@ -34,17 +34,6 @@ func (x *Metadata) AuthorizeUser(who access.Principal, a access.Action, r access
 	return err
 }
 
-// deniesSNSTopic reports whether r is an SNS topic, and a rule denies the action on topics of its name.
-// An exchange without SNS attributes counts only in requests of SNS: AMQP applications often give an
-// exchange the name of a queue, and a rule for that queue must not stop them.
-func (x *Metadata) deniesSNSTopic(who access.Principal, a access.Action, r access.Resource) bool {
-	if r.Type != access.Exchange || !x.users.Load().Denies(who, a, access.Resource{Tenant: r.Tenant, Type: access.Topic, Name: r.Name}) {
-		return false
-	}
-	t := x.SNSTopic(r.Tenant, r.Name)
-	return r.Naming == access.SNSName || t != nil && t.Arguments.SNSAttributes() != nil
-}
-
 // guards returns the other topics on which an action on t must be allowed too.
 func (x *Metadata) guards(a access.Action, t *shard.Topic) (originals []access.Resource) {
 	for (a == access.Consume || a == access.Replay) && t != nil && t.Mirror.Original != "" {

@@ -44,7 +44,7 @@ func (x *Metadata) DeclareExchange(client shard.Client, s *ExchangeSpec, done fu
 	cmd := s.declaration()
 	cmd.Home = x.transientOwner()
 	if len(s.Arguments.SNSAttributes()) > 0 {
-		x.declareSNSTopic(client, cmd, done)
+		x.declareSNSTopic(client, cmd, false, done)
 		return
 	}
 	x.machine.proposeRoute(client, cmd, func(r routeResult, err error) { done(r.Created, err) })

@@ -22,7 +22,7 @@ func (x *Metadata) CompareSNSExchange(s *ExchangeSpec) (exists bool, err error) 
 	if err != nil || old == nil {
 		return false, err
 	}
-	return true, sameTopic(asked, old)
+	return true, x.sameTopic(asked, old)
 }
 
 // CompareSubscription reports whether a queue is subscribed to a topic.

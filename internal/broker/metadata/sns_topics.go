@@ -90,7 +90,8 @@ func (x *Metadata) SNSTopics(tenant string) (all []*SNSTopic) {
 }
 
 // CreateSNSTopic creates an SNS topic. An existing one stays as it is, and must have the attributes
-// and tags that s names, or the error wraps ErrNotEquivalent. Other errors: ErrUnknownTenant,
+// and tags that s names, or the error wraps ErrNotEquivalent. So does the error for a topic that a
+// denial would not protect; see CheckProtected. Other errors: ErrUnknownTenant,
 // ErrInvalidArgument, ErrPolicy, ErrUpgradeUnfinished.
 func (x *Metadata) CreateSNSTopic(client shard.Client, s *SNSTopicSpec, done func(created bool, err error)) {
 	cmd, err := s.declaration()
@@ -98,7 +99,7 @@ func (x *Metadata) CreateSNSTopic(client shard.Client, s *SNSTopicSpec, done fun
 		done(false, err)
 		return
 	}
-	x.declareSNSTopic(client, cmd, done)
+	x.declareSNSTopic(client, cmd, true, done)
 }
 
 // Check returns the error with which CreateSNSTopic refuses an invalid name, attribute or tag.
@@ -158,8 +159,9 @@ func checkFIFOAttributes(all map[string]string, fifo bool) error {
 }
 
 // declareSNSTopic checks and proposes a declaration. A new topic waits for feature level 2 because
-// older nodes would ignore the attributes.
-func (x *Metadata) declareSNSTopic(client shard.Client, cmd *route.DeclareExchange, done func(created bool, err error)) {
+// older nodes would ignore the attributes. byUser is false for imports and mirrors, which restore a topic and
+// the routes to it in any order.
+func (x *Metadata) declareSNSTopic(client shard.Client, cmd *route.DeclareExchange, byUser bool, done func(created bool, err error)) {
 	asked, err := checkSNSDeclaration(cmd)
 	if err != nil {
 		done(false, err)
@@ -170,13 +172,15 @@ func (x *Metadata) declareSNSTopic(client shard.Client, cmd *route.DeclareExchan
 		switch {
 		case err != nil:
 			return nil, wrapLimitError(err)
+		case r.Created && byUser:
+			return cmd, x.checkUnrouted(cmd.Tenant, cmd.Name)
 		case r.Created:
 			return cmd, nil
 		}
-		return nil, sameTopic(asked, r.Exchange)
+		return nil, x.sameTopic(asked, r.Exchange)
 	}, func(r routeResult, err error) {
 		if err == nil && r.Exchange != nil && !r.Created { // a concurrent declaration came first
-			err = sameTopic(asked, r.Exchange)
+			err = x.sameTopic(asked, r.Exchange)
 		}
 		done(r.Created, err)
 	})
@@ -184,11 +188,15 @@ func (x *Metadata) declareSNSTopic(client shard.Client, cmd *route.DeclareExchan
 
 // sameTopic returns nil if an existing exchange is a topic with the attributes and tags that were
 // asked for.
-func sameTopic(asked map[string]string, x *Exchange) error {
-	if asSNSTopic(x) == nil {
+func (x *Metadata) sameTopic(asked map[string]string, exchange *Exchange) error {
+	t := asSNSTopic(exchange)
+	if t == nil {
 		return &snsError{"Name: an AMQP exchange that is no topic has this name; delete it, or choose another name", route.ErrNotEquivalent}
 	}
-	switch name := topicRules.differing(asked, x.Arguments); name {
+	if err := x.CheckProtected(t); err != nil {
+		return err
+	}
+	switch name := topicRules.differing(asked, t.Arguments); name {
 	case "":
 		return nil
 	case tagsAttribute:

@@ -127,7 +127,10 @@ func (r *request) findTopic(arn string, needs access.Action) error {
 	if !r.Find(func() bool { r.topic = r.Broker.Metadata.SNSTopic(tenant, name); return r.topic != nil }) {
 		return errNoTopic
 	}
-	return nil
+	if needs == access.Describe || needs == access.Delete {
+		return nil
+	}
+	return r.Broker.Metadata.CheckProtected(r.topic)
 }
 
 // findResource is findTopic with the error of the operations on tags.

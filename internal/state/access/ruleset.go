@@ -193,13 +193,18 @@ func (s *Snapshot) evaluateRules(who Principal, a Action, r Resource) (allowed, 
 
 // HasRuleFor reports whether any rule, for whichever principal and host, matches a resource of
 // the default tenant. Permissions do not count. Its cost grows with the number of principals.
-func (s *Snapshot) HasRuleFor(t Type, name string) bool {
+func (s *Snapshot) HasRuleFor(t Type, name string) bool { return s.hasRule(t, name, false) }
+
+// HasDenialFor is HasRuleFor for deny rules alone.
+func (s *Snapshot) HasDenialFor(t Type, name string) bool { return s.hasRule(t, name, true) }
+
+func (s *Snapshot) hasRule(t Type, name string, onlyDenials bool) bool {
 	if t == Cluster {
 		name = ClusterName
 	}
 	for _, set := range s.rules.All() {
 		v := grant{host: Any}
-		if set.ask(&v, t, name); v.allow|v.deny != 0 {
+		if set.ask(&v, t, name); v.deny != 0 || v.allow != 0 && !onlyDenials {
 			return true
 		}
 	}

@@ -172,6 +172,17 @@ func (p *Policy) interpret() error {
 	return nil
 }
 
+// RoutesThrough reports whether the policy sends messages to an exchange of the given name, or would give that
+// exchange an alternate exchange or an upstream.
+func (p *Policy) RoutesThrough(exchange string) bool {
+	for key := range p.Definition.All() {
+		if (string(key) == "alternate-exchange" || strings.HasPrefix(string(key), "federation-upstream")) && p.applies(exchange, ToExchanges) {
+			return true
+		}
+	}
+	return p.Definition.Text("alternate-exchange") == exchange || p.Definition.Text("dead-letter-exchange") == exchange
+}
+
 // applies reports whether the policy matches a name and kind (ToExchanges or a queue
 // type).
 func (p *Policy) applies(name, kind string) bool {

@@ -54,5 +54,5 @@ func (n *Node) Declares(s *metadata.ExchangeSpec) error {
 // Binds adds a binding and waits for it.
 func (n *Node) Binds(x metadata.Binding) error {
 	n.tb.Helper()
-	return n.Ask(func(done func(error)) { n.Bind(nil, &x, nil, done) })
+	return n.Ask(func(done func(error)) { n.Metadata.Bind(nil, &x, 0, done) })
 }

@@ -198,7 +198,7 @@ func TestExclusiveAndTransient(t *testing.T) {
 	}
 	bind := func(by *queues.Session) error {
 		return n.Ask(func(done func(error)) {
-			n.Bind(nil, &metadata.Binding{Source: "amq.direct", Destination: "mine", Key: "k"}, by, done)
+			n.Metadata.Bind(nil, &metadata.Binding{Source: "amq.direct", Destination: "mine", Key: "k"}, by.Number(), done)
 		})
 	}
 	if err := bind(other); !errors.Is(err, broker.ErrLocked) {
@@ -302,7 +302,7 @@ func TestDeclarationsDoNotWait(t *testing.T) {
 	n.DeclareQueue(nil, spec(true), declared)
 	n.DeclareQueue(nil, spec(false), declared)
 	n.Metadata.DeclareExchange(nil, &metadata.ExchangeSpec{Name: "x", Type: "fanout"}, func(_ bool, err error) { note(err) })
-	n.Bind(nil, &metadata.Binding{Source: "x", Destination: "q"}, nil, note)
+	n.Metadata.Bind(nil, &metadata.Binding{Source: "x", Destination: "q"}, 0, note)
 	n.Settle()
 	routed = slices.DeleteFunc(routed, func(q *queues.Queue) bool { return q == nil })
 	if len(errs) != 5 || len(routed) != 2 || routed[0] != routed[1] {

@@ -60,3 +60,48 @@ func TestPoliciesCannotReachADeniedSNSTopic(t *testing.T) {
 		n.wantHTTP(accepted, "ann", "PUT /api/policies/%2F/p", policy)
 	}
 }
+
+// A denied user may declare a plain exchange of the name, and bind to it. SNS uses that exchange only once an
+// administrator has accepted it.
+func TestSNSRefusesAnExchangeThatADenialDidNotProtect(t *testing.T) {
+	n := start(t)
+	n.addPolicymaker("ann", ".*", topicRule("ann", "denied", true))
+	n.wantHTTP(false, "ann", "PUT /api/exchanges/%2F/denied", `{"type":"fanout","durable":true,"arguments":{"x-sns-DisplayName":"a"}}`)
+	n.wantHTTP(true, "ann", "PUT /api/exchanges/%2F/denied", `{"type":"fanout","durable":true}`)
+	n.wantHTTP(true, "ann", "POST /api/bindings/%2F/e/denied/q/"+queue, `{}`)
+	const refusal = "does not protect it"
+	setTag := httpRequest("POST /alter-sns-topic", basic("ann", password)+"Content-Type: application/x-www-form-urlencoded\r\n", "name=denied&kind=tag&key=a&value=b")
+	if answer := n.ask(&httpProtocol, n.connect(&httpProtocol, ""), setTag); !strings.Contains(answer, refusal) {
+		t.Errorf("the denied user sets a tag: %s", answer)
+	}
+	for _, want := range []bool{true, false} {
+		for _, operation := range []string{"CreateTopic", "Publish", "Subscribe", "SetTopicAttributes"} {
+			answer := n.askAWS("sns:"+operation, `{"Name":"denied","TopicArn":%q,"Message":"m","Protocol":"sqs","Endpoint":%q,"AttributeName":"DisplayName"}`,
+				strings.TrimSuffix(topicARN, topic)+"denied", queueARN)
+			if strings.Contains(answer, refusal) != want {
+				t.Errorf("%s: want refused=%t, got %s", operation, want, answer)
+			}
+		}
+		n.define("PATCH /v1/sns-topics/denied", `{"tags":{"a":"b"}}`)
+	}
+}
+
+func TestRoutesCannotBePreparedForADeniedSNSTopic(t *testing.T) {
+	n := start(t)
+	n.addPolicymaker("ann", ".*", topicRule("ann", "denied", true))
+	for path, body := range map[string]string{
+		"/api/queues/%2F/own":    `{"durable":true,"arguments":{"x-dead-letter-exchange":"denied"}}`,
+		"/api/exchanges/%2F/own": `{"type":"direct","arguments":{"alternate-exchange":"denied"}}`,
+		"/api/policies/%2F/to":   `{"pattern":"^own$","definition":{"dead-letter-exchange":"denied"}}`,
+		"/api/policies/%2F/from": `{"pattern":"^den","apply-to":"exchanges","definition":{"alternate-exchange":"own"}}`,
+	} {
+		n.wantHTTP(true, "ann", "PUT "+path, body)
+		if answer := n.askAWS("sns:CreateTopic", `{"Name":"denied"}`); !strings.Contains(answer, "routes messages through") {
+			t.Fatalf("after %s: %s", path, answer)
+		}
+		n.wantHTTP(true, root, "DELETE "+path, "")
+	}
+	if answer := n.askAWS("sns:CreateTopic", `{"Name":"denied"}`); !strings.Contains(answer, "TopicArn") {
+		t.Errorf("without routes: %s", answer)
+	}
+}
