@@ -69,6 +69,42 @@ func (w *world) growUnderMirror() {
 	w.when(func() bool { return w.groupCount() > 2 && w.changing == "" }, func() { m.from.cutUntil = 0 })
 }
 
+func withLongMirror(o *Options) {
+	withMirror(o)
+	o.Safety = 90 * time.Second
+}
+
+// deposeCopier pauses a copier's node until the source has removed the records that the copier would fetch next. Its
+// successor has copied them, so the old copier must not stop the topic.
+func (w *world) deposeCopier() {
+	w.startMirror(mirror.Promote)
+	w.after(20*time.Second, func() {
+		home := mirrorPartitions(w.nodes[0].broker)[1].Shard()
+		old, log := w.leader(home), w.mirror.from.logs[mirrorInput][1]
+		end := log.next
+		old.paused, old.deafTo = true, []record.ShardID{home}
+		w.when(func() bool {
+			return log.start > end && w.clock.Mono() > max(w.mirror.from.cutUntil, w.mirror.from.stalledUntil)
+		}, func() {
+			old.resume()
+			w.after(5*time.Second, func() { old.deafTo = nil })
+		})
+	})
+}
+
+// slowFirstCopy lets the output reach the end that it had at the start only after the offsets of later input have been
+// applied. Its first copy must not count as complete then.
+func (w *world) slowFirstCopy() {
+	w.startMirror(mirror.Failover)
+	log := w.mirror.from.logs[mirrorOutput][0]
+	log.fetchable, w.mirror.from.cutUntil = 0, 5*time.Second // so that there is something to copy first
+	w.every(time.Second, func() {
+		if log.fetchable = max(len(log.batches)-14, 0); w.clock.Mono() > time.Minute {
+			log.fetchable = math.MaxInt
+		}
+	})
+}
+
 // mirrorKind returns the kind of job that copies the world's foreignCluster.
 func (p *process) mirrorKind(c clock.Clock, logger *slog.Logger) job.Kind {
 	return &mirror.Kind{Broker: p.broker, Clock: c, Logger: logger, Dial: func(*mirror.Spec) (source.Source, error) {

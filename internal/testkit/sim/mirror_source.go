@@ -3,6 +3,7 @@ package sim
 import (
 	"errors"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"sort"
@@ -53,6 +54,8 @@ type foreignLog struct {
 	open                bool
 	sequence            int32
 	batches             []foreignBatch
+	// fetchable is how many batches fetches can get so far, as over a slow link.
+	fetchable int
 }
 
 type foreignBatch struct {
@@ -67,7 +70,7 @@ func newForeignCluster(w *world) *foreignCluster {
 	c := &foreignCluster{w: w, rng: rand.New(rand.NewPCG(w.o.Seed, 57)), logs: map[string][]*foreignLog{}, epoch: 1000}
 	for _, name := range []string{mirrorInput, mirrorOutput} {
 		for _, start := range []record.Offset{0, 1 << 33} {
-			c.logs[name] = append(c.logs[name], &foreignLog{start: start, next: start, stable: start})
+			c.logs[name] = append(c.logs[name], &foreignLog{start: start, next: start, stable: start, fetchable: math.MaxInt})
 		}
 	}
 	return c
@@ -269,7 +272,7 @@ func (c *foreignCluster) read(want source.Want) source.Fetched {
 	case want.Offset < l.start:
 		f.Err = source.ErrRemoved
 	default:
-		for _, b := range l.batches[i:min(i+1+c.rng.IntN(30), len(l.batches))] {
+		for _, b := range l.batches[i:min(i+1+c.rng.IntN(30), len(l.batches), l.fetchable)] {
 			f.Batches, f.Next = append(f.Batches, b.data...), b.LastOffset()+1
 		}
 	}

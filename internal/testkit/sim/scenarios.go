@@ -76,6 +76,8 @@ var scenarios = []scenario{
 	{"gateway-too-early", func(o *Options) { oldPrograms(o); o.Safety = 10 * time.Second }, (*world).joinOldCluster},
 	{"mirror-promote", withMirror, moveUnderMirror(mirror.Promote)},
 	{"mirror-added-shards", withMirrorAndGrowth, (*world).growUnderMirror},
+	{"mirror-deposed-copier", withLongMirror, (*world).deposeCopier},
+	{"mirror-slow-first-copy", withLongMirror, (*world).slowFirstCopy},
 	{"mirror-failover", withMirror, moveUnderMirror(mirror.Failover)},
 	{"connectors", onlyConnectors(3, time.Minute), (*world).cutOffConnectors},
 	{"frozen-connectors", onlyConnectors(1, 55*time.Second), (*world).freezeConnectors},
