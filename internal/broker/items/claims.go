@@ -55,7 +55,7 @@ type proposal struct {
 }
 
 // submit proposes a command, and again while a claim refuses it. Errors: those of the command, item.ErrWrongType if
-// the claim's holder has created its topic, and replica.ErrBusy after claimTimeout.
+// the claim's holder has created its topic, and item.ErrClaimed after claimTimeout.
 func (x *Items) submit(p *proposal) {
 	x.node.Proposer(p.home).Propose(p.client, shard.KindItem, p.command, func(result any, err error) {
 		if errors.Is(err, item.ErrClaimed) {
@@ -77,7 +77,7 @@ func (x *Items) awaitClaim(p *proposal) {
 		case x.node.Abandoned(p.client, p.began):
 			p.done(nil, shard.UnavailableError(false))
 		case x.node.Clock.Mono()-p.began >= claimTimeout:
-			p.done(nil, replica.ErrBusy)
+			p.done(nil, item.ErrClaimed)
 		case claim == nil:
 			x.submit(p)
 		case claim.Holders() > 0:

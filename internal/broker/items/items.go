@@ -91,7 +91,7 @@ func (x *Items) component(id record.ShardID) *component {
 // items are distributed over the shards by name; otherwise they share one. Errors:
 // item.ErrChanged, item.ErrTooMany, ErrNotLeader, ErrBusy, those of Mirrors.ItemRefusal; and for
 // a write that creates or grows an item ErrFull, ErrMemoryLow, ErrDiskFull. A write that loses
-// its key to WithClaim fails with item.ErrWrongType.
+// its key to WithClaim fails with item.ErrWrongType or item.ErrClaimed.
 //
 // If the write is held up and the client has gone, the write fails with ErrUnavailable. That error
 // also replaces item.ErrChanged, so that the caller does not repeat the write on top of a later one.

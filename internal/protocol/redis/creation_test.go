@@ -38,3 +38,21 @@ func TestConcurrentCreationsOfOneKey(t *testing.T) {
 		})
 	}
 }
+
+// WRONGTYPE does not halt a transaction, even if the key gets its value during the XADD.
+func TestATransactionContinuesAfterLosingAKey(t *testing.T) {
+	t.Parallel()
+	address, _ := serve(t)
+	a, b := dial(t, address), dial(t, address)
+	for round := range 50 {
+		key := "k" + strconv.Itoa(round)
+		a.do("MULTI")
+		a.do("XADD", key, "*", "n", "1")
+		a.do("SET", "other", "v")
+		b.send("SET", key, "v")
+		if reply := a.do("EXEC"); !strings.HasSuffix(reply, "+OK") {
+			t.Fatalf("round %d: EXEC answers %s", round, reply)
+		}
+		b.answer()
+	}
+}

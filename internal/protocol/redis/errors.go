@@ -32,6 +32,7 @@ var errorCodes = []struct {
 	{broker.ErrMirrored, "READONLY the key is a mirror of another cluster: make the change there, or promote the mirror"},
 	{broker.ErrPromoting, "TRYAGAIN the key is a mirror that is being promoted"},
 	{broker.ErrClosed, "LOADING the server is stopping"},
+	{item.ErrClaimed, "TRYAGAIN a stream is being created under this key, or a node has failed while it did that"},
 	{broker.ErrBusy, "TRYAGAIN the server is busy"},
 	{broker.ErrDiskFull, "MISCONF the disk is full: nothing is written until it has room"},
 	{broker.ErrNoRoom, "MISCONF the disk might have no room for this"},

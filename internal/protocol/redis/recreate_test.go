@@ -55,3 +55,16 @@ func TestConcurrentDeletesCountOnce(t *testing.T) {
 		}
 	}
 }
+
+func TestCreateGroupWhileDeleted(t *testing.T) {
+	t.Parallel()
+	address, _ := serve(t)
+	creator, deleter := dial(t, address), dial(t, address)
+	for round := range 200 {
+		deleter.send("DEL", "s")
+		for i := range 4 {
+			creator.expect("+OK", "XGROUP", "CREATE", "s", strconv.Itoa(4*round+i), "0", "MKSTREAM")
+		}
+		deleter.answer()
+	}
+}

@@ -131,7 +131,7 @@ func (s *session) wrongType(st *stream) {
 // be looked up, read writes the error reply and ok is false.
 func (s *session) read(key []byte) (st *stream, ok bool) {
 	st, is, err := s.find(key)
-	if s.failed(err) {
+	if s.failedInStorage(err) {
 		return nil, false
 	}
 	if is.isValue() {
@@ -153,21 +153,24 @@ func (s *session) make(key []byte) (st *stream, ok bool) {
 	st, ok = s.read(key)
 	for try := 0; ok && st == nil; try++ { // another client may delete the new stream at once
 		if try == maxRecreations {
-			ok = !s.failed(broker.ErrUnknownPartition)
-		} else {
-			st, ok = s.create(key)
+			return nil, !s.failedInStorage(broker.ErrUnknownPartition)
 		}
-		if !ok {
-			s.multi.halt()
-		}
+		st, ok = s.create(key)
 	}
 	return st, ok
+}
+
+// failedInStorage is session.failed, and also calls transaction.noteFailure.
+func (s *session) failedInStorage(err error) bool {
+	s.multi.noteFailure(err)
+	return s.failed(err)
 }
 
 // create creates a stream, and returns it unless it has been deleted again. On failure it writes
 // the error reply and ok is false.
 func (s *session) create(key []byte) (st *stream, ok bool) {
 	if !s.alsoMay(access.Create, key) {
+		s.multi.halt()
 		return nil, false
 	}
 	created, err := s.createStream(key)
@@ -175,16 +178,17 @@ func (s *session) create(key []byte) (st *stream, ok bool) {
 		s.changed(access.Topic, string(key))
 	}
 	if err != nil {
-		return nil, wasDeleted(err) || !s.failed(err)
+		return nil, wasDeleted(err) || !s.failedInStorage(err)
 	}
 	if s.failed(s.refreshKey(key)) || !s.alsoMay(s.answering.needs, key) { // authorize again: rules for the new stream's Kafka name now apply too
+		s.multi.halt()
 		return nil, false
 	}
 	st, ok = s.read(key)
 	t := &s.server.tuning
 	if w := (redisstream.Window{Seconds: t.idmpSeconds.Load(), Size: t.idmpSize.Load()}); st != nil && w != redisstream.DefaultWindow() {
 		if _, err = propose[any](s, st, &redisstream.Configure{In: in(st, nil), Window: w}); err != nil {
-			return nil, wasDeleted(err) || !s.failed(err)
+			return nil, wasDeleted(err) || !s.failedInStorage(err)
 		}
 	}
 	return st, ok

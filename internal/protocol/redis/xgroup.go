@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/polylog-mq/polylog/internal/protocol/redis/resp"
+	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/redisstream"
 )
 
@@ -99,17 +100,23 @@ func (s *session) setGroup(args [][]byte, creating bool) {
 		s.Error(errID)
 		return
 	}
-	if st == nil {
-		if st, ok = s.make(args[2]); !ok {
-			return
+	var err error
+	for range maxRecreations { // another client may delete the stream first
+		if st == nil {
+			if st, ok = s.make(args[2]); !ok {
+				return
+			}
 		}
+		if c.At.Next, err = s.seek(st, c.At.ID.Next()); err == nil {
+			c.In = in(st, args[3])
+			_, err = propose[any](s, st, c)
+		}
+		if !o.make || !wasDeleted(err) && !errors.Is(err, redisstream.ErrUnknown) || s.barrier(record.MetadataShard) != nil {
+			break
+		}
+		st = nil
 	}
-	next, err := s.seek(st, c.At.ID.Next())
-	if s.failed(err) {
-		return
-	}
-	c.In, c.At.Next = in(st, args[3]), next
-	if _, err := propose[any](s, st, c); err != nil {
+	if err != nil {
 		s.groupError(err, args[2], args[3])
 		return
 	}

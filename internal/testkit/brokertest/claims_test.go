@@ -19,7 +19,7 @@ func TestAWriteWaitsForTheHolderOfAClaim(t *testing.T) {
 	for _, c := range []struct {
 		name          string
 		outcome, want error
-	}{{"created", nil, item.ErrWrongType}, {"refused", broker.ErrPolicy, nil}, {"unknown", shard.UnavailableError(true), broker.ErrBusy}} {
+	}{{"created", nil, item.ErrWrongType}, {"refused", broker.ErrPolicy, nil}, {"unknown", shard.UnavailableError(true), item.ErrClaimed}} {
 		key, written := item.Key{Table: items.RedisTable, Name: c.name}, errNoAnswer
 		var finish func(error)
 		n.Items.WithClaim(nil, key, func(done func(error)) { finish = done }, func(error) {})
