@@ -117,6 +117,9 @@ func (o *Operator) Subscribe(ctx context.Context, topic string, n apitypes.NewSu
 	if err = cmp.Or(err, o.Authorize(access.Produce, access.Topic, n.Queue)); err != nil {
 		return apitypes.Subscription{}, err
 	}
+	if err := o.broker.Metadata.CheckProtected(t); err != nil {
+		return apitypes.Subscription{}, err
+	}
 	s, err := broker.AwaitValueContext(ctx, func(done func(*metadata.Subscription, error)) {
 		o.broker.Metadata.Subscribe(shard.ClientOf(ctx), t, n.Queue, n.Attributes, done)
 	})

@@ -14,7 +14,7 @@ import (
 
 func awsProtocol() *protocol {
 	return &protocol{
-		name: "aws", title: "SQS, Kinesis", hint: "SQS, Kinesis",
+		name: "aws", title: "SQS, SNS, Kinesis", hint: "SQS, SNS, Kinesis",
 		endpoint:        func(c *config.Config) config.Endpoint { return c.AWS.Endpoint },
 		optionalAddress: config.DefaultAWS,
 		alpn:            []string{"h2", "http/1.1"},

@@ -23,6 +23,8 @@ type ExchangeSpec struct {
 	// Arguments are kept byte for byte. Routing uses alternate-exchange, x-delayed-type and
 	// hash-header. They must not be modified afterwards.
 	Arguments route.Table
+	// Trusts matters only for an exchange with SNS attributes.
+	Trusts Trust
 }
 
 func (s *ExchangeSpec) declaration() *route.DeclareExchange {
@@ -44,7 +46,7 @@ func (x *Metadata) DeclareExchange(client shard.Client, s *ExchangeSpec, done fu
 	cmd := s.declaration()
 	cmd.Home = x.transientOwner()
 	if len(s.Arguments.SNSAttributes()) > 0 {
-		x.declareSNSTopic(client, cmd, false, done)
+		x.declareSNSTopic(client, cmd, s.Trusts, done)
 		return
 	}
 	x.machine.proposeRoute(client, cmd, func(r routeResult, err error) { done(r.Created, err) })

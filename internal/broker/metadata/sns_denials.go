@@ -1,11 +1,8 @@
 package metadata
 
 import (
-	"fmt"
-
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/state/access"
-	"github.com/polylog-mq/polylog/internal/state/lease"
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
@@ -33,70 +30,94 @@ func (x *Metadata) deniesAsSNSTopic(who access.Principal, a access.Action, tenan
 	return x.Denies(who, a, access.Resource{Tenant: tenant, Type: access.Exchange, Name: name, Naming: access.SNSName})
 }
 
-// CheckProtected returns an error that wraps ErrNotEquivalent if a denial matches the topic's name, but has not applied
+// CheckProtected returns an error that wraps ErrInvalidArgument if a denial matches the topic's name, but has not applied
 // to it because it has no SNS attributes. The denied user may then have bound to it. It takes no lock.
 func (x *Metadata) CheckProtected(t *SNSTopic) error {
 	if t.Arguments.SNSAttribute(route.Region) != "" || !x.hasDenial(t.Tenant, t.Name) || t.Arguments.SNSAttributes() != nil {
 		return nil
 	}
-	return &snsError{fmt.Sprintf("'%s' is a plain AMQP exchange, so the denial on that name does not protect it. Delete it, or have an "+
-		"administrator run `polylog sns alter %[1]s --tag reviewed=yes` and review its bindings", t.Name), route.ErrNotEquivalent}
+	return invalidSNS("'%s' is a plain AMQP exchange, so the denial on that name does not protect it. Delete it, or have an "+
+		"administrator run `polylog sns alter %[1]s --tag reviewed=yes` and review its bindings, its alternate exchange and the routes to it", t.Name)
+}
+
+// Referrer is a policy, exchange or queue whose settings route messages to or from an exchange.
+type Referrer struct{ Kind, Name string }
+
+// The kinds of referrers.
+const (
+	ByPolicy   = "policy"
+	ByExchange = "exchange"
+	byQueue    = "queue"
+)
+
+// Trust reports whether an administrator has asked for a referrer's route, so that it may exist before a topic with a
+// denied name. It runs on the metadata group's loop, and must not block. A nil Trust trusts no referrer.
+type Trust func(Referrer) bool
+
+// IsCopy reports whether a mirror has copied a referrer of the default tenant. It does not block.
+func (x *Metadata) IsCopy(r Referrer) bool {
+	switch r.Kind {
+	case ByPolicy:
+		return x.checkCopies(&route.DeletePolicy{Name: r.Name}) != nil
+	case ByExchange:
+		return x.checkCopies(&route.DeleteExchange{Name: r.Name}) != nil
+	}
+	t := x.TopicOf("", r.Name)
+	return t != nil && t.Mirror.Phase.Closed()
 }
 
 // checkUnrouted refuses a new topic with a denied name if a setting already routes messages to or from that name. Only
 // the group's loop calls it.
-func (x *Metadata) checkUnrouted(tenant, name string) error {
+func (x *Metadata) checkUnrouted(tenant, name string, trusts Trust) error {
 	if !x.hasDenial(tenant, name) {
 		return nil
 	}
-	if by := x.machine.referrer(tenant, name); by != "" {
-		return &snsError{fmt.Sprintf("%s routes messages through an exchange '%s', and the denial on that name was not checked when it was set up. "+
-			"Remove that setting, create the topic, and then set it again", by, name), route.ErrNotEquivalent}
+	for _, r := range x.machine.referrers(tenant, name) {
+		if trusts == nil || !trusts(r) {
+			return invalidSNS("the %s '%s' routes messages through an exchange '%s', and the denial on that name was not checked when it was set up. "+
+				"Remove that setting, create the topic, and then set it again", r.Kind, r.Name, name)
+		}
 	}
 	return nil
 }
 
-// referrer describes a policy, exchange or queue that would route messages to or from a new exchange, or returns "".
-func (m *machine) referrer(tenant, name string) string {
+// referrers returns the referrers of an exchange that does not exist yet. A route that a policy sets counts only for the policy.
+func (m *machine) referrers(tenant, name string) (all []Referrer) {
 	for _, p := range m.routes.Policies(tenant, false) {
 		if p.RoutesThrough(name) {
-			return "the policy '" + p.Name + "'"
+			all = append(all, Referrer{ByPolicy, p.Name})
 		}
 	}
 	for _, x := range m.routes.Snapshot().Exchanges(tenant) {
-		if x.Alternate == name {
-			return "the exchange '" + x.Name + "'"
+		if _, declared := x.Arguments.Lookup("alternate-exchange"); declared && x.Alternate == name {
+			all = append(all, Referrer{ByExchange, x.Name})
 		}
 	}
 	for _, t := range m.catalog.Topics() {
 		if t.Tenant != tenant || t.Lease == nil {
 			continue
 		}
-		if s, err := lease.DecodeSettings(t.Lease); err == nil && s.DeadLetterExchange == name {
-			return "the queue '" + t.Name + "'"
+		if s, err := declaredSettings(definitionOf(t)); err == nil && s.DeadLetterExchange == name {
+			all = append(all, Referrer{byQueue, t.Name})
 		}
 	}
-	return ""
+	return all
 }
 
 // DeclareExchangeFor is DeclareExchange for a user who has the permissions for a plain exchange. With SNS attributes,
-// the user's denials on topics apply too (access.ErrDenied), and so do the checks of CreateSNSTopic.
+// the user's denials on topics apply too (access.ErrDenied).
 func (x *Metadata) DeclareExchangeFor(who access.Principal, client shard.Client, s *ExchangeSpec, done func(created bool, err error)) {
-	if len(s.Arguments.SNSAttributes()) == 0 {
-		x.DeclareExchange(client, s, done)
-		return
-	}
 	needs := []access.Action{access.Create}
 	if _, ok := s.Arguments.Lookup("alternate-exchange"); ok {
 		needs = append(needs, access.Consume)
 	}
 	for _, a := range needs {
-		if x.deniesAsSNSTopic(who, a, s.Tenant, s.Name) {
+		if s.Arguments.SNSAttributes() != nil && x.deniesAsSNSTopic(who, a, s.Tenant, s.Name) {
 			done(false, access.Refusal(who, a, access.Resource{Tenant: s.Tenant, Type: access.Exchange, Name: s.Name}))
 			return
 		}
 	}
-	x.declareSNSTopic(client, s.declaration(), true, done)
+	x.DeclareExchange(client, s, done)
 }
 
 // BindFor is Bind for a user who had the permissions a moment ago. It does not leave the user bound to a denied SNS

@@ -24,6 +24,7 @@ type SNSTopicSpec struct {
 	Region string
 	// Attributes have Amazon's names. A FIFO topic needs FifoTopic, and a name that ends in .fifo.
 	Attributes, Tags map[string]string
+	Trusts           Trust
 }
 
 // SNSTopicChange is an atomic change of an SNS topic.
@@ -62,6 +63,11 @@ func asSNSTopic(x *Exchange) *SNSTopic {
 	return &SNSTopic{x}
 }
 
+// IsSNSName reports whether an SNS topic can have the name.
+func IsSNSName(name string) bool {
+	return checkTopicName(name, strings.HasSuffix(name, ".fifo")) == nil
+}
+
 func checkTopicName(name string, fifo bool) error {
 	const form = "must be made up of only uppercase and lowercase ASCII letters, numbers, underscores, and hyphens, and must be between 1 and %d characters long."
 	base, hasSuffix := strings.CutSuffix(name, ".fifo")
@@ -90,16 +96,15 @@ func (x *Metadata) SNSTopics(tenant string) (all []*SNSTopic) {
 }
 
 // CreateSNSTopic creates an SNS topic. An existing one stays as it is, and must have the attributes
-// and tags that s names, or the error wraps ErrNotEquivalent. So does the error for a topic that a
-// denial would not protect; see CheckProtected. Other errors: ErrUnknownTenant,
-// ErrInvalidArgument, ErrPolicy, ErrUpgradeUnfinished.
+// and tags that s names, or the error wraps ErrNotEquivalent. Other errors: ErrUnknownTenant,
+// ErrInvalidArgument (also for a topic that a denial would not protect), ErrPolicy, ErrUpgradeUnfinished.
 func (x *Metadata) CreateSNSTopic(client shard.Client, s *SNSTopicSpec, done func(created bool, err error)) {
 	cmd, err := s.declaration()
 	if err != nil {
 		done(false, err)
 		return
 	}
-	x.declareSNSTopic(client, cmd, true, done)
+	x.declareSNSTopic(client, cmd, s.Trusts, done)
 }
 
 // Check returns the error with which CreateSNSTopic refuses an invalid name, attribute or tag.
@@ -159,9 +164,8 @@ func checkFIFOAttributes(all map[string]string, fifo bool) error {
 }
 
 // declareSNSTopic checks and proposes a declaration. A new topic waits for feature level 2 because
-// older nodes would ignore the attributes. byUser is false for imports and mirrors, which restore a topic and
-// the routes to it in any order.
-func (x *Metadata) declareSNSTopic(client shard.Client, cmd *route.DeclareExchange, byUser bool, done func(created bool, err error)) {
+// older nodes would ignore the attributes.
+func (x *Metadata) declareSNSTopic(client shard.Client, cmd *route.DeclareExchange, trusts Trust, done func(created bool, err error)) {
 	asked, err := checkSNSDeclaration(cmd)
 	if err != nil {
 		done(false, err)
@@ -172,10 +176,8 @@ func (x *Metadata) declareSNSTopic(client shard.Client, cmd *route.DeclareExchan
 		switch {
 		case err != nil:
 			return nil, wrapLimitError(err)
-		case r.Created && byUser:
-			return cmd, x.checkUnrouted(cmd.Tenant, cmd.Name)
 		case r.Created:
-			return cmd, nil
+			return cmd, x.checkUnrouted(cmd.Tenant, cmd.Name, trusts)
 		}
 		return nil, x.sameTopic(asked, r.Exchange)
 	}, func(r routeResult, err error) {

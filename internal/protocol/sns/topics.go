@@ -44,6 +44,9 @@ func (r *request) createTopic(in *createTopicInput) (*onTopic, error) {
 		_, err = broker.AwaitValue(func(done func(bool, error)) { m.CreateSNSTopic(r.Call, spec, done) })
 	}
 	if _, ok := errors.AsType[*broker.NotEquivalentError](err); ok {
+		if m.SNSTopic(tenant, in.Name) != nil {
+			return nil, invalid("Name: the topic exists with an alternate exchange; use it without CreateTopic, or delete it: %s", err)
+		}
 		return nil, invalid("Name: an AMQP exchange that is no topic has this name: %s", err)
 	}
 	if errors.Is(err, route.ErrTooMany) {

@@ -105,3 +105,44 @@ func TestRoutesCannotBePreparedForADeniedSNSTopic(t *testing.T) {
 		t.Errorf("without routes: %s", answer)
 	}
 }
+
+// A shovel keeps its rights, so the denial applies although there is no such topic yet.
+func TestShovelsCannotReachADeniedSNSTopic(t *testing.T) {
+	n := start(t)
+	n.addPolicymaker("ann", ".*", topicRule("ann", "denied", true))
+	for ends, accepted := range map[string]bool{
+		`"src-exchange":"open","dest-exchange":"other"`: true,
+		`"src-exchange":"denied","dest-queue":"a"`:      false,
+		`"src-queue":"a","dest-exchange":"denied"`:      false,
+		`"src-queue":"a"`: false,
+		`"src-queue":"a","dest-queue":"b","dest-queue-args":{"x-dead-letter-exchange":"denied"}`: false,
+	} {
+		n.wantHTTP(accepted, "ann", "PUT /api/parameters/shovel/%2F/s", `{"value":{"src-uri":"amqp://","dest-uri":"amqp://",`+ends+`}}`)
+	}
+}
+
+// An import accepts the routes that its file has, and no others.
+func TestImportOfADeniedSNSTopic(t *testing.T) {
+	const routes = `"policies":[{"vhost":"/","name":"p","pattern":".*","definition":{"dead-letter-exchange":"denied"}}],
+		"exchanges":[{"name":"x","arguments":{"alternate-exchange":"denied"}}`
+	for _, file := range []string{
+		`{` + routes + `],"sns_topics":[{"name":"denied"}],"sns_subscriptions":[{"topic":"denied","queue":"` + queue + `"}]}`,
+		`{` + routes + `,{"name":"denied","type":"fanout","arguments":{"x-sns-Region":"us-east-1"}}],
+			"bindings":[{"source":"denied","destination":"` + queue + `","destination_type":"queue"}]}`,
+	} {
+		n := start(t)
+		n.addPolicymaker("ann", ".*", topicRule("ann", "denied", true))
+		for path, body := range map[string]string{
+			"/api/queues/%2F/own":       `{"durable":true,"arguments":{"x-dead-letter-exchange":"denied"}}`,
+			"/api/exchanges/%2F/denied": `{"type":"fanout","durable":true}`,
+		} {
+			n.wantHTTP(true, "ann", "PUT "+path, body)
+			if answer := n.askHTTP("POST /api/definitions", file); !strings.Contains(answer, "2 of the definitions could not be imported") {
+				t.Errorf("after %s: %s", path, answer)
+			}
+			n.wantHTTP(true, root, "DELETE "+path, "")
+			n.wantHTTP(true, root, "DELETE /api/exchanges/%2F/x", "")
+		}
+		n.wantHTTP(true, root, "POST /api/definitions", file)
+	}
+}

@@ -54,6 +54,9 @@ type importing struct {
 	// importing.created holds the objectID of each topic, queue and stream that the import has
 	// created.
 	created sync.Map
+	// trusted holds a metadata.Referrer for each policy and exchange of the default vhost that is as the file says.
+	// refusedTopics holds the objectID of each exchange with SNS attributes that is not.
+	trusted, refusedTopics sync.Map
 	// importing.displaced holds the objects listed in kafka_names, whose usual Kafka name was
 	// taken by another object. The map does not change after readKafkaNames has filled it.
 	displaced map[objectID]*displacedObject

@@ -223,7 +223,14 @@ func (p *topicPermissionInfo) definition(im *importing) definition {
 
 func (p *policyInfo) definition(im *importing) definition {
 	p.Vhost = im.home(p.Vhost)
-	return im.policy(p, false)
+	d := im.policy(p, false)
+	return definition{d.what, func() error {
+		err := d.make()
+		if err == nil {
+			im.trust(metadata.ByPolicy, p.Vhost, p.Name)
+		}
+		return err
+	}}
 }
 
 // policy imports a policy without its unsupported settings.
@@ -296,9 +303,15 @@ func (x *exchangeInfo) definition(im *importing) definition {
 		if err != nil {
 			return err
 		}
+		if spec.Trusts = im.trusts; im.broker.Metadata.Exchange(x.Vhost, x.Name) == nil {
+			im.trust(metadata.ByExchange, x.Vhost, x.Name) // first, since its alternate exchange may be imported concurrently
+		}
 		err = broker.Await(func(done func(error)) {
 			im.broker.Metadata.DeclareExchange(im.client, spec, func(_ bool, err error) { done(err) })
 		})
+		if errors.Is(err, broker.ErrInvalidArgument) && spec.Arguments.SNSAttributes() != nil {
+			im.refusedTopics.Store(objectID{x.Vhost, x.Name}, true)
+		}
 		return pass(kept(err), broker.ErrReserved)
 	}}
 }
@@ -334,6 +347,9 @@ func (x *bindingInfo) definition(im *importing) definition {
 		binding, err := x.binding()
 		if err != nil {
 			return err
+		}
+		if _, refused := im.refusedTopics.Load(objectID{x.Vhost, x.Source}); refused {
+			return errors.New("its SNS topic could not be imported")
 		}
 		err = broker.Await(func(done func(error)) { im.broker.Metadata.ImportBinding(im.client, binding, done) })
 		// RabbitMQ also exports the bindings of its clients' temporary queues, so a binding

@@ -11,6 +11,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/bridge/federation"
 	"github.com/polylog-mq/polylog/internal/bridge/link"
 	"github.com/polylog-mq/polylog/internal/bridge/shovel"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/client"
@@ -36,6 +37,16 @@ func (q *request) principal() access.Principal { return access.Principal{Name: q
 
 func (q *request) authorize(a access.Action, vhost string, t access.Type, name string) error {
 	return q.broker.Authorize(q.principal(), a, access.Resource{Tenant: vhost, Type: t, Name: name})
+}
+
+// authorizeLasting authorizes a shovel's use of an exchange. Denials on topics apply whatever the name is now, because
+// the shovel keeps using it once it is an SNS topic.
+func (q *request) authorizeLasting(a access.Action, vhost, exchange string) error {
+	r := access.Resource{Tenant: vhost, Type: access.Exchange, Name: exchange}
+	if metadata.IsSNSName(exchange) {
+		r.Naming = access.SNSName
+	}
+	return q.broker.Authorize(q.principal(), a, r)
 }
 
 func (q *request) denies(a access.Action, vhost, queue string) bool {
@@ -108,7 +119,8 @@ func (q *request) authorizeSource(vhost string, from *shovel.Source) error {
 }
 
 func (q *request) authorizeDestination(vhost string, to *shovel.Destination) error {
-	switch {
+	stopsWrites := func(r access.Rule) bool { return r.Operation == access.OpAll || r.Operation == access.OpWrite }
+	switch rights, tenant := q.broker.Metadata.AccessSnapshot(), shard.TenantKey(vhost); {
 	case to.Queue != nil:
 		err := q.authorize(access.Produce, vhost, access.Topic, *to.Queue)
 		if err != nil && !q.denies(access.Produce, vhost, *to.Queue) { // an AMQP client needs only the default exchange
@@ -117,7 +129,7 @@ func (q *request) authorizeDestination(vhost string, to *shovel.Destination) err
 		return cmp.Or(err, q.authorizeDeclare(vhost, *to.Queue, to.Arguments, to.Predeclared))
 	case to.Exchange != nil:
 		return q.authorizeExchange(access.Produce, vhost, *to.Exchange, to.Key)
-	case !q.broker.Metadata.AccessSnapshot().PermitsAll(q.user, access.Produce, shard.TenantKey(vhost)):
+	case !rights.PermitsAll(q.user, access.Produce, tenant), slices.ContainsFunc(rights.TopicDenials(q.principal(), tenant), stopsWrites):
 		return fmt.Errorf("user '%s' may not write to every exchange in vhost '%s': give the shovel a dest-queue or dest-exchange", q.user, vhost)
 	}
 	return nil
@@ -153,7 +165,7 @@ func (q *request) authorizeTrust(p *parameterInfo) error {
 
 // authorizeExchange authorizes publishing or binding with a routing key; nil stands for any key.
 func (q *request) authorizeExchange(a access.Action, vhost, exchange string, key *string) error {
-	if err := q.authorize(a, vhost, access.Exchange, exchange); err != nil {
+	if err := q.authorizeLasting(a, vhost, exchange); err != nil {
 		return err
 	}
 	if key != nil {
@@ -178,7 +190,7 @@ func (q *request) authorizeDeclare(vhost, queue string, arguments wire.Table, pr
 		err = q.authorize(access.Create, vhost, access.Topic, queue)
 	}
 	if v, ok := arguments.Get("x-dead-letter-exchange"); ok {
-		err = cmp.Or(err, q.authorize(access.Consume, vhost, access.Topic, queue), q.authorize(access.Produce, vhost, access.Exchange, string(v.Raw)))
+		err = cmp.Or(err, q.authorize(access.Consume, vhost, access.Topic, queue), q.authorizeLasting(access.Produce, vhost, string(v.Raw)))
 	}
 	return err
 }

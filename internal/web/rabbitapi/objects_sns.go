@@ -5,6 +5,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 )
@@ -33,8 +34,10 @@ func (x *snsTopicInfo) spec() *metadata.SNSTopicSpec {
 func (x *snsTopicInfo) definition(im *importing) definition {
 	x.Vhost = im.vhostOf(x.Vhost)
 	return definition{called("SNS topic", x.Name, x.Vhost), func() error {
+		spec := x.spec()
+		spec.Trusts = im.trusts
 		return kept(broker.Await(func(done func(error)) {
-			im.broker.Metadata.CreateSNSTopic(im.client, x.spec(), func(_ bool, err error) { done(err) })
+			im.broker.Metadata.CreateSNSTopic(im.client, spec, func(_ bool, err error) { done(err) })
 		}))
 	}}
 }
@@ -46,6 +49,9 @@ func (x *subscriptionInfo) definition(im *importing) definition {
 		if t == nil {
 			return errNoSNSTopic(x.Topic)
 		}
+		if err := im.broker.Metadata.CheckProtected(t); err != nil {
+			return err
+		}
 		return kept(broker.Await(func(done func(error)) {
 			im.broker.Metadata.Subscribe(im.client, t, x.Queue, x.Attributes, func(_ *metadata.Subscription, err error) { done(err) })
 		}))
@@ -54,4 +60,17 @@ func (x *subscriptionInfo) definition(im *importing) definition {
 
 func errNoSNSTopic(name string) error {
 	return fmt.Errorf("there is no SNS topic '%s'; list it under 'sns_topics'", name)
+}
+
+// trust records that the file has asked for the routes of a policy or an exchange. Denials exist only in the default vhost.
+func (im *importing) trust(kind, vhost, name string) {
+	if shard.TenantKey(vhost) == "" {
+		im.trusted.Store(metadata.Referrer{Kind: kind, Name: name}, true)
+	}
+}
+
+// trusts is a metadata.Trust. A mirror also trusts what it has copied earlier.
+func (im *importing) trusts(r metadata.Referrer) bool {
+	_, ok := im.trusted.Load(r)
+	return ok || im.client == nil && im.broker.Metadata.IsCopy(r)
 }
