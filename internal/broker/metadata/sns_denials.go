@@ -25,6 +25,12 @@ func (x *Metadata) hasDenial(tenant, name string) bool {
 	return shard.TenantKey(tenant) == "" && x.users.Load().HasDenialFor(access.Topic, name)
 }
 
+// IsRestrictedSNSTopic reports whether an exchange is an SNS topic to which a denial applies, for any user. It takes no lock.
+func (x *Metadata) IsRestrictedSNSTopic(tenant, name string) bool {
+	t := x.SNSTopic(tenant, name)
+	return t != nil && t.Arguments.SNSAttributes() != nil && x.hasDenial(tenant, name)
+}
+
 // deniesAsSNSTopic reports whether an action would be denied if the name were an SNS topic's.
 func (x *Metadata) deniesAsSNSTopic(who access.Principal, a access.Action, tenant, name string) bool {
 	return x.Denies(who, a, access.Resource{Tenant: tenant, Type: access.Exchange, Name: name, Naming: access.SNSName})

@@ -57,10 +57,15 @@ func (s *Server) Traced(vhost string) bool {
 	return ok
 }
 
+// untraced reports whether an exchange's messages are left out: they are copies, or a denied user could read their copies.
+func (ch *channel) untraced(exchange []byte) bool {
+	return string(exchange) == traceExchange || ch.server.opts.Broker.Metadata.IsRestrictedSNSTopic(ch.tenant, string(exchange))
+}
+
 // tracePublish traces the channel's message, which goes to these queues.
 func (ch *channel) tracePublish(queues []*queues.Queue, body []byte) {
 	c := &ch.content
-	if !ch.server.Traced(ch.tenant) || string(c.exchange) == traceExchange {
+	if !ch.server.Traced(ch.tenant) || ch.untraced(c.exchange) {
 		return
 	}
 	var routed wire.Array
@@ -74,7 +79,7 @@ func (ch *channel) tracePublish(queues []*queues.Queue, body []byte) {
 
 // traceDelivery traces a delivery. Any goroutine may call it; the reader publishes the copy.
 func (ch *channel) traceDelivery(q *queues.Queue, m *message, again bool) {
-	if !ch.server.Traced(ch.tenant) || q == nil || string(m.exchange) == traceExchange {
+	if !ch.server.Traced(ch.tenant) || q == nil || ch.untraced(m.exchange) {
 		return
 	}
 	var p wire.Properties

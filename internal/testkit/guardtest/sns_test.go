@@ -146,3 +146,21 @@ func TestImportOfADeniedSNSTopic(t *testing.T) {
 		n.wantHTTP(true, root, "POST /api/definitions", file)
 	}
 }
+
+func TestTheFirehoseLeavesOutADeniedSNSTopic(t *testing.T) {
+	n := start(t)
+	n.addUser("ann", topicRule("ann", "denied", true))
+	n.wantHTTP(true, root, "PUT /api/vhosts/%2F", `{"tracing":true}`)
+	n.wantHTTP(true, root, "PUT /api/queues/%2F/copies", `{"durable":true}`)
+	n.wantHTTP(true, root, "POST /api/bindings/%2F/e/amq.rabbitmq.trace/q/copies", `{"routing_key":"publish.*"}`)
+	var frames []byte
+	for _, name := range []string{"denied", "open"} {
+		n.askAWS("sns:CreateTopic", `{"Name":%q}`, name)
+		frames = wire.AppendContentHeader(wire.AppendMethod(frames, 1, &wire.BasicPublish{Exchange: []byte(name)}), 1, 0, &wire.Properties{})
+	}
+	n.publishConfirmed(append(frames, amqpMessages("copies", []byte("follows the copies"))...), 3)
+	copies := n.askHTTP("POST /api/queues/%2F/copies/get", `{"count":9,"ackmode":"ack_requeue_false","encoding":"auto"}`)
+	if strings.Contains(copies, "publish.denied") || !strings.Contains(copies, "publish.open") {
+		t.Errorf("the copies are %s", copies)
+	}
+}
