@@ -18,8 +18,11 @@ const maxMirrorWarnings = 100
 var droppingPolicyKeys = []string{"max-length", "max-length-bytes", "max-age", "message-ttl", "expires", "delivery-limit"}
 
 // warnOfLosses sets a.warnings for the chosen topics that open without some of the source's records, or under a
-// policy that may drop messages and that the mirror has not copied.
+// policy that may drop messages and that the mirror has not copied. It also warns of definitions that are missing.
 func (a *mirrorAction) warnOfLosses(ctx context.Context) error {
+	if a.DefinitionsProblem != "" {
+		a.warnings = append(a.warnings, "the last copy of definitions has failed; a promotion waits for it, and a failover goes without it: "+a.DefinitionsProblem)
+	}
 	topics := make([]*shard.Topic, len(a.chosen))
 	for i := range a.chosen {
 		t := &a.chosen[i]

@@ -12,7 +12,7 @@ import (
 
 // warnsOfOwnPolicy checks that a failover warns of the standby's own policy for the queue "work", and of no copied one.
 func (n node) warnsOfOwnPolicy() {
-	if out := n.run("mirror failover --dry-run " + name); strings.Contains(out, "warning") {
+	if out := n.run("mirror failover --dry-run " + name); strings.Contains(out, "may drop") {
 		n.t.Errorf("a copied policy causes a warning:\n%s", out)
 	}
 	n.run("policy set own ^work max-length=1 --priority 9")

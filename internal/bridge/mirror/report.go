@@ -1,9 +1,11 @@
 package mirror
 
 import (
+	"cmp"
 	"encoding/json"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/polylog-mq/polylog/internal/bridge/mirror/source"
 	"github.com/polylog-mq/polylog/internal/record"
@@ -103,9 +105,13 @@ func (r *report) topic(id record.TopicID) *topicReport {
 // outcome records how an activity has ended.
 func (r *report) outcome(a activity, err error) {
 	if delete(r.Problems, a); err != nil {
-		r.Problems[a] = jobstate.ShortError(err.Error())
+		r.Problems[a] = jobstate.ShortError(strings.ReplaceAll(err.Error(), "\n", "; "))
 	}
 }
 
 // problems returns the errors in a stable order.
 func (r *report) problems() []string { return slices.Compact(slices.Sorted(maps.Values(r.Problems))) }
+
+func (r *report) definitionsProblem() string {
+	return cmp.Or(r.Problems[rules], r.Problems[defining], r.Problems[importing])
+}

@@ -19,7 +19,9 @@ type Status struct {
 	Topics []TopicStatus
 	// Problems are the errors that the mirror is retrying.
 	Problems []string
-	Skipped  []Skipped
+	// DefinitionsProblem is an error of the last attempt to copy settings, definitions or schemas, or "".
+	DefinitionsProblem string
+	Skipped            []Skipped
 	// Rollback is zero unless it keeps the mirror from copying definitions and state.
 	Rollback Rollback
 	// OffsetsAt is when the last copied offsets were read, or zero. Groups counts their groups, and
@@ -75,6 +77,7 @@ func StatusOf(b *broker.Broker, tasks *job.Status, now time.Time) (*Status, erro
 		s.Problems = problemsOf(r, tasks)
 	}
 	if !s.Finished {
+		s.DefinitionsProblem = r.definitionsProblem()
 		s.Skipped = slices.Concat(r.Skipped, r.LeftOut, skippedSchemas(b, spec.Source.Cluster, r.Subjects))
 		if r.Rollback.holds(spec) {
 			s.Rollback, s.Problems = r.Rollback, slices.Insert(s.Problems, 0, r.Rollback.String())
@@ -135,6 +138,9 @@ func (t *TopicStatus) Omission() string {
 // obstacleTexts returns the obstacles in words. If the offsets wait for a transaction or for late writes, they name the topic.
 func (r *report) obstacleTexts(topics []Topic) map[obstacle]string {
 	texts := maps.Clone(obstacleTexts)
+	if r.definitionsProblem() != "" {
+		texts[definitionsMissing] = "settings, definitions or schemas cannot be copied; see the mirror's problem"
+	}
 	for _, t := range topics {
 		if w := r.topic(t.ID).Waiting; w == openTransaction || w == holdsPositions {
 			texts[positionsMissing] = fmt.Sprintf("the groups' offsets wait for an open transaction in %q at the source", t.Name)

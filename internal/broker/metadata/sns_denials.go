@@ -53,23 +53,26 @@ type Referrer struct{ Kind, Name string }
 const (
 	ByPolicy   = "policy"
 	ByExchange = "exchange"
-	byQueue    = "queue"
+	ByQueue    = "queue"
 )
 
 // Trust reports whether an administrator has asked for a referrer's route, so that it may exist before a topic with a
 // denied name. It runs on the metadata group's loop, and must not block. A nil Trust trusts no referrer.
-type Trust func(Referrer) bool
+type Trust func(r Referrer, topic string) bool
 
-// IsCopy reports whether a mirror has copied a referrer of the default tenant. It does not block.
-func (x *Metadata) IsCopy(r Referrer) bool {
-	switch r.Kind {
-	case ByPolicy:
-		return x.checkCopies(&route.DeletePolicy{Name: r.Name}) != nil
-	case ByExchange:
-		return x.checkCopies(&route.DeleteExchange{Name: r.Name}) != nil
+// DeadLetterTopics returns the SNS topics that queues of the default tenant have declared as their dead-letter
+// exchanges, by queue. It takes no lock.
+func (x *Metadata) DeadLetterTopics() map[string]string {
+	topics := map[string]string{}
+	for t := range x.TopicsOf(DefaultTenant) {
+		if t.Definition == nil {
+			continue
+		}
+		if s, err := declaredSettings(t.Definition); err == nil && x.SNSTopic(DefaultTenant, s.DeadLetterExchange) != nil {
+			topics[t.Name] = s.DeadLetterExchange
+		}
 	}
-	t := x.TopicOf("", r.Name)
-	return t != nil && t.Mirror.Phase.Closed()
+	return topics
 }
 
 // checkUnrouted refuses a new topic with a denied name if a setting already routes messages to or from that name. Only
@@ -79,9 +82,9 @@ func (x *Metadata) checkUnrouted(tenant, name string, trusts Trust) error {
 		return nil
 	}
 	for _, r := range x.machine.referrers(tenant, name) {
-		if trusts == nil || !trusts(r) {
+		if trusts == nil || !trusts(r, name) {
 			return invalidSNS("the %s '%s' routes messages through an exchange '%s', and the denial on that name was not checked when it was set up. "+
-				"Remove that setting, create the topic, and then set it again", r.Kind, r.Name, name)
+				"Remove that setting first; or declare a durable fanout exchange '%[3]s', and have an administrator tag it with `polylog sns alter`", r.Kind, r.Name, name)
 		}
 	}
 	return nil
@@ -104,7 +107,7 @@ func (m *machine) referrers(tenant, name string) (all []Referrer) {
 			continue
 		}
 		if s, err := declaredSettings(definitionOf(t)); err == nil && s.DeadLetterExchange == name {
-			all = append(all, Referrer{byQueue, t.Name})
+			all = append(all, Referrer{ByQueue, t.Name})
 		}
 	}
 	return all

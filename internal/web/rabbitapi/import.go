@@ -57,6 +57,8 @@ type importing struct {
 	// trusted holds a metadata.Referrer for each policy and exchange of the default vhost that is as the file says.
 	// refusedTopics holds the objectID of each exchange with SNS attributes that is not.
 	trusted, refusedTopics sync.Map
+	// alsoTrusts accepts the routes that a mirror's source has. It is nil in other imports.
+	alsoTrusts metadata.Trust
 	// importing.displaced holds the objects listed in kafka_names, whose usual Kafka name was
 	// taken by another object. The map does not change after readKafkaNames has filled it.
 	displaced map[objectID]*displacedObject
@@ -144,14 +146,14 @@ func Import(n ops.Node, definitions io.Reader) error {
 	if err := n.Broker().Metadata.AwaitDefinitions(); err != nil {
 		return fmt.Errorf("waiting for the cluster's definitions: %w", err)
 	}
-	return importParts(n, shard.ClientOf(context.Background()), access.GuestName, parts)
+	return importParts(n, shard.ClientOf(context.Background()), access.GuestName, parts, nil)
 }
 
 // importParts imports lists of definitions for the server itself. A user of the given name gets full permissions
 // in new vhosts.
-func importParts(n ops.Node, client shard.Client, user string, parts map[string]json.RawMessage) error {
+func importParts(n ops.Node, client shard.Client, user string, parts map[string]json.RawMessage, trusts metadata.Trust) error {
 	im := &importing{
-		broker: n.Broker(), client: client, sql: n.SQL(), who: listen.Peer("127.0.0.1:0"), user: user,
+		broker: n.Broker(), client: client, sql: n.SQL(), who: listen.Peer("127.0.0.1:0"), user: user, alsoTrusts: trusts,
 		report: apitypes.ImportReport{LeftOut: []apitypes.LeftOut{}}, unread: map[string]int{},
 	}
 	im.run(parts)

@@ -47,6 +47,8 @@ type sharedDocument struct {
 	definitions
 	credentials
 	GroupConfigs []sharedGroupConfig `json:"group_configs"`
+	// DeadLetterTopics is the result of Metadata.DeadLetterTopics.
+	DeadLetterTopics map[string]string `json:"dead_letter_topics"`
 }
 
 // localShared returns the definitions that a mirror would copy from this cluster. Federation is left out,
@@ -103,7 +105,7 @@ func SharedDefinitions(n ops.Node, asking string) []byte {
 			lists[x.part] = append(lists[x.part], x.text)
 		}
 	}
-	document := map[string]any{"cluster": hex.EncodeToString(id[:])}
+	document := map[string]any{"cluster": hex.EncodeToString(id[:]), "dead_letter_topics": n.Broker().Metadata.DeadLetterTopics()}
 	for part, list := range lists {
 		document[part] = list
 	}
@@ -145,7 +147,7 @@ func follow(n ops.Node, source *sharedDocument, local []sharedDefinition, owned 
 			keepLogins([]sharedDefinition{x}, jobs, kept)
 		}
 	}
-	return skipped, cmp.Or(failed, importShared(n, imported), saveOwned(b, source.Cluster, kept))
+	return skipped, cmp.Or(failed, importShared(n, imported, source.trust(local)), saveOwned(b, source.Cluster, kept))
 }
 
 // PreviewFollow describes what Follow would change, a line for each definition. It changes nothing.
@@ -293,7 +295,7 @@ func userOf(value any) string {
 
 // importShared creates or replaces definitions. Those that are mirrorOnly come last, since credentials need
 // their users and vhosts.
-func importShared(n ops.Node, all []sharedDefinition) error {
+func importShared(n ops.Node, all []sharedDefinition, trusts metadata.Trust) error {
 	lists, parts := map[string][]json.RawMessage{}, map[string]json.RawMessage{}
 	var later []mirrorOnly
 	var failed error
@@ -310,7 +312,7 @@ func importShared(n ops.Node, all []sharedDefinition) error {
 	for part, list := range lists {
 		parts[part] = json.RawMessage(text(list))
 	}
-	failed = cmp.Or(failed, importParts(n, shard.NoClient, "", parts))
+	failed = cmp.Or(failed, importParts(n, shard.NoClient, "", parts, trusts))
 	for _, c := range later {
 		if err := broker.Await(func(done func(error)) { c.put(n, done) }); err != nil {
 			failed = cmp.Or(failed, fmt.Errorf("copying %s: %w", c.describe(), err))
@@ -336,7 +338,7 @@ func compareShared(b *broker.Broker, source, local []sharedDefinition, owned map
 		}
 		lost := bindsReplaced(x.value, replaced)
 		if kept[x.key] = true; lost || !bytes.Equal(was.text, x.text) {
-			x.inPlace = !lost && differsInSNS(was.value, x.value)
+			x.inPlace = !lost && differsInSNS(was.value, x.value) && !isUnprotected(b, was.value)
 			imported = append(imported, x)
 			replaced[x.key] = x.part == "exchanges" && !x.inPlace // an import cannot change an exchange
 		}

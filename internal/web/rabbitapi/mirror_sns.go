@@ -1,11 +1,14 @@
 package rabbitapi
 
 import (
+	"bytes"
 	"fmt"
 	"maps"
 	"strings"
 
+	"github.com/polylog-mq/polylog/internal/bridge/mirror"
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
 )
 
 // This file lets a mirror change the attributes of SNS topics and subscriptions in place. Replacing a topic
@@ -77,4 +80,36 @@ func alterShared(b *broker.Broker, value any) error {
 		return fmt.Errorf("changing %s: %w", describeShared(value), err)
 	}
 	return nil
+}
+
+// isUnprotected reports whether a local definition is an exchange to which a denied user may have bound. It must not become
+// a topic in place, because the source's administrator has not seen this cluster's bindings.
+func isUnprotected(b *broker.Broker, value any) bool {
+	x, ok := value.(*exchangeInfo)
+	if !ok {
+		return false
+	}
+	t := b.Metadata.SNSTopic(x.Vhost, x.Name)
+	return t != nil && b.Metadata.CheckProtected(t) != nil
+}
+
+// trust accepts the local routes that the source has too. The source has checked them against its denials.
+func (d *sharedDocument) trust(local []sharedDefinition) metadata.Trust {
+	here, same := map[mirror.Key][]byte{}, map[metadata.Referrer]bool{}
+	for _, x := range local {
+		here[x.key] = x.text
+	}
+	for _, x := range d.shared() {
+		if !bytes.Equal(here[x.key], x.text) {
+			continue
+		}
+		if p, ok := x.value.(*policyInfo); ok && p.Vhost == metadata.DefaultTenant {
+			same[metadata.Referrer{Kind: metadata.ByPolicy, Name: p.Name}] = true
+		} else if e, ok := x.value.(*exchangeInfo); ok && e.Vhost == metadata.DefaultTenant {
+			same[metadata.Referrer{Kind: metadata.ByExchange, Name: e.Name}] = true
+		}
+	}
+	return func(r metadata.Referrer, topic string) bool {
+		return same[r] || r.Kind == metadata.ByQueue && d.DeadLetterTopics[r.Name] == topic
+	}
 }

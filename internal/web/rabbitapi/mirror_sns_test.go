@@ -2,6 +2,7 @@ package rabbitapi_test
 
 import (
 	"bytes"
+	"strings"
 	"testing"
 
 	"github.com/polylog-mq/polylog/internal/web/rabbitapi"
@@ -24,5 +25,39 @@ func TestMirrorAltersSNSTopicsInPlace(t *testing.T) {
 	}
 	if got := rabbitapi.SharedDefinitions(m.node, "other"); !bytes.Equal(got, want) {
 		t.Errorf("the standby has\n%s\nwant\n%s", got, want)
+	}
+}
+
+// A mirror creates a topic with a denial only if the source has every route to it, and drops the bindings of a plain
+// exchange that had the name.
+func TestMirrorChecksRoutesToADeniedSNSTopic(t *testing.T) {
+	const deadLetters = `{"durable":true,"arguments":{"x-dead-letter-exchange":"t"}}`
+	source, standby := start(t), start(t)
+	source.ok(201, "PUT", "/api/exchanges/%2F/t", `{"type":"fanout","durable":true,"arguments":{"x-sns-Region":"us-east-1"}}`)
+	standby.ok(201, "PUT", "/api/exchanges/%2F/t", `{"type":"fanout","durable":true}`)
+	earlier := rabbitapi.SharedDefinitions(standby.node, "")
+	for _, ok := range []func(path, body string){
+		func(path, body string) { source.ok(201, "PUT", path, body) },
+		func(path, body string) { standby.ok(201, "PUT", path, body) },
+	} {
+		ok("/api/queues/%2F/both", deadLetters)
+		ok("/api/exchanges/%2F/both", `{"type":"direct","durable":true,"arguments":{"alternate-exchange":"t"}}`)
+		ok("/api/policies/%2F/both", `{"pattern":"^work$","definition":{"dead-letter-exchange":"t"}}`)
+	}
+	standby.ok(204, "POST", "/api/definitions",
+		`{"access_rules":[{"principal":"ann","permission":"deny","operation":"all","resource":"topic","pattern":"literal","name":"t","host":"*"}]}`)
+	standby.ok(201, "POST", "/api/bindings/%2F/e/t/q/both", `{}`)
+	standby.ok(201, "PUT", "/api/queues/%2F/own", deadLetters)
+
+	document := rabbitapi.SharedDefinitions(source.node, "")
+	if err := rabbitapi.FollowCopied(standby.node, earlier, document); err == nil || !strings.Contains(err.Error(), "the queue 'own' routes") {
+		t.Errorf("with a route of the standby's own: %v", err)
+	}
+	standby.ok(204, "DELETE", "/api/queues/%2F/own", "")
+	if err := rabbitapi.FollowCopied(standby.node, earlier, document); err != nil {
+		t.Fatal(err)
+	}
+	if m := standby.node.Broker().Metadata; !m.IsRestrictedSNSTopic("/", "t") || m.CountBindings(m.Exchange("/", "t")) != 0 {
+		t.Error("the topic is missing, or has kept the plain exchange's binding")
 	}
 }

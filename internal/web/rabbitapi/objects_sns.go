@@ -69,8 +69,8 @@ func (im *importing) trust(kind, vhost, name string) {
 	}
 }
 
-// trusts is a metadata.Trust. A mirror also trusts what it has copied earlier.
-func (im *importing) trusts(r metadata.Referrer) bool {
+// trusts is a metadata.Trust.
+func (im *importing) trusts(r metadata.Referrer, topic string) bool {
 	_, ok := im.trusted.Load(r)
-	return ok || im.client == nil && im.broker.Metadata.IsCopy(r)
+	return ok || im.alsoTrusts != nil && im.alsoTrusts(r, topic)
 }
