@@ -162,7 +162,7 @@ func TestExchangesAndBindingsAreTopicsAndSubscriptions(t *testing.T) {
 	}
 	bind := func(key string, t route.Table) error {
 		return broker.Await(func(done func(error)) {
-			c.broker.Bind(nil, &metadata.Binding{Source: "t", Destination: "q", Key: key, Arguments: t}, nil, done)
+			c.broker.Metadata.Bind(nil, &metadata.Binding{Source: "t", Destination: "q", Key: key, Arguments: t}, 0, done)
 		})
 	}
 	c.queue("q")
@@ -214,7 +214,7 @@ func (c *client) bound(arguments route.Table) *metadata.Binding {
 		c.broker.Metadata.DeclareExchange(nil, &metadata.ExchangeSpec{Name: "t", Type: "fanout", Durable: true}, func(_ bool, err error) { done(err) })
 	})
 	b := &metadata.Binding{Source: "t", Destination: "q", Arguments: arguments}
-	c.await(func(done func(error)) { c.broker.Bind(nil, b, nil, done) })
+	c.await(func(done func(error)) { c.broker.Metadata.Bind(nil, b, 0, done) })
 	return b
 }
 

@@ -184,7 +184,7 @@ func TestTopicBehindAnotherTopic(t *testing.T) {
 	c := newClient(t)
 	first, second := c.topic("first"), c.topic("second")
 	c.await(func(done func(error)) {
-		c.broker.Bind(nil, &metadata.Binding{Source: "first", Destination: "second", ToExchange: true}, nil, done)
+		c.broker.Metadata.Bind(nil, &metadata.Binding{Source: "first", Destination: "second", ToExchange: true}, 0, done)
 	})
 	c.subscribe(first, "both", raw, `FilterPolicy={"k":["v"]}`)
 	c.subscribe(second, "both")
@@ -200,7 +200,7 @@ func TestSubscribeDoesNotTakeABindingForWrapped(t *testing.T) {
 	topic := c.topic("t")
 	c.queue("q")
 	c.await(func(done func(error)) {
-		c.broker.Bind(nil, &metadata.Binding{Source: "t", Destination: "q", Key: "k"}, nil, done)
+		c.broker.Metadata.Bind(nil, &metadata.Binding{Source: "t", Destination: "q", Key: "k"}, 0, done)
 	})
 	c.want("Attributes Reason: Subscription already exists", "Subscribe", subscribing(topic, "q")...)
 	c.subscribe(topic, "q", raw)
