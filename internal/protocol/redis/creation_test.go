@@ -12,6 +12,7 @@ func TestConcurrentCreationsOfOneKey(t *testing.T) {
 	t.Parallel()
 	for name, start := range map[string]func(testing.TB) (string, *Server){"alone": serveAlone, "at a gateway": serveAtGateway} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			address, _ := start(t)
 			streamer, writer := dial(t, address), dial(t, address)
 			for round := range 100 {
