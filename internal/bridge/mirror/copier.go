@@ -88,7 +88,8 @@ func (c *copier) Step(time.Time, job.Budget) (more bool, err error) {
 	return false, nil
 }
 
-// selectPartitions makes c.partitions agree with c.topics.
+// selectPartitions makes c.partitions agree with c.topics. A failover restarts the copiers before it opens
+// the topics. Those are left out, or the restart could mark them as unverified.
 func (c *copier) selectPartitions() {
 	home, old := c.env.Job.Tasks[c.env.Task].Home, map[record.PartitionID]*partition{}
 	for _, p := range c.partitions {
@@ -97,7 +98,7 @@ func (c *copier) selectPartitions() {
 	c.partitions = nil
 	for _, t := range c.topics {
 		for _, handle := range t.Partitions {
-			if handle.Shard() == home && t.copying() {
+			if handle.Shard() == home && t.copying() && !c.spec.failsOver(t) {
 				p := cmp.Or(old[handle.ID()], &partition{Partition: handle})
 				p.topic, p.dropped, c.partitions = t, false, append(c.partitions, p)
 			}

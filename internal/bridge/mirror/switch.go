@@ -40,17 +40,20 @@ var obstacleTexts = map[obstacle]string{
 	holdsPositions:     "its open transaction at the source holds back all offsets and the state of all queues",
 }
 
+// failsOver reports whether a failover of the whole mirror has yet to open the topic.
+func (s *Spec) failsOver(t Topic) bool {
+	return s.Switch == Failover && t.Mirror.Phase.Closed() && t.Note.DivergedFrom == ""
+}
+
 // continueSwitches does what the job's Switch still needs, and finishes the opening of topics that
 // a crash has interrupted.
 func (c *controller) continueSwitches(done func()) {
-	mirrored := func(t Topic) bool { return t.Mirror.Phase.Closed() && t.Note.DivergedFrom == "" }
-	failsOver := func(t Topic) bool { return c.spec.Switch == Failover && mirrored(t) }
 	pending := slices.DeleteFunc(slices.Clone(c.topics), func(t Topic) bool {
-		return t.Mirror.Phase != topic.Opening && !failsOver(t) && (c.spec.Switch != Promote || t.Mirror.Phase != topic.Copying)
+		return t.Mirror.Phase != topic.Opening && !c.spec.failsOver(t) && (c.spec.Switch != Promote || t.Mirror.Phase != topic.Copying)
 	})
 	each(c.task, pending, func(t Topic, ended func(error)) {
-		if t.Mirror.Phase == topic.Opening || failsOver(t) {
-			c.broker.Mirrors.Open(t.Topic, t.Mirror.FailedOver || failsOver(t), ended)
+		if t.Mirror.Phase == topic.Opening || c.spec.failsOver(t) {
+			c.broker.Mirrors.Open(t.Topic, t.Mirror.FailedOver || c.spec.failsOver(t), ended)
 		} else {
 			t.SetPhase(c.broker, topic.Promoting, ended)
 		}
