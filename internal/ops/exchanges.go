@@ -73,7 +73,7 @@ func (o *Operator) DeclareExchange(ctx context.Context, name string, n *apitypes
 		return x, false, cmp.Or(denied, fromAMQP(err))
 	}
 	if created, err = broker.AwaitValueContext(ctx, func(done func(bool, error)) {
-		o.broker.Metadata.DeclareExchangeFor(o.deniable(), shard.ClientOf(ctx), spec, done)
+		o.broker.Metadata.DeclareExchange(o.userClient(ctx), spec, done)
 	}); err != nil {
 		return x, false, err
 	}
@@ -81,13 +81,13 @@ func (o *Operator) DeclareExchange(ctx context.Context, name string, n *apitypes
 	return x, created, err
 }
 
-// deniable returns the principal whose denials apply to the operator. None apply to an administrator, except in
+// userClient returns a client whose definitions obey the principal's denials. None apply to an administrator, except in
 // RabbitMQ's API.
-func (o *Operator) deniable() access.Principal {
+func (o *Operator) userClient(ctx context.Context) shard.Client {
 	if !o.amqpClient && o.RequireAdministrator() == nil {
-		return access.Principal{}
+		return shard.ClientOf(ctx)
 	}
-	return o.Who
+	return metadata.ClientFor(o.Who, shard.ClientOf(ctx))
 }
 
 // DeleteExchange deletes an exchange with its bindings.
@@ -99,7 +99,7 @@ func (o *Operator) DeleteExchange(ctx context.Context, name string, ifUnused boo
 		return fromAMQP(err)
 	}
 	return broker.AwaitContext(ctx, func(done func(error)) {
-		o.broker.Metadata.DeleteExchange(shard.ClientOf(ctx), o.Tenant, name, ifUnused, done)
+		o.broker.Metadata.DeleteExchange(o.userClient(ctx), o.Tenant, name, ifUnused, done)
 	})
 }
 
@@ -135,7 +135,7 @@ func (o *Operator) Bindings(ctx context.Context, source string) ([]apitypes.Bind
 // to read from the source and to write to the destination.
 func (o *Operator) Bind(ctx context.Context, b *apitypes.Binding) error {
 	return o.changeBinding(ctx, b, func(client shard.Client, x *metadata.Binding, done func(error)) {
-		o.broker.Metadata.BindFor(o.deniable(), client, x, 0, done)
+		o.broker.Metadata.Bind(client, x, 0, done)
 	})
 }
 
@@ -167,5 +167,5 @@ func (o *Operator) changeBinding(ctx context.Context, b *apitypes.Binding, chang
 			return fromAMQP(err)
 		}
 	}
-	return broker.AwaitContext(ctx, func(done func(error)) { change(shard.ClientOf(ctx), x, done) })
+	return broker.AwaitContext(ctx, func(done func(error)) { change(o.userClient(ctx), x, done) })
 }

@@ -45,7 +45,11 @@ func (o *Operator) PutPolicy(ctx context.Context, name string, operator bool, p 
 	policy := &metadata.Policy{
 		Tenant: o.Tenant, Name: name, Operator: operator, Pattern: p.Pattern, ApplyTo: p.ApplyTo, Priority: p.Priority, Definition: definition,
 	}
-	return broker.AwaitValueContext(ctx, func(done func(bool, error)) { o.broker.Metadata.PutPolicy(shard.ClientOf(ctx), policy, done) })
+	client := shard.ClientOf(ctx)
+	if u := o.broker.Metadata.User(o.Who.Name); u == nil || !u.HasTag(access.AdministratorTag) {
+		client = o.userClient(ctx)
+	}
+	return broker.AwaitValueContext(ctx, func(done func(bool, error)) { o.broker.Metadata.PutPolicy(client, policy, done) })
 }
 
 // DeletePolicy deletes a policy.

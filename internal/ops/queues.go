@@ -205,7 +205,7 @@ func (o *Operator) declareAMQP(ctx context.Context, name string, n *apitypes.New
 		created bool
 	}
 	d, err := broker.AwaitValueContext(ctx, func(done func(declared, error)) {
-		o.broker.DeclareQueue(shard.ClientOf(ctx), spec, func(q *queues.Queue, created bool, err error) { done(declared{q, created}, err) })
+		o.broker.DeclareQueue(o.userClient(ctx), spec, func(q *queues.Queue, created bool, err error) { done(declared{q, created}, err) })
 	})
 	if err == nil && !d.created {
 		err = o.hasSettings(d.queue, n.Settings)

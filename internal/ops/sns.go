@@ -9,7 +9,6 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
-	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
@@ -40,10 +39,10 @@ func (o *Operator) SNSTopics() []apitypes.SNSTopic {
 
 // snsTopic checks a permission on an SNS topic, and returns the topic.
 func (o *Operator) snsTopic(need access.Action, name string) (*metadata.SNSTopic, error) {
+	t := o.broker.Metadata.SNSTopic(o.Tenant, name) // first, since denials apply only once the topic exists
 	if err := o.Authorize(need, access.Exchange, name); err != nil {
 		return nil, err
 	}
-	t := o.broker.Metadata.SNSTopic(o.Tenant, name)
 	if t == nil {
 		return nil, Errorf(NotFound, "no SNS topic '%s' in vhost '%s'", name, o.Tenant)
 	}
@@ -81,7 +80,7 @@ func (o *Operator) CreateSNSTopic(ctx context.Context, name string, n apitypes.N
 		return false, err
 	}
 	return broker.AwaitValueContext(ctx, func(done func(bool, error)) {
-		o.broker.Metadata.CreateSNSTopic(shard.ClientOf(ctx), SNSTopicSpec(o.Tenant, name, n), done)
+		o.broker.Metadata.CreateSNSTopic(o.userClient(ctx), SNSTopicSpec(o.Tenant, name, n), done)
 	})
 }
 
@@ -98,7 +97,7 @@ func (o *Operator) AlterSNSTopic(ctx context.Context, name string, c apitypes.SN
 		return Errorf(Invalid, "nothing to change: give an attribute or a tag")
 	}
 	change := &metadata.SNSTopicChange{Attributes: c.Attributes, Tags: c.Tags, Untag: c.Untag}
-	return broker.AwaitContext(ctx, func(done func(error)) { o.broker.Metadata.AlterSNSTopic(shard.ClientOf(ctx), t, change, done) })
+	return broker.AwaitContext(ctx, func(done func(error)) { o.broker.Metadata.AlterSNSTopic(o.userClient(ctx), t, change, done) })
 }
 
 // DeleteSNSTopic deletes an SNS topic with its subscriptions. Their queues stay.
@@ -107,7 +106,7 @@ func (o *Operator) DeleteSNSTopic(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	return broker.AwaitContext(ctx, func(done func(error)) { o.broker.Metadata.DeleteSNSTopic(shard.ClientOf(ctx), t, done) })
+	return broker.AwaitContext(ctx, func(done func(error)) { o.broker.Metadata.DeleteSNSTopic(o.userClient(ctx), t, done) })
 }
 
 // Subscribe subscribes a queue to an SNS topic. An equivalent subscription is not an error; one
@@ -121,7 +120,7 @@ func (o *Operator) Subscribe(ctx context.Context, topic string, n apitypes.NewSu
 		return apitypes.Subscription{}, err
 	}
 	s, err := broker.AwaitValueContext(ctx, func(done func(*metadata.Subscription, error)) {
-		o.broker.Metadata.Subscribe(shard.ClientOf(ctx), t, n.Queue, n.Attributes, done)
+		o.broker.Metadata.Subscribe(o.userClient(ctx), t, n.Queue, n.Attributes, done)
 	})
 	if err != nil {
 		return apitypes.Subscription{}, err
@@ -157,7 +156,7 @@ func (o *Operator) AlterSubscription(ctx context.Context, topic, idOrQueue strin
 		return Errorf(Invalid, "nothing to change: give the delivery, the filter or its scope")
 	}
 	return broker.AwaitContext(ctx, func(done func(error)) {
-		o.broker.Metadata.AlterSubscription(shard.ClientOf(ctx), s, c.Attributes, done)
+		o.broker.Metadata.AlterSubscription(o.userClient(ctx), s, c.Attributes, done)
 	})
 }
 
@@ -167,5 +166,5 @@ func (o *Operator) Unsubscribe(ctx context.Context, topic, idOrQueue string) err
 	if err != nil {
 		return err
 	}
-	return broker.AwaitContext(ctx, func(done func(error)) { o.broker.Metadata.Unsubscribe(shard.ClientOf(ctx), s, done) })
+	return broker.AwaitContext(ctx, func(done func(error)) { o.broker.Metadata.Unsubscribe(o.userClient(ctx), s, done) })
 }

@@ -21,7 +21,7 @@ type QueueChange struct {
 	// ProtocolAttributes is the new value.
 	ProtocolAttributes []byte
 	// Settings, if not nil, replace the queue's declared settings. Policies still apply
-	// on top.
+	// on top. They may keep or remove a named dead-letter exchange; any other is ErrChanged.
 	Settings *lease.Settings
 }
 
@@ -94,6 +94,9 @@ func (m *machine) annotation(view *shard.Topic, c *QueueChange) (*topic.Annotate
 		return nil, shard.ErrNotQueue
 	}
 	declared := *definitionOf(t)
+	if x := c.Settings.DeadLetterExchange; x != "" && len(declared.Settings) > 0 && x != deadLetterExchange(declared.Settings) {
+		return nil, ErrChanged // outdated settings must not restore a route, which may now lead to a denied SNS topic
+	}
 	declared.Settings = c.Settings.AppendTo(nil)
 	cmd.Attributes = declared.AppendTo(nil)
 	cmd.Lease = m.withPolicies(t.Tenant, t.Name, &declared, c.Settings).AppendTo(nil)

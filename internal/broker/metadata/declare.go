@@ -39,10 +39,16 @@ func (m *machine) proposeRoute(client shard.Client, cmd route.Command, done func
 			done(routeResult{}, err)
 			return
 		}
-		m.Proposer().Propose(client, shard.KindRoute, cmd.AppendTo(nil), func(result any, err error) {
-			r, _ := result.(routeResult)
-			m.awaitReplicas(func() { done(r, wrapLimitError(err)) })
-		})
+		m.commitRoute(client, cmd, nil, done)
+	})
+}
+
+// commitRoute proposes a route command after the change barrier, and answers when the other nodes have applied it.
+func (m *machine) commitRoute(client shard.Client, cmd route.Command, trusts Trust, done func(routeResult, error)) {
+	d := definition{client: client, kind: shard.KindRoute, cmd: cmd, trusts: trusts, propose: m.Proposer().Propose}
+	m.proposeDefinition(d, func(result any, err error) {
+		r, _ := result.(routeResult)
+		m.awaitReplicas(func() { done(r, wrapLimitError(err)) })
 	})
 }
 
@@ -381,7 +387,7 @@ func (m *machine) createQueue(d *declaration) {
 
 func (m *machine) proposeQueue(d *declaration, cmd *topic.CreateTopic) {
 	changes := m.policyPass.changes
-	m.ProposeAdmitted(d.client, shard.KindCatalog, cmd.AppendTo(nil), func(result any, err error) {
+	m.proposeDefinition(definition{client: d.client, kind: shard.KindCatalog, cmd: cmd, propose: m.ProposeAdmitted}, func(result any, err error) {
 		switch {
 		case errors.Is(err, topic.ErrTopicExists): // a concurrent declaration created it
 			m.declare(d)
@@ -465,10 +471,7 @@ func (m *machine) bind(client shard.Client, cmd route.Command, x *Binding, by ui
 			done(routeResult{}, err)
 			return
 		}
-		m.Proposer().Propose(client, shard.KindRoute, proposed.AppendTo(nil), func(result any, err error) {
-			r, _ := result.(routeResult)
-			m.awaitReplicas(func() { done(r, wrapLimitError(err)) })
-		})
+		m.commitRoute(client, proposed, nil, done)
 	})
 }
 

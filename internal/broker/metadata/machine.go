@@ -184,14 +184,10 @@ func (m *machine) apply(e *replica.Entry, batch []replica.Proposal) error {
 		if !more {
 			break
 		}
-		i := slices.IndexFunc(m.components, func(c component) bool { return c.kind == kind })
-		if i < 0 {
-			return fmt.Errorf("%w: command of unknown kind %d", shard.ErrBody, kind)
-		}
 		if kind != shard.KindBackup {
 			m.meta.backup.lastChange.Store(uint64(e.Index))
 		}
-		if err := m.components[i].apply(e.Now, payload); err != nil {
+		if err := m.applyCommand(e.Now, kind, payload); err != nil {
 			return err
 		}
 	}
@@ -202,6 +198,17 @@ func (m *machine) apply(e *replica.Entry, batch []replica.Proposal) error {
 	}
 	m.EndEntry(e.Index, &m.locals)
 	return nil
+}
+
+func (m *machine) applyCommand(now record.LogTime, kind shard.Kind, payload []byte) error {
+	if kind == shard.KindGuarded {
+		return m.applyGuarded(now, payload)
+	}
+	i := slices.IndexFunc(m.components, func(c component) bool { return c.kind == kind })
+	if i < 0 {
+		return fmt.Errorf("%w: command of unknown kind %d", shard.ErrBody, kind)
+	}
+	return m.components[i].apply(now, payload)
 }
 
 // publish makes the present state readable from any goroutine.

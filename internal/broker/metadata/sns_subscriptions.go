@@ -132,7 +132,7 @@ func repeatsSubscribe(asked map[string]string, b *route.Binding) error {
 // on the group's loop. done gets the existing or the new binding.
 func (x *Metadata) subscribe(client shard.Client, e *route.Ends, by uint64, find func() (*route.Binding, error), done func(*route.Binding, error)) {
 	var existing *route.Binding
-	x.proposeBuilt(client, func() (cmd route.Command, err error) {
+	x.proposeBuilt(client, nil, func() (cmd route.Command, err error) {
 		if err = x.checkSubscription(e, nil, by); err == nil {
 			existing, err = find()
 		}

@@ -171,13 +171,13 @@ func (x *Metadata) declareSNSTopic(client shard.Client, cmd *route.DeclareExchan
 		done(false, err)
 		return
 	}
-	x.proposeBuilt(client, func() (route.Command, error) {
+	x.proposeBuilt(client, trusts, func() (route.Command, error) {
 		r, err := x.machine.routes.CheckDeclare(cmd)
 		switch {
 		case err != nil:
 			return nil, wrapLimitError(err)
 		case r.Created:
-			return cmd, x.checkUnrouted(cmd.Tenant, cmd.Name, trusts)
+			return cmd, nil
 		}
 		return nil, x.sameTopic(asked, r.Exchange)
 	}, func(r routeResult, err error) {
@@ -292,7 +292,7 @@ func (x *Metadata) DeleteSNSTopic(client shard.Client, t *SNSTopic, done func(er
 // loop, and again if the arguments that it read have changed before the command is applied. It
 // returns no command if there is nothing to change.
 func (x *Metadata) alterRoute(client shard.Client, build func() (route.Command, error), done func(error)) {
-	x.proposeBuilt(client, build, func(_ routeResult, err error) {
+	x.proposeBuilt(client, nil, build, func(_ routeResult, err error) {
 		if errors.Is(err, route.ErrStale) {
 			x.alterRoute(client, build, done)
 			return
@@ -302,14 +302,14 @@ func (x *Metadata) alterRoute(client shard.Client, build func() (route.Command, 
 }
 
 // proposeBuilt is alterRoute without the retry. Without a command, done gets an empty result.
-func (x *Metadata) proposeBuilt(client shard.Client, build func() (route.Command, error), done func(routeResult, error)) {
-	x.proposeAtLevel(client, x.node.FeatureLevel() >= member.Level2, build, done)
+func (x *Metadata) proposeBuilt(client shard.Client, trusts Trust, build func() (route.Command, error), done func(routeResult, error)) {
+	x.proposeAtLevel(client, trusts, x.node.FeatureLevel() >= member.Level2, build, done)
 }
 
 // proposeAtLevel is proposeBuilt, given whether feature level 2 is reached. Raising the level ends the
 // way back to the previous version, so only a command that has passed its checks does that. The
 // command is then built again.
-func (x *Metadata) proposeAtLevel(client shard.Client, reached bool, build func() (route.Command, error), done func(routeResult, error)) {
+func (x *Metadata) proposeAtLevel(client shard.Client, trusts Trust, reached bool, build func() (route.Command, error), done func(routeResult, error)) {
 	m := x.machine
 	m.changeBarrier(client, func(err error) {
 		var cmd route.Command
@@ -327,13 +327,10 @@ func (x *Metadata) proposeAtLevel(client shard.Client, reached bool, build func(
 					done(routeResult{}, err)
 					return
 				}
-				x.proposeAtLevel(client, true, build, done)
+				x.proposeAtLevel(client, trusts, true, build, done)
 			})
 		default:
-			m.Proposer().Propose(client, shard.KindRoute, cmd.AppendTo(nil), func(result any, err error) {
-				r, _ := result.(routeResult)
-				m.awaitReplicas(func() { done(r, wrapLimitError(err)) })
-			})
+			m.commitRoute(client, cmd, trusts, done)
 		}
 	})
 }

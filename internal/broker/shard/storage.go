@@ -25,5 +25,6 @@ type Storage interface {
 	FindMarkers(p record.PartitionID, from, limit record.Offset) ([]record.Offset, error)
 	FindMaxTime(p record.PartitionID, from, limit record.Offset) (store.Found, bool, error)
 	Health() store.Health
+	Format() uint32
 	RaiseFormat(version uint32) error
 }

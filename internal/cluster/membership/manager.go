@@ -54,6 +54,8 @@ type Broker interface {
 
 // Metadata is what the manager needs of the metadata group. *metadata.Metadata implements it.
 type Metadata interface {
+	// FlushUnguarded reports whether the commands that must precede feature level 2 are in the log.
+	FlushUnguarded() bool
 	// Controller returns the metadata group's leader, 0 if none is known.
 	Controller() record.NodeID
 	// WatchMembers returns the members, and a channel that is closed when they change.

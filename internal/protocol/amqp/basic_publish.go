@@ -51,6 +51,7 @@ func (ch *channel) publishMessage(body []byte) error {
 	}
 	p.Headers.Normalize() // modifies c.properties in place
 	ch.router = ch.routerOf()
+	version := ch.server.opts.Broker.Metadata.AccessVersion()
 	if err := ch.allowsPublish(); err != nil {
 		return err
 	}
@@ -72,6 +73,11 @@ func (ch *channel) publishMessage(body []byte) error {
 	var routes queues.Routes
 	if err := ch.confirmed(func() (err error) { routes, err = ch.route(p); return err }); err != nil {
 		return err
+	}
+	if ch.server.opts.Broker.Metadata.AccessVersion() != version { // the exchange may have become a denied SNS topic
+		if err := ch.allowsPublish(); err != nil {
+			return err
+		}
 	}
 	var envelopes []queues.Envelope
 	if routes.Selection != nil {

@@ -104,7 +104,7 @@ func (ch *channel) queueBinding(queue []byte, exchange string, key []byte, args 
 func (ch *channel) bind(x *metadata.Binding) error {
 	var err error
 	ch.await(func(done func()) {
-		ch.server.opts.Broker.Metadata.BindFor(ch.principal, ch.session, x, ch.owner.Number(), func(e error) { err = e; done() })
+		ch.server.opts.Broker.Metadata.Bind(ch.session, x, ch.owner.Number(), func(e error) { err = e; done() })
 	})
 	return ch.bindingDone("bind", x, err)
 }

@@ -4,8 +4,10 @@ import (
 	"errors"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
 // This file keeps a cluster node from answering with stale definitions, and from executing
@@ -98,3 +100,8 @@ func (s *session) confirmed(handle func() error) (err error) {
 
 // Gone implements shard.Client.
 func (s *session) Gone() bool { return s.gone != nil && s.gone() }
+
+// Principal implements metadata.UserClient.
+func (s *session) Principal() access.Principal { return s.principal }
+
+var _ metadata.UserClient = (*session)(nil)

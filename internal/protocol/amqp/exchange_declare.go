@@ -45,7 +45,7 @@ func exchangeDeclare(ch *channel, m *wire.ExchangeDeclare) error {
 	var created bool
 	var err error
 	ch.await(func(done func()) {
-		ch.server.opts.Broker.Metadata.DeclareExchangeFor(ch.principal, ch.session, spec, func(made bool, e error) { created, err = made, e; done() })
+		ch.server.opts.Broker.Metadata.DeclareExchange(ch.session, spec, func(made bool, e error) { created, err = made, e; done() })
 	})
 	switch {
 	case errors.Is(err, broker.ErrUnknownExchangeType):

@@ -424,6 +424,8 @@ func statusOf(err error) (status int, what string) {
 	case errors.Is(err, broker.ErrNotLeader), errors.Is(err, broker.ErrClosed), errors.Is(err, broker.ErrUnknownFate),
 		errors.Is(err, broker.ErrBusy), errors.Is(err, broker.ErrStorage):
 		return http.StatusServiceUnavailable, "service_unavailable"
+	case errors.Is(err, access.ErrDenied):
+		return http.StatusUnauthorized, "not_authorised"
 	case errors.Is(err, access.ErrUnknownUser), errors.Is(err, broker.ErrUnknownParameter):
 		return http.StatusNotFound, "Object Not Found"
 	}

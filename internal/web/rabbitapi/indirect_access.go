@@ -246,11 +246,6 @@ func (q *request) authorizePolicy(p *policyInfo) error {
 		p.Definition["federation-upstream-set"] != nil || p.Definition["federation-upstream-pattern"] != nil {
 		err = cmp.Or(err, q.authorizeUpstreams(p.Vhost, name))
 	}
-	for _, key := range []string{"alternate-exchange", "dead-letter-exchange"} {
-		if target, _ := p.Definition[key].(string); q.deniesSNSTopic(access.Produce, p.Vhost, target) {
-			err = cmp.Or(err, q.authorize(access.Produce, p.Vhost, access.Exchange, target))
-		}
-	}
 	exchange, _ := p.Definition["dead-letter-exchange"].(string)
 	if target, _ := p.Definition["dead-letter-routing-key"].(string); exchange == "" && target != "" && q.denies(access.Produce, p.Vhost, target) {
 		err = cmp.Or(err, q.authorize(access.Produce, p.Vhost, access.Topic, target))
@@ -272,7 +267,7 @@ func (q *request) authorizeScope(p *policyInfo) error {
 	refusal := func(what string) error {
 		return fmt.Errorf("policy '%s' can apply to %s: use a narrower pattern, such as ^name$ or ^prefix, or ask an administrator", p.Name, what)
 	}
-	actions := []access.Action{access.Consume, access.Produce, access.Delete, access.Alter, access.AlterConfigs}
+	actions := metadata.PolicyActions()
 	if p.ApplyTo == routing.ToExchanges {
 		for _, t := range q.broker.Metadata.SNSTopics(p.Vhost) {
 			if pattern.Match(t.Name) && slices.ContainsFunc(actions, func(a access.Action) bool { return q.deniesSNSTopic(a, p.Vhost, t.Name) }) {
