@@ -80,6 +80,9 @@ func (a *App) snsList() *cobra.Command {
 			if err := c.ask(cmd.Context(), "GET", c.path(snsTopics, "", ""), nil, &all); err != nil {
 				return err
 			}
+			for i := range all {
+				a.remarks("warning", all[i].Warnings)
+			}
 			return a.show(all, func(w io.Writer, _ bool) error {
 				t := newTable(w, "NAME", "TYPE", "SUBSCRIPTIONS", "TAGS")
 				for i := range all {
@@ -101,6 +104,7 @@ func (a *App) snsDescribe() *cobra.Command {
 			if err := c.ask(cmd.Context(), "GET", c.path(snsTopics, args[0], ""), nil, &t); err != nil {
 				return err
 			}
+			a.remarks("warning", t.Warnings)
 			return a.show(t, func(w io.Writer, _ bool) error { return writeSNSTopic(w, &t) })
 		},
 	}

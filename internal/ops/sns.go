@@ -20,6 +20,9 @@ func describeSubscription(s *metadata.Subscription) apitypes.Subscription {
 func (o *Operator) describeSNSTopic(t *metadata.SNSTopic, withSubscriptions bool) apitypes.SNSTopic {
 	all := o.broker.Metadata.Subscriptions(t)
 	d := apitypes.SNSTopic{Tenant: o.Tenant, Name: t.Name, FIFO: t.FIFO, Attributes: t.Attributes(), Tags: t.Tags(), SubscriptionCount: len(all)}
+	if err := o.broker.Metadata.CheckProtected(t); err != nil {
+		d.Warnings = []string{"SNS clients are refused: " + err.Error()}
+	}
 	for i := 0; withSubscriptions && i < len(all); i++ {
 		d.Subscriptions = append(d.Subscriptions, describeSubscription(&all[i]))
 	}

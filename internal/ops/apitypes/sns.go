@@ -18,6 +18,8 @@ type SNSTopic struct {
 	// Attributes are those that have been set, by SNS's names.
 	Attributes map[string]string `json:"attributes,omitempty" yaml:"attributes,omitempty"`
 	Tags       map[string]string `json:"tags,omitempty" yaml:"tags,omitempty"`
+	// Warnings say why SNS refuses to use the topic, and what to do about it.
+	Warnings []string `json:"warnings,omitempty" yaml:"warnings,omitempty"`
 
 	SubscriptionCount int `json:"subscriptionCount" yaml:"subscriptionCount"`
 	// Subscriptions is left out of lists.

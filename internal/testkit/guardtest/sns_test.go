@@ -75,6 +75,11 @@ func TestSNSRefusesAnExchangeThatADenialDidNotProtect(t *testing.T) {
 		t.Errorf("the denied user sets a tag: %s", answer)
 	}
 	for _, want := range []bool{true, false} {
+		for _, route := range []string{"GET /v1/sns-topics", "GET /exchange?name=denied"} {
+			if answer := n.askHTTP(route, ""); strings.Contains(answer, refusal) != want {
+				t.Errorf("%s: want warned=%t, got %s", route, want, answer)
+			}
+		}
 		for _, operation := range []string{"CreateTopic", "Publish", "Subscribe", "SetTopicAttributes"} {
 			answer := n.askAWS("sns:"+operation, `{"Name":"denied","TopicArn":%q,"Message":"m","Protocol":"sqs","Endpoint":%q,"AttributeName":"DisplayName"}`,
 				strings.TrimSuffix(topicARN, topic)+"denied", queueARN)
