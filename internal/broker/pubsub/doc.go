@@ -12,8 +12,8 @@
 // # Guarantees
 //
 //   - After Subscribe and Sync, a subscriber receives every message that is published through this
-//     node or a node connected to it, or else it is dropped. Messages from a node whose connection
-//     fails are lost without notice.
+//     node or a node connected to it, or else it is dropped. After a connection has failed, it is dropped
+//     when the publishing node reconnects, unless that node has restarted.
 //   - Messages that are published through one node arrive in that order.
 //   - Publish never waits for a subscriber or a peer, and queues a bounded number of bytes.
 //   - A subscriber receives a message only if its user may consume the channel at that moment.

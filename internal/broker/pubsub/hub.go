@@ -11,6 +11,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/budget"
 	"github.com/polylog-mq/polylog/internal/lib/clock"
 	"github.com/polylog-mq/polylog/internal/lib/glob"
+	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
@@ -90,6 +91,8 @@ type Hub struct {
 
 	links Links
 	peers []*peer // the connected nodes
+	// disconnected holds what each node has missed since its connection failed.
+	disconnected map[record.NodeID]*losses
 	// active is set once a client or a peer has used the hub. Until then it sends nothing.
 	active   bool
 	sequence uint64 // of the latest batch, to any peer
@@ -132,7 +135,7 @@ func New(o Options) *Hub {
 	if o.Budget == nil {
 		o.Budget = budget.New(budget.DefaultLimit, o.Logger)
 	}
-	h := &Hub{o: o, entries: map[key]*entry{}, shares: map[user]*share{}}
+	h := &Hub{o: o, disconnected: map[record.NodeID]*losses{}, entries: map[key]*entry{}, shares: map[user]*share{}}
 	h.memory = o.Budget.Open("messages of channels between nodes", nil, func() {}) // never stalls: it reports no transfers
 	h.inbox.init(h.memory.Answers.NewReservation())
 	return h
@@ -198,6 +201,9 @@ func (h *Hub) Publish(m *Message) (subscriptions int, err error) {
 			p.wanted = false
 			h.forward(p, m)
 		}
+	}
+	for _, lost := range h.disconnected {
+		lost.add(m.key())
 	}
 	return subscriptions, nil
 }

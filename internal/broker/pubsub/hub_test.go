@@ -191,6 +191,42 @@ func TestReconnection(t *testing.T) {
 	}
 }
 
+func TestSubscribersThatMissedAMessageAreDroppedOnReconnection(t *testing.T) {
+	for name, steps := range map[string]string{
+		"in flight":            "publish up",
+		"in flight, then down": "publish down up",
+		"in the backlog":       "fill publish down up",
+		"while disconnected":   "down publish up",
+		"the report is lost":   "down publish up down up",
+	} {
+		t.Run(name, func(t *testing.T) {
+			n := newNetwork(t, 2)
+			missed, idle := n.subscribe(2, "", Channel, "a"), n.subscribe(2, "", Channel, "b")
+			n.subscribe(2, "", Channel, "filler")
+			n.settle()
+			for step := range strings.FieldsSeq(steps) {
+				switch step {
+				case "fill":
+					for range windowBatches {
+						n.publish(1, "filler", "")
+					}
+				case "publish":
+					n.publish(1, "a", "lost")
+				default:
+					n.packets = nil
+					n.hubs[1].Linked(2, step == "up")
+					n.hubs[2].Linked(1, step == "up")
+				}
+			}
+			n.publish(1, "a", "later")
+			n.publish(1, "b", "later")
+			n.settle()
+			n.expect(missed, "slow_node")
+			n.expect(idle, "later")
+		})
+	}
+}
+
 func TestLostAcknowledgementsAreAskedForAgain(t *testing.T) {
 	n := newNetwork(t, 2)
 	c := n.subscribe(2, "", Channel, "a")

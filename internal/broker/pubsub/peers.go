@@ -27,8 +27,9 @@ type peer struct {
 	wanted bool
 
 	// What the next control batch must say. p.changed is unused while p.sendTable is set.
-	askTable, sendTable, lostAny bool
-	changed, lost                map[key]struct{}
+	askTable, sendTable bool
+	changed             map[key]struct{}
+	lost                losses
 	// confirmed is the Hub.version up to which the peer knows this node's subscriptions.
 	confirmed uint64
 
@@ -44,7 +45,7 @@ type peer struct {
 // sentBatch is an unacknowledged batch.
 type sentBatch struct {
 	sequence uint64
-	bytes    int
+	body     []byte
 	version  uint64 // the Hub.version that a control batch brings the peer to, otherwise 0
 }
 
@@ -56,11 +57,16 @@ func (h *Hub) Connect(l Links) {
 }
 
 // Linked reports a new connection to a node, or its loss. Either way, earlier messages in both
-// directions may be lost, so the nodes exchange their tables again.
+// directions may be lost, so the nodes exchange their tables and their losses.
 func (h *Hub) Linked(node record.NodeID, up bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	connection, p := h.inbox.reconnected(node), h.peer(node)
+	if p != nil {
+		for _, b := range p.inFlight {
+			p.lost.addBatch(b.body)
+		}
+	}
 	if !up || h.closed {
 		if p != nil {
 			h.removePeer(p)
@@ -68,8 +74,12 @@ func (h *Hub) Linked(node record.NodeID, up bool) {
 		return
 	}
 	if p == nil {
-		p = &peer{id: node, changed: map[key]struct{}{}, lost: map[key]struct{}{}, memory: h.memory.Answers.NewReservation()}
+		p = &peer{id: node, changed: map[key]struct{}{}, memory: h.memory.Answers.NewReservation()}
 		h.peers = append(h.peers, p)
+		if lost := h.disconnected[node]; lost != nil {
+			p.lost = *lost
+			delete(h.disconnected, node)
+		}
 	}
 	h.forgetTable(p)
 	p.connection, p.confirmed, p.askTable, p.sendTable = connection, 0, true, true
@@ -89,6 +99,10 @@ func (h *Hub) peer(node record.NodeID) *peer {
 }
 
 func (h *Hub) removePeer(p *peer) {
+	for _, batch := range p.backlog {
+		p.lost.addBatch(batch)
+	}
+	h.disconnected[p.id] = new(p.lost)
 	h.forgetTable(p)
 	p.memory.Release()
 	h.peers = slices.DeleteFunc(h.peers, func(other *peer) bool { return other == p })
@@ -114,11 +128,7 @@ func (h *Hub) forward(p *peer, m *Message) {
 	size := headerSize + len(m.Tenant) + len(m.Channel) + len(m.Payload)
 	limit := min(maxBacklog, h.o.Budget.Limit()/backlogDivisor)
 	if p.backlogBytes > 0 && int64(p.backlogBytes+size) > limit || !p.memory.Overdraw(p.memory.Size()+size) {
-		if _, listed := p.lost[m.key()]; !listed && len(p.lost) == maxLost {
-			p.lostAny = true
-		} else {
-			p.lost[m.key()] = struct{}{}
-		}
+		p.lost.add(m.key())
 		return
 	}
 	if n := len(p.backlog); n == 0 || len(p.backlog[n-1])+size > batchBytes {
@@ -142,7 +152,7 @@ func (h *Hub) flushAll() {
 func (h *Hub) maySend() bool { return h.active && h.o.PeersReady() }
 
 func (p *peer) needsControl() bool {
-	return p.askTable || p.sendTable || p.lostAny || len(p.changed)+len(p.lost) > 0
+	return p.askTable || p.sendTable || !p.lost.empty() || len(p.changed) > 0
 }
 
 // flush sends as much as the window allows. Control batches overtake the backlog, so a
@@ -156,9 +166,8 @@ func (h *Hub) flush(p *peer) {
 			if !h.send(p, h.controlBatch(p), h.version) {
 				break
 			}
-			p.askTable, p.sendTable, p.lostAny = false, false, false
+			p.askTable, p.sendTable, p.lost = false, false, losses{}
 			clear(p.changed)
-			clear(p.lost)
 			continue
 		}
 		if len(p.backlog) == 0 || !h.send(p, p.backlog[0], 0) {
@@ -179,12 +188,7 @@ func (h *Hub) controlBatch(p *peer) []byte {
 	if p.askTable {
 		b = append(b, opAskTable)
 	}
-	if p.lostAny {
-		b = append(b, opLostAny)
-	}
-	for k := range p.lost {
-		b = appendKey(b, opLost, k)
-	}
+	b = p.lost.appendTo(b)
 	if p.sendTable {
 		b = append(b, opTable)
 		for k, e := range h.entries {
@@ -210,7 +214,7 @@ func (h *Hub) send(p *peer, batch []byte, version uint64) bool {
 	if setSequence(batch, h.sequence); !h.links.Work(p.id, 0, stream, batch) {
 		return false
 	}
-	p.inFlight = append(p.inFlight, sentBatch{h.sequence, len(batch), version})
+	p.inFlight = append(p.inFlight, sentBatch{h.sequence, batch, version})
 	p.inFlightBytes += len(batch)
 	return true
 }
@@ -236,7 +240,7 @@ func (h *Hub) handleAck(p *peer, sequence uint64) {
 	n := 1 + slices.IndexFunc(p.inFlight, func(b sentBatch) bool { return b.sequence == sequence })
 	confirmed := p.confirmed
 	for _, b := range p.inFlight[:n] {
-		p.inFlightBytes -= b.bytes
+		p.inFlightBytes -= len(b.body)
 		p.confirmed, p.progressed = max(p.confirmed, b.version), true
 	}
 	if p.inFlight = slices.Delete(p.inFlight, 0, n); p.confirmed != confirmed {

@@ -26,7 +26,7 @@ type Reason uint8
 const (
 	TooSlow  Reason = iota // its Sink was full
 	Revoked                // its user was deleted, or may no longer consume one of its channels
-	NodeSlow               // another node had no room for a message to this node
+	NodeSlow               // another node had no room or no connection for a message to this node
 	NumReasons
 )
 

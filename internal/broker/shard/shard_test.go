@@ -71,6 +71,8 @@ func (n *recordingStore) FindID(_ record.PartitionID, _, limit record.Offset, _ 
 	return limit, nil
 }
 
+func (n *recordingStore) Format() uint32 { return 1 }
+
 func (n *recordingStore) RaiseFormat(uint32) error { return nil }
 
 func (n *recordingStore) FindMarkers(record.PartitionID, record.Offset, record.Offset) ([]record.Offset, error) {

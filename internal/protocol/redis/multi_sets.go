@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/item"
 )
 
@@ -58,7 +59,7 @@ func (t *transaction) halt() { t.halted = t.running }
 
 // haltRefusal returns why a command of a transaction is skipped, "" if it is not.
 func (t *transaction) haltRefusal(c *command) string {
-	if t.halted && c.has(write) {
+	if t.halted && (c.has(write) || c.onChannels == access.Produce) {
 		return "ERR not done, because an earlier command of the transaction has failed"
 	}
 	return ""

@@ -178,6 +178,7 @@ func TestMemberStaysIfItsStreamRefusesIt(t *testing.T) {
 	c.do("ZADD", "due", "1", "job")
 	c.transact("*3 -ERR Elements are too large to be stored -ERR not done, because an earlier command of the transaction has failed :1",
 		"XADD s * a "+half+" b "+half, "ZREM due job", "ZCARD due")
+	c.transact("*2 -ERR Elements are too large to be stored -ERR not done", "XADD s * a "+half+" b "+half, "PUBLISH added job")
 	c.transact("*2 -"+errWrongType+" :1", "ZADD s 1 job", "ZREM due job") // as in Redis
 }
 
