@@ -114,7 +114,9 @@ func (d *dependencies) digest() []byte {
 		b = codec.AppendBytes(b, u.exchange)
 	}
 	for _, r := range d.referrers {
-		b = codec.AppendBytes(codec.AppendBytes(b, r.Kind), r.Name)
+		for _, field := range [...]string{r.Kind, r.Name, r.Route} {
+			b = codec.AppendBytes(b, field)
+		}
 	}
 	sum := sha256.Sum256(b)
 	return sum[:]

@@ -3,6 +3,7 @@ package metadata
 import (
 	"slices"
 
+	"github.com/polylog-mq/polylog/internal/lib/codec"
 	"github.com/polylog-mq/polylog/internal/lib/regex"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/lease"
@@ -37,7 +38,21 @@ func PolicyActions() []access.Action {
 }
 
 // Referrer is a policy, exchange or queue whose settings route messages to or from an exchange.
-type Referrer struct{ Kind, Name string }
+type Referrer struct {
+	Kind, Name string
+	// Route tells the referrer from a replacement of the same name. It is the exchange that a queue or an exchange
+	// names; for a policy, see PolicyReferrer.
+	Route string
+}
+
+// PolicyReferrer returns a policy as a referrer. setting returns the text of one of its settings, or "".
+func PolicyReferrer(name, pattern, applyTo string, setting func(key string) string) Referrer {
+	b := codec.AppendBytes(codec.AppendBytes(nil, pattern), applyTo)
+	for _, key := range [...]string{"alternate-exchange", "dead-letter-exchange", "federation-upstream", "federation-upstream-pattern", "federation-upstream-set"} {
+		b = codec.AppendBytes(b, setting(key))
+	}
+	return Referrer{ByPolicy, name, string(b)}
+}
 
 // The kinds of referrers.
 const (
@@ -146,17 +161,17 @@ func (m *machine) referrers(name string) (all []Referrer) {
 	byPolicy := false
 	for _, p := range m.routes.Policies("", false) {
 		if p.RoutesThrough(name) {
-			all, byPolicy = append(all, Referrer{ByPolicy, p.Name}), true
+			all, byPolicy = append(all, PolicyReferrer(p.Name, p.Pattern, p.ApplyTo, p.Definition.Text)), true
 		}
 	}
 	for _, x := range m.routes.Snapshot().Exchanges("") {
 		if _, declared := x.Arguments.Lookup("alternate-exchange"); declared && x.Alternate == name {
-			all = append(all, Referrer{ByExchange, x.Name})
+			all = append(all, Referrer{ByExchange, x.Name, name})
 		}
 	}
 	for t := m.catalog.Next(0); t != nil; t = m.catalog.Next(t.ID) {
 		if t.Tenant == "" && t.Lease != nil && (deadLetterExchange(definitionOf(t).Settings) == name || !byPolicy && deadLetterExchange(t.Lease) == name) {
-			all = append(all, Referrer{ByQueue, t.Name})
+			all = append(all, Referrer{ByQueue, t.Name, name})
 		}
 	}
 	return all

@@ -67,6 +67,8 @@ type Metadata struct {
 	partitionGuard atomic.Pointer[PartitionGuard]
 	// copyGuard is nil until GuardCopies is called.
 	copyGuard atomic.Pointer[CopyGuard]
+	// restrictedSubscribers belongs to SubscribesToRestricted.
+	restrictedSubscribers atomic.Pointer[restrictedSubscribers]
 	// flushing is set once FlushUnguarded has proposed its command, and flushed once that is applied.
 	flushing, flushed atomic.Bool
 	// queuesCreated and queuesDeleted count the creations and deletions that this node has

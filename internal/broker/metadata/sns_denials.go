@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
@@ -21,20 +22,64 @@ func (x *Metadata) deniesSNSTopic(who access.Principal, a access.Action, r acces
 	return r.Naming == access.SNSName || coveredByDenials(x.Exchange(r.Tenant, r.Name))
 }
 
-// hasDenial reports whether a deny rule, for any user, matches a topic's name.
-func (x *Metadata) hasDenial(tenant, name string) bool {
+// HasDenial reports whether a deny rule, for any user, matches a topic's name. It takes no lock.
+func (x *Metadata) HasDenial(tenant, name string) bool {
 	return shard.TenantKey(tenant) == "" && x.users.Load().HasDenialFor(access.Topic, name)
 }
 
 // IsRestrictedSNSTopic reports whether an exchange is an SNS topic to which a denial applies, for any user. It takes no lock.
 func (x *Metadata) IsRestrictedSNSTopic(tenant, name string) bool {
-	return coveredByDenials(x.Exchange(tenant, name)) && x.hasDenial(tenant, name)
+	return coveredByDenials(x.Exchange(tenant, name)) && x.HasDenial(tenant, name)
+}
+
+// RestrictedSNSTopics returns the names for which IsRestrictedSNSTopic is true, sorted. It takes no lock.
+func (x *Metadata) RestrictedSNSTopics() (names []string) {
+	for _, t := range x.SNSTopics(DefaultTenant) {
+		if x.IsRestrictedSNSTopic(DefaultTenant, t.Name) {
+			names = append(names, t.Name)
+		}
+	}
+	return names
+}
+
+// restrictedSubscribers caches the queues and topics that restricted SNS topics reach, for one AccessVersion.
+type restrictedSubscribers struct {
+	version uint64
+	ids     map[record.TopicID]bool
+}
+
+// SubscribesToRestricted reports whether bindings or alternate exchanges lead from a restricted SNS topic to a queue
+// or topic. It takes no lock.
+func (x *Metadata) SubscribesToRestricted(id record.TopicID) bool {
+	version := x.AccessVersion()
+	if cached := x.restrictedSubscribers.Load(); cached != nil && cached.version == version {
+		return cached.ids[id]
+	}
+	routes, ids, seen := x.node.Routes.Snapshot(), map[record.TopicID]bool{}, map[route.ID]bool{}
+	var visit func(*Exchange)
+	visit = func(from *Exchange) {
+		if from == nil || seen[from.ID] {
+			return
+		}
+		seen[from.ID] = true
+		visit(routes.Exchange("", from.Alternate))
+		bindings := routes.BindingsFrom(from.ID)
+		for b := range bindings.All() {
+			ids[b.Dest.Topic] = true
+			visit(routes.ExchangeByID(b.Dest.Exchange))
+		}
+	}
+	for _, name := range x.RestrictedSNSTopics() {
+		visit(routes.Exchange("", name))
+	}
+	x.restrictedSubscribers.Store(&restrictedSubscribers{version, ids})
+	return ids[id]
 }
 
 // CheckProtected returns an error that wraps ErrInvalidArgument if a denial matches the topic's name, but has not applied
 // to it because it has no SNS attributes. The denied user may then have bound to it. It takes no lock.
 func (x *Metadata) CheckProtected(t *SNSTopic) error {
-	if t.Arguments.SNSAttribute(route.Region) != "" || !x.hasDenial(t.Tenant, t.Name) || t.Arguments.SNSAttributes() != nil {
+	if t.Arguments.SNSAttribute(route.Region) != "" || !x.HasDenial(t.Tenant, t.Name) || t.Arguments.SNSAttributes() != nil {
 		return nil
 	}
 	return invalidSNS("'%s' is a plain AMQP exchange, so the denial on that name does not protect it. Delete it, or have an "+
@@ -43,7 +88,7 @@ func (x *Metadata) CheckProtected(t *SNSTopic) error {
 
 // Trust reports whether an administrator has asked for a referrer's route, so that it may exist before a topic with a
 // denied name. It runs on the metadata group's loop, and must not block. A nil Trust trusts no referrer.
-type Trust func(r Referrer, topic string) bool
+type Trust func(Referrer) bool
 
 // DeadLetterTopics returns the SNS topics that queues of the default tenant have declared as their dead-letter
 // exchanges, by queue. It takes no lock.
@@ -88,7 +133,7 @@ func principalOf(client shard.Client) (who access.Principal) {
 // needsGuard reports whether checkDenials could refuse a command, now or after other definitions. Only the group's
 // loop calls it.
 func (x *Metadata) needsGuard(client shard.Client, cmd Command) bool {
-	if name, ok := declaredSNSTopic(cmd); ok && x.hasDenial(DefaultTenant, name) {
+	if name, ok := declaredSNSTopic(cmd); ok && x.HasDenial(DefaultTenant, name) {
 		return true
 	}
 	who := principalOf(client)
@@ -121,11 +166,11 @@ func (x *Metadata) checkDenials(d *definition, on *dependencies) error {
 		}
 	}
 	name, _ := declaredSNSTopic(d.cmd)
-	i := slices.IndexFunc(on.referrers, func(r Referrer) bool { return d.trusts == nil || !d.trusts(r, name) })
-	if i < 0 || !x.hasDenial(DefaultTenant, name) {
+	i := slices.IndexFunc(on.referrers, func(r Referrer) bool { return d.trusts == nil || !d.trusts(r) })
+	if i < 0 || !x.HasDenial(DefaultTenant, name) {
 		return nil
 	}
-	return invalidSNS("the %s '%s' routes messages through an exchange '%s', and the denial on that name was not checked when it was set up. "+
-		"Remove that setting first; or declare a durable fanout exchange '%[3]s', and have an administrator tag it with `polylog sns alter`",
+	return invalidSNS("the %s '%s' routes messages through '%s', which has a denial. "+
+		"Remove that route first, or declare a durable fanout exchange and tag it with `polylog sns alter`",
 		on.referrers[i].Kind, on.referrers[i].Name, name)
 }

@@ -82,6 +82,9 @@ func (ch *channel) traceDelivery(q *queues.Queue, m *message, again bool) {
 	if !ch.server.Traced(ch.tenant) || q == nil || ch.untraced(m.exchange) {
 		return
 	}
+	if len(m.exchange) == 0 && ch.server.opts.Broker.Metadata.SubscribesToRestricted(q.Topic().ID) {
+		return // a message of SNS does not name its topic as the exchange
+	}
 	var p wire.Properties
 	if p.Parse(m.properties) != nil {
 		p = wire.Properties{} // unparsable properties from another protocol

@@ -120,6 +120,10 @@ func TestShovelsCannotReachADeniedSNSTopic(t *testing.T) {
 		`"src-exchange":"denied","dest-queue":"a"`:      false,
 		`"src-queue":"a","dest-exchange":"denied"`:      false,
 		`"src-queue":"a"`: false,
+		`"src-exchange":"denied\n","dest-queue":"a"`:                                             false,
+		`"src-queue":"\rdenied","dest-queue":"a"`:                                                false,
+		`"src-queue":"a","dest-exchange":"den\nied"`:                                             false,
+		`"src-queue":"a","dest-queue":"denied\n"`:                                                false,
 		`"src-queue":"a","dest-queue":"b","dest-queue-args":{"x-dead-letter-exchange":"denied"}`: false,
 	} {
 		n.wantHTTP(accepted, "ann", "PUT /api/parameters/shovel/%2F/s", `{"value":{"src-uri":"amqp://","dest-uri":"amqp://",`+ends+`}}`)
@@ -167,5 +171,69 @@ func TestTheFirehoseLeavesOutADeniedSNSTopic(t *testing.T) {
 	copies := n.askHTTP("POST /api/queues/%2F/copies/get", `{"count":9,"ackmode":"ack_requeue_false","encoding":"auto"}`)
 	if strings.Contains(copies, "publish.denied") || !strings.Contains(copies, "publish.open") {
 		t.Errorf("the copies are %s", copies)
+	}
+}
+
+func TestTheFirehoseLeavesOutDeliveriesFromADeniedSNSTopic(t *testing.T) {
+	const get = `{"count":9,"ackmode":"ack_requeue_false","encoding":"auto"}`
+	n := start(t)
+	n.addUser("ann", topicRule("ann", "denied", true))
+	n.wantHTTP(true, root, "PUT /api/vhosts/%2F", `{"tracing":true}`)
+	n.wantHTTP(true, root, "PUT /api/queues/%2F/copies", `{"durable":true}`)
+	var frames []byte
+	for _, name := range []string{"denied", "open"} {
+		n.askAWS("sns:CreateTopic", `{"Name":%q}`, name)
+		n.wantHTTP(true, root, "PUT /api/queues/%2F/of-"+name, `{"durable":true}`)
+		n.wantHTTP(true, root, "POST /api/bindings/%2F/e/"+name+"/q/of-"+name, `{}`)
+		n.wantHTTP(true, root, "POST /api/bindings/%2F/e/amq.rabbitmq.trace/q/copies", `{"routing_key":"deliver.of-`+name+`"}`)
+		n.askAWS("sns:Publish", `{"TopicArn":%q,"Message":"m"}`, strings.TrimSuffix(topicARN, topic)+name)
+		frames = wire.AppendMethod(frames, 1, &wire.BasicGet{Queue: []byte("of-" + name), NoAck: true})
+	}
+	n.publishConfirmed(append(frames, amqpMessages("copies", []byte("follows the deliveries"))...), 1)
+	var copies string
+	n.eventually("the second delivery is copied", func() bool {
+		copies += n.askHTTP("POST /api/queues/%2F/copies/get", get)
+		return strings.Contains(copies, "deliver.of-open")
+	})
+	if strings.Contains(copies, "deliver.of-denied") {
+		t.Errorf("the copies are %s", copies)
+	}
+}
+
+func TestUpstreamsCannotReachADeniedSNSTopic(t *testing.T) {
+	const upstream, set = "/api/parameters/federation-upstream/%2F/", "/api/parameters/federation-upstream-set/%2F/"
+	const value = `{"value":{"uri":"amqp://ann:` + password + `@","exchange":"own"}}`
+	n := start(t)
+	n.addPolicymaker("ann", ".*", topicRule("ann", "denied", true))
+	n.askAWS("sns:CreateTopic", `{"Name":"denied"}`)
+	n.wantHTTP(true, "ann", "PUT "+upstream+"up", value)
+	for _, c := range []struct {
+		pattern, definition string
+		upstream, set       bool // whether ann may change them
+	}{
+		{"^open$", `"federation-upstream":"up"`, true, true},
+		{"^denied$", `"federation-upstream":"other"`, true, true},
+		{"^denied$", `"federation-upstream-pattern":"^o"`, true, true},
+		{"^denied$", `"federation-upstream":"up"`, false, true},
+		{"^denied$", `"federation-upstream-pattern":"^u"`, false, true},
+		{"^denied$", `"federation-upstream-set":"all"`, false, true},
+		{"^denied$", `"federation-upstream-set":"some"`, false, false},
+	} {
+		n.wantHTTP(true, root, "PUT /api/policies/%2F/p", `{"pattern":"`+c.pattern+`","apply-to":"exchanges","definition":{`+c.definition+`}}`)
+		n.wantHTTP(c.upstream, "ann", "DELETE "+upstream+"up", "")
+		n.wantHTTP(c.upstream, "ann", "PUT "+upstream+"up", value)
+		n.wantHTTP(c.set, "ann", "PUT "+set+"some", `{"value":[{"upstream":"up"}]}`)
+	}
+}
+
+func TestAnImportBindsNothingToAnExchangeThatHasADeniedTopicsName(t *testing.T) {
+	n := start(t)
+	n.addPolicymaker("ann", ".*", topicRule("ann", "denied", true))
+	n.wantHTTP(true, "ann", "PUT /api/exchanges/%2F/denied", `{"type":"direct"}`)
+	for _, topic := range []string{`"sns_topics":[{"name":"denied"}]`, `"exchanges":[{"name":"denied","type":"fanout","arguments":{"x-sns-Region":"us-east-1"}}]`} {
+		answer := n.askHTTP("POST /api/definitions", `{`+topic+`,"bindings":[{"source":"amq.fanout","destination":"denied","destination_type":"exchange"}]}`)
+		if !strings.Contains(answer, "its SNS topic could not be imported") {
+			t.Errorf("%s: %s", topic, answer)
+		}
 	}
 }

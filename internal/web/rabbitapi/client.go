@@ -50,6 +50,8 @@ func (q *request) refusedByAMQP(code int, reason string) {
 	switch code {
 	case 404:
 		fail(q.w, http.StatusNotFound, "not_found", reason)
+	case 320: // the cluster is unavailable, or the node is stopping
+		fail(q.w, http.StatusServiceUnavailable, "service_unavailable", reason)
 	case 403:
 		fail(q.w, http.StatusUnauthorized, "not_authorised", reason)
 	default:

@@ -227,7 +227,7 @@ func (p *policyInfo) definition(im *importing) definition {
 	return definition{d.what, func() error {
 		err := d.make()
 		if err == nil {
-			im.trust(metadata.ByPolicy, p.Vhost, p.Name)
+			im.trust(p.Vhost, p.referrer())
 		}
 		return err
 	}}
@@ -304,13 +304,13 @@ func (x *exchangeInfo) definition(im *importing) definition {
 			return err
 		}
 		if spec.Trusts = im.trusts; im.broker.Metadata.Exchange(x.Vhost, x.Name) == nil {
-			im.trust(metadata.ByExchange, x.Vhost, x.Name) // first, since its alternate exchange may be imported concurrently
+			im.trust(x.Vhost, x.referrer()) // first, since its alternate exchange may be imported concurrently
 		}
 		err = broker.Await(func(done func(error)) {
 			im.broker.Metadata.DeclareExchange(im.client, spec, func(_ bool, err error) { done(err) })
 		})
-		if errors.Is(err, broker.ErrInvalidArgument) && spec.Arguments.SNSAttributes() != nil {
-			im.refusedTopics.Store(objectID{x.Vhost, x.Name}, true)
+		if spec.Arguments.SNSAttributes() != nil {
+			return pass(im.topicResult(x.Vhost, x.Name, err), broker.ErrReserved)
 		}
 		return pass(kept(err), broker.ErrReserved)
 	}}
@@ -348,7 +348,7 @@ func (x *bindingInfo) definition(im *importing) definition {
 		if err != nil {
 			return err
 		}
-		if _, refused := im.refusedTopics.Load(objectID{x.Vhost, x.Source}); refused {
+		if x.binds(func(exchange objectID) bool { _, refused := im.refusedTopics.Load(exchange); return refused }) {
 			return errors.New("its SNS topic could not be imported")
 		}
 		err = broker.Await(func(done func(error)) { im.broker.Metadata.ImportBinding(im.client, binding, done) })

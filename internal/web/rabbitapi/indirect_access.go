@@ -13,6 +13,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/bridge/shovel"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/lib/regex"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/client"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
@@ -37,6 +38,17 @@ func (q *request) principal() access.Principal { return access.Principal{Name: q
 
 func (q *request) authorize(a access.Action, vhost string, t access.Type, name string) error {
 	return q.broker.Authorize(q.principal(), a, access.Resource{Tenant: vhost, Type: t, Name: name})
+}
+
+// checkLineBreaks refuses names from which AMQP would remove line breaks, since that would reach another object than
+// the authorized one. A name may be nil.
+func checkLineBreaks(names ...*string) error {
+	for _, name := range names {
+		if name != nil && withoutLineBreaks(*name) != *name {
+			return fmt.Errorf("the name %q has a line break: remove it", *name)
+		}
+	}
+	return nil
 }
 
 // authorizeLasting authorizes a shovel's use of an exchange. Denials on topics apply whatever the name is now, because
@@ -87,9 +99,9 @@ func (q *request) authorizeParameter(p *parameterInfo) error {
 	case p.Component == shovel.Component:
 		return q.authorizeShovel(p)
 	case p.Component == federation.Upstream:
-		return cmp.Or(q.authorizeUpstream(p), q.authorizeTrust(p))
+		return cmp.Or(q.authorizeUpstream(p), q.authorizeTrust(p), q.authorizeFederated(p))
 	case p.Component == federation.UpstreamSet:
-		return q.authorizeUpstreams(p.Vhost, "")
+		return cmp.Or(q.authorizeUpstreams(p.Vhost, ""), q.authorizeFederated(p))
 	}
 	return nil
 }
@@ -100,10 +112,11 @@ func (q *request) authorizeShovel(p *parameterInfo) error {
 		return err
 	}
 	for _, vhost := range q.withoutLogin(c.Source.URIs) {
-		err = cmp.Or(err, q.authorizeSource(vhost, &c.Source))
+		err = cmp.Or(err, checkLineBreaks(&c.Source.Queue, &c.Source.Exchange), q.authorizeSource(vhost, &c.Source))
 	}
 	for _, vhost := range q.withoutLogin(c.Destination.URIs) {
-		err = cmp.Or(err, q.authorizeDestination(vhost, &c.Destination), q.authorizeUserID(&c.Destination.Properties))
+		err = cmp.Or(err, checkLineBreaks(c.Destination.Queue, c.Destination.Exchange),
+			q.authorizeDestination(vhost, &c.Destination), q.authorizeUserID(&c.Destination.Properties))
 	}
 	if err != nil {
 		return fmt.Errorf("%w (a URI needs your own rights on this server, unless it has the password of a user other than guest)", err)
@@ -228,6 +241,32 @@ func (q *request) authorizeUpstreams(vhost, name string) (err error) {
 		}
 	}
 	return err
+}
+
+// authorizeFederated refuses a change of an upstream or upstream set that a policy can use, unless the user could
+// change that policy. A link writes to the policy's objects with the server's rights.
+func (q *request) authorizeFederated(p *parameterInfo) error {
+	for _, policy := range allPolicies(q.broker, []string{p.Vhost}, false) {
+		if !policy.mayUse(p) {
+			continue
+		}
+		if q.authorizeScope(&policy) != nil {
+			return fmt.Errorf("policy '%s' can use %s '%s' for names on which user '%s' has a denial: ask an administrator", policy.Name, p.Component, p.Name, q.user)
+		}
+	}
+	return nil
+}
+
+// mayUse reports whether a parameter can affect a policy's federation links. Any upstream may be in a set.
+func (p *policyInfo) mayUse(x *parameterInfo) bool {
+	if x.Component != federation.Upstream {
+		return x.Component == federation.UpstreamSet && p.Definition["federation-upstream-set"] == x.Name
+	}
+	if names, ok := p.Definition["federation-upstream-pattern"].(string); ok {
+		pattern, err := regex.Compile(names)
+		return err == nil && pattern.Match(x.Name)
+	}
+	return p.Definition["federation-upstream"] == x.Name || p.Definition["federation-upstream-set"] != nil
 }
 
 // authorizePolicy returns an error if the user may not set a policy. It also checks the policy

@@ -49,6 +49,8 @@ type sharedDocument struct {
 	GroupConfigs []sharedGroupConfig `json:"group_configs"`
 	// DeadLetterTopics is the result of Metadata.DeadLetterTopics.
 	DeadLetterTopics map[string]string `json:"dead_letter_topics"`
+	// RestrictedTopics is the result of Metadata.RestrictedSNSTopics.
+	RestrictedTopics []string `json:"restricted_topics"`
 }
 
 // localShared returns the definitions that a mirror would copy from this cluster. Federation is left out,
@@ -106,6 +108,7 @@ func SharedDefinitions(n ops.Node, asking string) []byte {
 		}
 	}
 	document := map[string]any{"cluster": hex.EncodeToString(id[:]), "dead_letter_topics": n.Broker().Metadata.DeadLetterTopics()}
+	document["restricted_topics"] = n.Broker().Metadata.RestrictedSNSTopics()
 	for part, list := range lists {
 		document[part] = list
 	}
@@ -131,6 +134,7 @@ func Follow(n ops.Node, document []byte) ([]mirror.Skipped, error) {
 func follow(n ops.Node, source *sharedDocument, local []sharedDefinition, owned map[mirror.Key]bool, jobs []uint64) ([]mirror.Skipped, error) {
 	b := n.Broker()
 	wanted, skipped := withoutClashes(source.shared(), local, owned)
+	wanted, failed := source.withoutDisplacedTopics(b, wanted, owned)
 	imported, removed, kept := compareShared(b, wanted, local, owned)
 	keepLogins(slices.Concat(wanted, local), jobs, kept)
 	// A definition is recorded before it is created, so that a crash does not leave it without an owner.
@@ -140,7 +144,6 @@ func follow(n ops.Node, source *sharedDocument, local []sharedDefinition, owned 
 	if err := saveOwned(b, source.Cluster, owned); err != nil {
 		return skipped, err
 	}
-	var failed error
 	for _, x := range slices.Backward(removed) {
 		if err := broker.Await(func(done func(error)) { removeShared(b, x.value, done) }); err != nil {
 			failed, kept[x.key] = cmp.Or(failed, fmt.Errorf("deleting one of the %s: %w", x.part, err)), true
@@ -157,6 +160,7 @@ func PreviewFollow(n ops.Node, document []byte) (lines []string, _ error) {
 		return nil, err
 	}
 	wanted, _ := withoutClashes(source.shared(), local, owned)
+	wanted, _ = source.withoutDisplacedTopics(n.Broker(), wanted, owned) // Follow reports them
 	imported, removed, kept := compareShared(n.Broker(), wanted, local, owned)
 	for _, x := range removed {
 		if !kept[x.key] && x.part != "vhosts" {
@@ -354,10 +358,11 @@ func compareShared(b *broker.Broker, source, local []sharedDefinition, owned map
 // bindsReplaced reports whether a definition is a binding that is deleted with a replaced exchange.
 func bindsReplaced(value any, replaced map[mirror.Key]bool) bool {
 	x, ok := value.(*bindingInfo)
-	isReplaced := func(exchange string) bool {
-		return replaced[mirror.KeyOf("exchanges", text([]string{x.Vhost, exchange}))]
-	}
-	return ok && (isReplaced(x.Source) || x.Kind == "exchange" && isReplaced(x.Destination))
+	return ok && x.binds(func(exchange objectID) bool { return replaced[exchangeKey(exchange)] })
+}
+
+func exchangeKey(x objectID) mirror.Key {
+	return mirror.KeyOf("exchanges", text([]string{x.vhost, x.name}))
 }
 
 // bindsOtherQueue reports whether a definition is the binding of a queue that is no mirror here.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 
 	"github.com/polylog-mq/polylog/internal/bridge/mirror"
@@ -104,12 +105,33 @@ func (d *sharedDocument) trust(local []sharedDefinition) metadata.Trust {
 			continue
 		}
 		if p, ok := x.value.(*policyInfo); ok && p.Vhost == metadata.DefaultTenant {
-			same[metadata.Referrer{Kind: metadata.ByPolicy, Name: p.Name}] = true
+			same[p.referrer()] = true
 		} else if e, ok := x.value.(*exchangeInfo); ok && e.Vhost == metadata.DefaultTenant {
-			same[metadata.Referrer{Kind: metadata.ByExchange, Name: e.Name}] = true
+			same[e.referrer()] = true
 		}
 	}
-	return func(r metadata.Referrer, topic string) bool {
-		return same[r] || r.Kind == metadata.ByQueue && d.DeadLetterTopics[r.Name] == topic
+	return func(r metadata.Referrer) bool {
+		return same[r] || r.Kind == metadata.ByQueue && d.DeadLetterTopics[r.Name] == r.Route
 	}
+}
+
+// withoutDisplacedTopics removes the bindings of each SNS topic with a denial whose name a plain exchange of this
+// cluster has taken: a denied user could use them. The error names such a topic, so that a promotion waits.
+func (d *sharedDocument) withoutDisplacedTopics(b *broker.Broker, wanted []sharedDefinition, owned map[mirror.Key]bool) (_ []sharedDefinition, err error) {
+	displaced := map[objectID]bool{}
+	for _, x := range d.Exchanges {
+		attributes, _ := splitSNS(x.Arguments)
+		here := b.Metadata.Exchange(x.Vhost, x.Name)
+		if len(attributes) == 0 || here == nil || here.Arguments.SNSAttributes() != nil || owned[exchangeKey(objectID{x.Vhost, x.Name})] {
+			continue
+		}
+		if b.Metadata.HasDenial(x.Vhost, x.Name) || x.Vhost == metadata.DefaultTenant && slices.Contains(d.RestrictedTopics, x.Name) {
+			displaced[objectID{x.Vhost, x.Name}] = true
+			err = fmt.Errorf("the SNS topic '%s' has a denial, and a plain exchange here has its name: delete that exchange", x.Name)
+		}
+	}
+	return slices.DeleteFunc(wanted, func(x sharedDefinition) bool {
+		binding, ok := x.value.(*bindingInfo)
+		return ok && binding.binds(func(exchange objectID) bool { return displaced[exchange] })
+	}), err
 }

@@ -61,3 +61,24 @@ func TestMirrorChecksRoutesToADeniedSNSTopic(t *testing.T) {
 		t.Error("the topic is missing, or has kept the plain exchange's binding")
 	}
 }
+
+func TestMirrorBindsNothingToAnExchangeThatHasADeniedTopicsName(t *testing.T) {
+	source, standby := start(t), start(t)
+	earlier := rabbitapi.SharedDefinitions(standby.node, "")
+	standby.ok(201, "PUT", "/api/exchanges/%2F/t", `{"type":"direct","durable":true}`)
+	source.ok(204, "POST", "/api/definitions", `{"sns_topics":[{"name":"t"}],
+		"access_rules":[{"principal":"ann","permission":"deny","operation":"all","resource":"topic","pattern":"literal","name":"t","host":"*"}]}`)
+	source.ok(201, "POST", "/api/bindings/%2F/e/t/e/amq.fanout", `{}`)
+	source.ok(201, "POST", "/api/bindings/%2F/e/amq.direct/e/t", `{}`)
+	m, document := standby.node.Broker().Metadata, rabbitapi.SharedDefinitions(source.node, "")
+	bindings := func() int {
+		return m.CountBindings(m.Exchange("/", "t")) + m.CountBindings(m.Exchange("/", "amq.direct"))
+	}
+	if err := rabbitapi.FollowCopied(standby.node, earlier, document); err == nil || bindings() != 0 {
+		t.Errorf("%d bindings are copied, and the error is %v", bindings(), err)
+	}
+	standby.ok(204, "DELETE", "/api/exchanges/%2F/t", "")
+	if err := rabbitapi.FollowCopied(standby.node, earlier, document); err != nil || bindings() != 2 {
+		t.Errorf("without the exchange, %d bindings are copied, and the error is %v", bindings(), err)
+	}
+}

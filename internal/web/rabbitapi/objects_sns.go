@@ -1,6 +1,8 @@
 package rabbitapi
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 
 	"github.com/polylog-mq/polylog/internal/broker"
@@ -36,7 +38,7 @@ func (x *snsTopicInfo) definition(im *importing) definition {
 	return definition{called("SNS topic", x.Name, x.Vhost), func() error {
 		spec := x.spec()
 		spec.Trusts = im.trusts
-		return kept(broker.Await(func(done func(error)) {
+		return im.topicResult(x.Vhost, x.Name, broker.Await(func(done func(error)) {
 			im.broker.Metadata.CreateSNSTopic(im.client, spec, func(_ bool, err error) { done(err) })
 		}))
 	}}
@@ -63,14 +65,42 @@ func errNoSNSTopic(name string) error {
 }
 
 // trust records that the file has asked for the routes of a policy or an exchange. Denials exist only in the default vhost.
-func (im *importing) trust(kind, vhost, name string) {
+func (im *importing) trust(vhost string, r metadata.Referrer) {
 	if shard.TenantKey(vhost) == "" {
-		im.trusted.Store(metadata.Referrer{Kind: kind, Name: name}, true)
+		im.trusted.Store(r, true)
 	}
 }
 
 // trusts is a metadata.Trust.
-func (im *importing) trusts(r metadata.Referrer, topic string) bool {
+func (im *importing) trusts(r metadata.Referrer) bool {
 	_, ok := im.trusted.Load(r)
-	return ok || im.alsoTrusts != nil && im.alsoTrusts(r, topic)
+	return ok || im.alsoTrusts != nil && im.alsoTrusts(r)
+}
+
+func (p *policyInfo) referrer() metadata.Referrer {
+	return metadata.PolicyReferrer(p.Name, p.Pattern, cmp.Or(p.ApplyTo, "all"), func(key string) string {
+		setting, _ := p.Definition[key].(string)
+		return setting
+	})
+}
+
+func (x *exchangeInfo) referrer() metadata.Referrer {
+	alternate, _ := x.Arguments["alternate-exchange"].(string)
+	return metadata.Referrer{Kind: metadata.ByExchange, Name: x.Name, Route: alternate}
+}
+
+// topicResult returns what the import reports for the creation of an SNS topic. A refused topic's bindings are left
+// out, since a denied user may own an exchange of that name.
+func (im *importing) topicResult(vhost, name string, err error) error {
+	m := im.broker.Metadata
+	if errors.Is(err, broker.ErrInvalidArgument) || err != nil && m.HasDenial(vhost, name) && !m.IsRestrictedSNSTopic(vhost, name) {
+		im.refusedTopics.Store(objectID{vhost, name}, true)
+		return err
+	}
+	return kept(err)
+}
+
+// binds reports whether one of a binding's exchanges satisfies f.
+func (x *bindingInfo) binds(f func(exchange objectID) bool) bool {
+	return f(objectID{x.Vhost, x.Source}) || x.Kind == "exchange" && f(objectID{x.Vhost, x.Destination})
 }

@@ -227,7 +227,7 @@ func (a *api) putParameter(q *request) {
 func (a *api) deleteParameter(q *request) {
 	p := q.theParameter()
 	switch {
-	case p == nil:
+	case p == nil, q.forbidden(q.authorizeFederated(p)):
 	case p.Component == parameter.TenantLimits && !q.admin:
 		fail(q.w, http.StatusBadRequest, "bad_request", "only administrators set limits")
 	case p.Component == parameter.TenantLimits:
