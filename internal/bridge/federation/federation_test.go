@@ -54,7 +54,9 @@ func TestPolicyNamesUpstreams(t *testing.T) {
 		{"max-length", "5", ""},
 	} {
 		links := map[key]terms{}
-		all["/"].add(links, key{vhost: "/", exchange: 7, name: "x"}, &metadata.Policy{Definition: route.AppendText(nil, c.setting, c.value)})
+		policy := &metadata.Policy{Definition: route.AppendText(nil, c.setting, c.value)}
+		all["/"].add(links, key{vhost: "/", exchange: 7, name: "x"}, policy)
+		all["/"].add(links, key{vhost: "/", exchange: 8, name: "never federated\n"}, policy)
 		var got []string
 		for k := range links {
 			got = append(got, k.upstream+" "+k.remote)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/bridge/link"
@@ -209,6 +210,9 @@ func alone(q *queues.Queue) bool {
 
 // add adds the links of an exchange or queue.
 func (s *servers) add(links map[key]terms, k key, p *metadata.Policy) {
+	if k.queue == nil && strings.ContainsAny(k.name, "\r\n") {
+		return // AMQP removes line breaks, so the link would publish to another exchange
+	}
 	for _, member := range s.of(p) {
 		k.upstream, _ = member["upstream"].(string)
 		fields, there := s.upstreams[k.upstream]
