@@ -61,6 +61,7 @@ func TestWithoutAMajorityEveryProtocolSaysUnavailable(t *testing.T) {
 	expectUnavailable(t, last, map[string]expectation{
 		"AMQP consume":     {consume, forced},
 		"Redis":            {viaRedis("XADD stream * n 2"), "CLUSTERDOWN"},
+		"Redis SUBSCRIBE":  {viaRedis("SUBSCRIBE news"), "EOF"}, // so that the client subscribes again
 		"SQS lookup":       {viaSQS("GetQueueUrl", `{"QueueName":"unknown"}`), unavailable},
 		"Kafka lookup":     {describeKafkaTopic("unknown"), "ErrorCode:5 "},
 		"/v1/ lookup":      {viaAdmin("GET", "/v1/queues/unknown", ""), unavailable},

@@ -93,6 +93,8 @@ type Hub struct {
 	peers []*peer // the connected nodes
 	// disconnected holds what each node has missed since its connection failed.
 	disconnected map[record.NodeID]*losses
+	// sinceStart holds what a node has missed that connects for the first time.
+	sinceStart losses
 	// active is set once a client or a peer has used the hub. Until then it sends nothing.
 	active   bool
 	sequence uint64 // of the latest batch, to any peer
@@ -202,6 +204,7 @@ func (h *Hub) Publish(m *Message) (subscriptions int, err error) {
 			h.forward(p, m)
 		}
 	}
+	h.sinceStart.add(m.key())
 	for _, lost := range h.disconnected {
 		lost.add(m.key())
 	}

@@ -227,6 +227,20 @@ func TestSubscribersThatMissedAMessageAreDroppedOnReconnection(t *testing.T) {
 	}
 }
 
+func TestARestartedNodeReportsWhatItPublishedBeforeItConnected(t *testing.T) {
+	n, restarted := newNetwork(t, 2), newNetwork(t, 1).hubs[1]
+	missed, idle := n.subscribe(2, "", Channel, "a"), n.subscribe(2, "", Channel, "b")
+	n.settle()
+	n.hubs[1] = restarted
+	restarted.Connect(port{n, 1})
+	n.publish(1, "a", "lost")
+	restarted.Linked(2, true)
+	n.hubs[2].Linked(1, true)
+	n.settle()
+	n.expect(missed, "slow_node")
+	n.expect(idle)
+}
+
 func TestLostAcknowledgementsAreAskedForAgain(t *testing.T) {
 	n := newNetwork(t, 2)
 	c := n.subscribe(2, "", Channel, "a")

@@ -1,6 +1,7 @@
 package pubsub
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/polylog-mq/polylog/internal/lib/budget"
@@ -79,6 +80,8 @@ func (h *Hub) Linked(node record.NodeID, up bool) {
 		if lost := h.disconnected[node]; lost != nil {
 			p.lost = *lost
 			delete(h.disconnected, node)
+		} else {
+			p.lost = losses{maps.Clone(h.sinceStart.channels), h.sinceStart.all}
 		}
 	}
 	h.forgetTable(p)

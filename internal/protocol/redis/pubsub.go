@@ -1,9 +1,12 @@
 package redis
 
 import (
+	"errors"
 	"fmt"
 	"slices"
+	"time"
 
+	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/pubsub"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
@@ -76,6 +79,31 @@ func toStrings(args [][]byte) []string {
 		names[i] = string(a)
 	}
 	return names
+}
+
+// A subscription waits subscribePatience for a majority, and checks for one every majorityPoll.
+const (
+	subscribePatience = 5 * time.Second
+	majorityPoll      = 100 * time.Millisecond
+)
+
+func (c *command) subscribes() bool {
+	return c.name == "subscribe" || c.name == "psubscribe" || c.name == "ssubscribe"
+}
+
+// awaitMajority repeats session.admit, which has returned err, while the cluster is unavailable.
+func (s *session) awaitMajority(err error) error {
+	clock := s.server.opts.Clock
+	for began := clock.Mono(); errors.Is(err, broker.ErrUnavailable) && !s.over && clock.Mono()-began < subscribePatience; err = s.admit() {
+		due := make(chan struct{})
+		clock.AfterFunc(majorityPoll, func() { close(due) })
+		select {
+		case <-due:
+		case <-s.aborted:
+			return err
+		}
+	}
+	return err
 }
 
 func subscribe(kind pubsub.Kind) func(*session, [][]byte) {

@@ -189,6 +189,12 @@ func (s *session) run(c *command, args [][]byte) {
 	s.streak.calls++
 	s.answering = c
 	err := s.refresh(c, args)
+	if err != nil && c.subscribes() && !s.multi.running {
+		if err = s.awaitMajority(err); err != nil {
+			s.over = true // without a reply: clients subscribe again after a disconnect, but not after an error
+			return
+		}
+	}
 	if s.multi.noteFailure(err); !s.failed(err) && !s.refused(s.multi.haltRefusal(c)) && s.stillMay(c, args) {
 		if s.multi.running && len(s.B) >= s.maxReply() {
 			s.runBriefly(c, args)
