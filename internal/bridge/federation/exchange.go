@@ -13,6 +13,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/bridge/link"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/client"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 	"github.com/polylog-mq/polylog/internal/state/route"
@@ -76,7 +77,7 @@ func (x *exchangeEnd) prepare(ctx context.Context, s *link.Session) (link.Publis
 
 // queue returns the name of the upstream queue, following RabbitMQ's naming.
 func (x *exchangeEnd) queue(up link.End) string {
-	name := "federation: " + x.key.remote + " -> " + x.key.cluster
+	name := amqp.FederationPrefix + x.key.remote + " -> " + x.key.cluster
 	switch {
 	case up.URI.Vhost != x.key.vhost:
 		name += ":" + x.key.vhost + ":" + x.key.name

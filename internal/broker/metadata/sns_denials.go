@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
@@ -123,6 +124,9 @@ type userClient struct {
 
 func (c userClient) Principal() access.Principal { return c.who }
 
+// AnyUser marks a client that acts for a user who is not known, so the denials of all users apply to it.
+type AnyUser struct{ shard.Client }
+
 func principalOf(client shard.Client) (who access.Principal) {
 	if c, ok := client.(UserClient); ok {
 		who = c.Principal()
@@ -137,17 +141,21 @@ func (x *Metadata) needsGuard(client shard.Client, cmd Command) bool {
 		return true
 	}
 	who := principalOf(client)
-	if who.Name == "" {
+	if _, anyUser := client.(AnyUser); who.Name == "" && !anyUser {
 		return false
 	}
 	if p, ok := cmd.(*route.PutPolicy); ok { // the pattern may match a topic that does not exist yet
 		return len(x.users.Load().TopicDenials(who, p.Tenant)) > 0
 	}
-	return slices.ContainsFunc(x.machine.exchangesUsedBy(cmd), func(u exchangeUse) bool { return IsSNSName(u.exchange) && x.denialOf(who, u) != nil })
+	return slices.ContainsFunc(x.machine.exchangesUsedBy(cmd), func(u exchangeUse) bool { return IsSNSName(u.exchange) && x.denialOf(client, u) != nil })
 }
 
 // denialOf returns the error with which a use would be refused if the exchange were an SNS topic, or nil.
-func (x *Metadata) denialOf(who access.Principal, u exchangeUse) error {
+func (x *Metadata) denialOf(client shard.Client, u exchangeUse) error {
+	if _, anyUser := client.(AnyUser); anyUser && x.HasDenial(DefaultTenant, u.exchange) {
+		return fmt.Errorf("%w: the SNS topic '%s' has a denial, so log in as a user other than guest", access.ErrDenied, u.exchange)
+	}
+	who := principalOf(client)
 	r := access.Resource{Type: access.Exchange, Name: u.exchange, Naming: access.SNSName}
 	for _, a := range u.actions {
 		if x.Denies(who, a, r) {
@@ -161,7 +169,7 @@ func (x *Metadata) denialOf(who access.Principal, u exchangeUse) error {
 // name if a setting already routes messages to or from that name.
 func (x *Metadata) checkDenials(d *definition, on *dependencies) error {
 	for _, u := range on.topics {
-		if err := x.denialOf(principalOf(d.client), u); err != nil {
+		if err := x.denialOf(d.client, u); err != nil {
 			return err
 		}
 	}

@@ -2,9 +2,11 @@ package amqp
 
 import (
 	"errors"
+	"strings"
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/route"
@@ -100,11 +102,18 @@ func (ch *channel) queueBinding(queue []byte, exchange string, key []byte, args 
 	return x, CheckBinding(ch.server.opts.Broker, &ch.principal, x)
 }
 
+// FederationPrefix starts the names of the exchanges and queues that a federation link declares at its upstream.
+const FederationPrefix = "federation: "
+
 // bind adds a binding.
 func (ch *channel) bind(x *metadata.Binding) error {
+	var client shard.Client = ch.session
+	if x.ToExchange && strings.HasPrefix(x.Destination, FederationPrefix) && (ch.isInternal() || ch.principal.Name == access.GuestName) {
+		client = metadata.AnyUser{Client: client} // any policymaker's policy may have selected the link's upstream
+	}
 	var err error
 	ch.await(func(done func()) {
-		ch.server.opts.Broker.Metadata.Bind(ch.session, x, ch.owner.Number(), func(e error) { err = e; done() })
+		ch.server.opts.Broker.Metadata.Bind(client, x, ch.owner.Number(), func(e error) { err = e; done() })
 	})
 	return ch.bindingDone("bind", x, err)
 }

@@ -237,3 +237,20 @@ func TestAnImportBindsNothingToAnExchangeThatHasADeniedTopicsName(t *testing.T) 
 		}
 	}
 }
+
+// The policy is accepted because the upstream does not exist yet.
+func TestALinkWithoutALoginCannotReadADeniedSNSTopic(t *testing.T) {
+	n := start(t)
+	n.addPolicymaker("ann", ".*", topicRule("ann", "denied", true))
+	n.askAWS("sns:CreateTopic", `{"Name":"denied"}`)
+	n.wantHTTP(true, "ann", "PUT /api/exchanges/%2F/own", `{"type":"fanout"}`)
+	n.wantHTTP(true, "ann", "POST /api/bindings/%2F/e/own/q/"+queue, `{}`)
+	n.wantHTTP(true, "ann", "PUT /api/parameters/federation-upstream-set/%2F/s", `{"value":[{"upstream":"later","exchange":"denied"}]}`)
+	n.wantHTTP(true, "ann", "PUT /api/policies/%2F/p", `{"pattern":"^own$","definition":{"federation-upstream-set":"s"}}`)
+	n.wantHTTP(true, root, "PUT /api/parameters/federation-upstream/%2F/later", `{"value":{"uri":"amqp://"}}`)
+	n.eventually("the link fails", func() bool { return strings.Contains(n.askHTTP("GET /api/federation-links", ""), `"error"`) })
+	if bindings := n.askHTTP("GET /api/exchanges/%2F/denied/bindings/source", ""); strings.Contains(bindings, "federation") {
+		t.Errorf("the topic has the bindings %s", bindings)
+	}
+	n.wantHTTP(true, "ann", "PUT /api/policies/%2F/p", `{"pattern":"^own$","definition":{"federation-upstream-pattern":"^other$"}}`)
+}

@@ -101,7 +101,7 @@ func (q *request) authorizeParameter(p *parameterInfo) error {
 	case p.Component == federation.Upstream:
 		return cmp.Or(q.authorizeUpstream(p), q.authorizeTrust(p), q.authorizeFederated(p))
 	case p.Component == federation.UpstreamSet:
-		return cmp.Or(q.authorizeUpstreams(p.Vhost, ""), q.authorizeFederated(p))
+		return cmp.Or(q.authorizeUpstreams(p.Vhost, func(*parameterInfo) bool { return true }), q.authorizeFederated(p))
 	}
 	return nil
 }
@@ -232,11 +232,10 @@ func (q *request) authorizeUpstream(p *parameterInfo) error {
 	return nil
 }
 
-// authorizeUpstreams checks that the user may use the vhost's stored upstream with this name,
-// or all of its upstreams if name is "".
-func (q *request) authorizeUpstreams(vhost, name string) (err error) {
+// authorizeUpstreams checks that the user may use the selected upstreams of a vhost.
+func (q *request) authorizeUpstreams(vhost string, selects func(*parameterInfo) bool) (err error) {
 	for _, p := range allParameters(q.broker, []string{vhost}) {
-		if p.Component == federation.Upstream && (name == "" || p.Name == name) {
+		if p.Component == federation.Upstream && selects(&p) {
 			err = cmp.Or(err, q.authorizeUpstream(&p))
 		}
 	}
@@ -281,10 +280,7 @@ func (q *request) authorizePolicy(p *policyInfo) error {
 			err = cmp.Or(err, q.authorizeScope(&old))
 		}
 	}
-	if name, _ := p.Definition["federation-upstream"].(string); name != "" ||
-		p.Definition["federation-upstream-set"] != nil || p.Definition["federation-upstream-pattern"] != nil {
-		err = cmp.Or(err, q.authorizeUpstreams(p.Vhost, name))
-	}
+	err = cmp.Or(err, q.authorizeUpstreams(p.Vhost, p.mayUse))
 	exchange, _ := p.Definition["dead-letter-exchange"].(string)
 	if target, _ := p.Definition["dead-letter-routing-key"].(string); exchange == "" && target != "" && q.denies(access.Produce, p.Vhost, target) {
 		err = cmp.Or(err, q.authorize(access.Produce, p.Vhost, access.Topic, target))

@@ -136,6 +136,7 @@ func follow(n ops.Node, source *sharedDocument, local []sharedDefinition, owned 
 	wanted, skipped := withoutClashes(source.shared(), local, owned)
 	wanted, failed := source.withoutDisplacedTopics(b, wanted, owned)
 	imported, removed, kept := compareShared(b, wanted, local, owned)
+	imported, held := source.withoutLocalUpstreams(b, imported)
 	keepLogins(slices.Concat(wanted, local), jobs, kept)
 	// A definition is recorded before it is created, so that a crash does not leave it without an owner.
 	for key := range kept {
@@ -150,7 +151,7 @@ func follow(n ops.Node, source *sharedDocument, local []sharedDefinition, owned 
 			keepLogins([]sharedDefinition{x}, jobs, kept)
 		}
 	}
-	return skipped, cmp.Or(failed, importShared(n, imported, source.trust(local)), saveOwned(b, source.Cluster, kept))
+	return skipped, cmp.Or(failed, held, importShared(n, imported, source.trust(local)), saveOwned(b, source.Cluster, kept))
 }
 
 // PreviewFollow describes what Follow would change, a line for each definition. It changes nothing.
@@ -162,6 +163,7 @@ func PreviewFollow(n ops.Node, document []byte) (lines []string, _ error) {
 	wanted, _ := withoutClashes(source.shared(), local, owned)
 	wanted, _ = source.withoutDisplacedTopics(n.Broker(), wanted, owned) // Follow reports them
 	imported, removed, kept := compareShared(n.Broker(), wanted, local, owned)
+	imported, _ = source.withoutLocalUpstreams(n.Broker(), imported)
 	for _, x := range removed {
 		if !kept[x.key] && x.part != "vhosts" {
 			lines = append(lines, describeShared(x.value)+": is deleted")

@@ -1,15 +1,11 @@
 package rabbitapi
 
 import (
-	"bytes"
 	"fmt"
 	"maps"
-	"slices"
 	"strings"
 
-	"github.com/polylog-mq/polylog/internal/bridge/mirror"
 	"github.com/polylog-mq/polylog/internal/broker"
-	"github.com/polylog-mq/polylog/internal/broker/metadata"
 )
 
 // This file lets a mirror change the attributes of SNS topics and subscriptions in place. Replacing a topic
@@ -81,57 +77,4 @@ func alterShared(b *broker.Broker, value any) error {
 		return fmt.Errorf("changing %s: %w", describeShared(value), err)
 	}
 	return nil
-}
-
-// isUnprotected reports whether a local definition is an exchange to which a denied user may have bound. It must not become
-// a topic in place, because the source's administrator has not seen this cluster's bindings.
-func isUnprotected(b *broker.Broker, value any) bool {
-	x, ok := value.(*exchangeInfo)
-	if !ok {
-		return false
-	}
-	t := b.Metadata.SNSTopic(x.Vhost, x.Name)
-	return t != nil && b.Metadata.CheckProtected(t) != nil
-}
-
-// trust accepts the local routes that the source has too. The source has checked them against its denials.
-func (d *sharedDocument) trust(local []sharedDefinition) metadata.Trust {
-	here, same := map[mirror.Key][]byte{}, map[metadata.Referrer]bool{}
-	for _, x := range local {
-		here[x.key] = x.text
-	}
-	for _, x := range d.shared() {
-		if !bytes.Equal(here[x.key], x.text) {
-			continue
-		}
-		if p, ok := x.value.(*policyInfo); ok && p.Vhost == metadata.DefaultTenant {
-			same[p.referrer()] = true
-		} else if e, ok := x.value.(*exchangeInfo); ok && e.Vhost == metadata.DefaultTenant {
-			same[e.referrer()] = true
-		}
-	}
-	return func(r metadata.Referrer) bool {
-		return same[r] || r.Kind == metadata.ByQueue && d.DeadLetterTopics[r.Name] == r.Route
-	}
-}
-
-// withoutDisplacedTopics removes the bindings of each SNS topic with a denial whose name a plain exchange of this
-// cluster has taken: a denied user could use them. The error names such a topic, so that a promotion waits.
-func (d *sharedDocument) withoutDisplacedTopics(b *broker.Broker, wanted []sharedDefinition, owned map[mirror.Key]bool) (_ []sharedDefinition, err error) {
-	displaced := map[objectID]bool{}
-	for _, x := range d.Exchanges {
-		attributes, _ := splitSNS(x.Arguments)
-		here := b.Metadata.Exchange(x.Vhost, x.Name)
-		if len(attributes) == 0 || here == nil || here.Arguments.SNSAttributes() != nil || owned[exchangeKey(objectID{x.Vhost, x.Name})] {
-			continue
-		}
-		if b.Metadata.HasDenial(x.Vhost, x.Name) || x.Vhost == metadata.DefaultTenant && slices.Contains(d.RestrictedTopics, x.Name) {
-			displaced[objectID{x.Vhost, x.Name}] = true
-			err = fmt.Errorf("the SNS topic '%s' has a denial, and a plain exchange here has its name: delete that exchange", x.Name)
-		}
-	}
-	return slices.DeleteFunc(wanted, func(x sharedDefinition) bool {
-		binding, ok := x.value.(*bindingInfo)
-		return ok && binding.binds(func(exchange objectID) bool { return displaced[exchange] })
-	}), err
 }

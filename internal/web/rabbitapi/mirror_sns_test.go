@@ -62,12 +62,14 @@ func TestMirrorChecksRoutesToADeniedSNSTopic(t *testing.T) {
 	}
 }
 
+const deniedTopic = `{"sns_topics":[{"name":"t"}],
+	"access_rules":[{"principal":"ann","permission":"deny","operation":"all","resource":"topic","pattern":"literal","name":"t","host":"*"}]}`
+
 func TestMirrorBindsNothingToAnExchangeThatHasADeniedTopicsName(t *testing.T) {
 	source, standby := start(t), start(t)
 	earlier := rabbitapi.SharedDefinitions(standby.node, "")
 	standby.ok(201, "PUT", "/api/exchanges/%2F/t", `{"type":"direct","durable":true}`)
-	source.ok(204, "POST", "/api/definitions", `{"sns_topics":[{"name":"t"}],
-		"access_rules":[{"principal":"ann","permission":"deny","operation":"all","resource":"topic","pattern":"literal","name":"t","host":"*"}]}`)
+	source.ok(204, "POST", "/api/definitions", deniedTopic)
 	source.ok(201, "POST", "/api/bindings/%2F/e/t/e/amq.fanout", `{}`)
 	source.ok(201, "POST", "/api/bindings/%2F/e/amq.direct/e/t", `{}`)
 	m, document := standby.node.Broker().Metadata, rabbitapi.SharedDefinitions(source.node, "")
@@ -81,4 +83,25 @@ func TestMirrorBindsNothingToAnExchangeThatHasADeniedTopicsName(t *testing.T) {
 	if err := rabbitapi.FollowCopied(standby.node, earlier, document); err != nil || bindings() != 2 {
 		t.Errorf("without the exchange, %d bindings are copied, and the error is %v", bindings(), err)
 	}
+}
+
+func TestMirrorDoesNotFederateADeniedTopicFromAnEarlierUpstream(t *testing.T) {
+	const upstream, value = "/api/parameters/federation-upstream/%2F/own", `{"value":{"uri":"amqp://","exchange":"own"}}`
+	source, standby := start(t), start(t)
+	source.ok(204, "POST", "/api/definitions", deniedTopic)
+	source.ok(201, "PUT", "/api/policies/%2F/p", `{"pattern":"^t$","definition":{"federation-upstream-set":"all"}}`)
+	document := rabbitapi.SharedDefinitions(source.node, "")
+	follow := func(copied bool) {
+		t.Helper()
+		err := rabbitapi.FollowCopied(standby.node, document, document)
+		if x := standby.node.Broker().Metadata.Exchange("/", "t"); (err == nil) != copied || (x != nil) != copied {
+			t.Errorf("the topic is %v, and the error %v", x, err)
+		}
+	}
+	standby.ok(201, "PUT", upstream, value)
+	follow(false)
+	standby.ok(204, "DELETE", upstream, "")
+	follow(true)
+	standby.ok(201, "PUT", upstream, value)
+	follow(true)
 }
