@@ -47,7 +47,9 @@ func (o *Operator) PutPolicy(ctx context.Context, name string, operator bool, p 
 	}
 	client := shard.ClientOf(ctx)
 	if u := o.broker.Metadata.User(o.Who.Name); u == nil || !u.HasTag(access.AdministratorTag) {
-		client = o.userClient(ctx)
+		if client = o.userClient(ctx); policy.Federates() {
+			policy.Author = o.Who.Name
+		}
 	}
 	return broker.AwaitValueContext(ctx, func(done func(bool, error)) { o.broker.Metadata.PutPolicy(client, policy, done) })
 }

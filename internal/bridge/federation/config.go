@@ -20,6 +20,9 @@ const (
 	UpstreamSet = "federation-upstream-set"
 )
 
+// AllUpstreams is the name of the built-in set of a vhost's upstreams.
+const AllUpstreams = "all"
+
 // upstream is the configuration of an upstream server.
 type upstream struct {
 	vhost string        // the local vhost
@@ -89,7 +92,7 @@ func parse(vhost, name string, fields link.Fields) (*upstream, error) {
 // line, and contain no secrets.
 func Check(component, vhost, name string, value []byte) (vhosts []string, err error) {
 	if component == UpstreamSet {
-		_, err := members(name, value)
+		_, err := Members(name, value)
 		return nil, err
 	}
 	fields, err := link.ReadFields(value)
@@ -100,8 +103,8 @@ func Check(component, vhost, name string, value []byte) (vhosts []string, err er
 	return link.Vhosts(u.uris), err
 }
 
-// members parses the value of an upstream set.
-func members(name string, value []byte) (list []link.Fields, err error) {
+// Members parses the value of an upstream set. Errors are as for Check.
+func Members(name string, value []byte) (list []link.Fields, err error) {
 	d := json.NewDecoder(bytes.NewReader(value))
 	d.UseNumber()
 	if d.Decode(&list) != nil {

@@ -8,5 +8,6 @@
 // idle (queue.go).
 //
 // Links (links.go) reads parameters (config.go) and policies, and keeps one link per
-// exchange or queue and upstream.
+// exchange or queue and upstream. A link runs only while the users who have defined it
+// may do what it does (authors.go).
 package federation

@@ -13,7 +13,6 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/bridge/link"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
-	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/client"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 	"github.com/polylog-mq/polylog/internal/state/route"
@@ -77,7 +76,7 @@ func (x *exchangeEnd) prepare(ctx context.Context, s *link.Session) (link.Publis
 
 // queue returns the name of the upstream queue, following RabbitMQ's naming.
 func (x *exchangeEnd) queue(up link.End) string {
-	name := amqp.FederationPrefix + x.key.remote + " -> " + x.key.cluster
+	name := metadata.LinkName(x.key.remote, x.key.cluster)
 	switch {
 	case up.URI.Vhost != x.key.vhost:
 		name += ":" + x.key.vhost + ":" + x.key.name
@@ -87,7 +86,8 @@ func (x *exchangeEnd) queue(up link.End) string {
 	return name
 }
 
-// declare declares the upstream queue, and the upstream exchange if it is missing.
+// declare declares the upstream exchange if it is missing, and then the upstream queue. In the other order, the queue
+// would prevent the creation of an SNS topic with a denial.
 func (x *exchangeEnd) declare(c link.End, queue string) error {
 	arguments := internal()
 	for _, a := range []struct {
@@ -101,9 +101,6 @@ func (x *exchangeEnd) declare(c link.End, queue string) error {
 	if x.up.queueType != "" {
 		arguments = arguments.AppendString("x-queue-type", x.up.queueType)
 	}
-	if err := c.Call(&wire.QueueDeclare{Queue: []byte(queue), Durable: true, Arguments: arguments}, &wire.QueueDeclareOk{}); err != nil {
-		return fmt.Errorf("declaring the upstream's queue: %w", err)
-	}
 	there, err := exists(c, x.key.remote)
 	if here := x.opts.Broker.Metadata.Exchange(x.key.vhost, x.key.name); err == nil && !there && here != nil {
 		err = c.Call(&wire.ExchangeDeclare{
@@ -112,6 +109,9 @@ func (x *exchangeEnd) declare(c link.End, queue string) error {
 	}
 	if err != nil {
 		return fmt.Errorf("declaring the upstream's exchange: %w", err)
+	}
+	if err := c.Call(&wire.QueueDeclare{Queue: []byte(queue), Durable: true, Arguments: arguments}, &wire.QueueDeclareOk{}); err != nil {
+		return fmt.Errorf("declaring the upstream's queue: %w", err)
 	}
 	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -61,7 +62,7 @@ func (l *Links) Run(ctx context.Context) {
 		routes := l.opts.Broker.WatchRoutes() // watch before reading, to miss no change
 		parameters, changed := l.opts.Broker.Metadata.WatchParameters()
 		began := time.Now()
-		servers := upstreamsOf(parameters)
+		servers := upstreamsOf(l.opts.Broker.Metadata, parameters)
 		l.fleet.Adjust(ctx, l.wanted(ctx, servers), l.build)
 		for _, m := range l.fleet.Members() {
 			m.end.reconcile(ctx)
@@ -122,14 +123,17 @@ func (l *Links) Restart(vhost, id string) bool {
 
 // servers holds a vhost's upstreams and upstream sets.
 type servers struct {
+	meta      *metadata.Metadata
 	upstreams map[string]link.Fields
-	places    map[string]string // each upstream's URIs, without secrets
+	uris      map[string][]*client.URI // by upstream
 	sets      map[string][]link.Fields
+	// The authors of upstreams and of sets, by name.
+	upstreamAuthors, setAuthors map[string]string
 }
 
 // upstreamsOf returns the upstreams by vhost. It skips unreadable parameters, such as
 // those of a newer version.
-func upstreamsOf(parameters []metadata.Parameter) map[string]*servers {
+func upstreamsOf(meta *metadata.Metadata, parameters []metadata.Parameter) map[string]*servers {
 	all := map[string]*servers{}
 	for _, p := range parameters {
 		if p.Component != Upstream {
@@ -138,16 +142,20 @@ func upstreamsOf(parameters []metadata.Parameter) map[string]*servers {
 		if fields, err := link.ReadFields(p.Value); err == nil {
 			vhost := route.TenantName(p.Tenant)
 			if all[vhost] == nil {
-				all[vhost] = &servers{map[string]link.Fields{}, map[string]string{}, map[string][]link.Fields{}}
+				all[vhost] = &servers{
+					meta: meta, upstreams: map[string]link.Fields{}, uris: map[string][]*client.URI{}, sets: map[string][]link.Fields{},
+					upstreamAuthors: map[string]string{}, setAuthors: map[string]string{},
+				}
 			}
 			var uris []*client.URI
 			_ = link.URIs(&uris, fields["uri"], vhost) // an invalid URI is reported when the link runs
-			all[vhost].upstreams[p.Name], all[vhost].places[p.Name] = fields, fmt.Sprint(uris)
+			all[vhost].upstreams[p.Name], all[vhost].uris[p.Name], all[vhost].upstreamAuthors[p.Name] = fields, uris, p.Author
 		}
 	}
 	for _, p := range parameters {
-		if s := all[route.TenantName(p.Tenant)]; s != nil && p.Component == UpstreamSet {
-			s.sets[p.Name], _ = members(p.Name, p.Value)
+		if s := all[route.TenantName(p.Tenant)]; s != nil && p.Component == UpstreamSet && p.Name != AllUpstreams {
+			s.setAuthors[p.Name] = p.Author
+			s.sets[p.Name], _ = Members(p.Name, p.Value)
 		}
 	}
 	return all
@@ -162,7 +170,7 @@ func (s *servers) of(p *metadata.Policy) []link.Fields {
 		return []link.Fields{{"upstream": name}}
 	}
 	set, names := p.Definition.Text("federation-upstream-set"), p.Definition.Text("federation-upstream-pattern")
-	if set != "all" && names == "" {
+	if set != AllUpstreams && names == "" {
 		return s.sets[set]
 	}
 	re, err := regex.Compile(names) // "" matches all upstreams
@@ -228,9 +236,10 @@ func (s *servers) add(links map[key]terms, k key, p *metadata.Policy) {
 		if name, _ := fields[kind].(string); name != "" {
 			k.remote = name
 		}
-		k.place = fmt.Sprint(s.places[k.upstream], fields["expires"], fields["message-ttl"], fields["queue-type"])
+		k.place = fmt.Sprint(s.uris[k.upstream], fields["expires"], fields["message-ttl"], fields["queue-type"])
 		text, _ := json.Marshal(fields) // cannot fail: parsed from JSON
-		links[k] = terms{string(text), p.Name}
+		by := authors{p.Author, s.setAuthors[p.Definition.Text("federation-upstream-set")], s.upstreamAuthors[k.upstream]}
+		links[k] = terms{string(text), p.Name, by.refusal(s.meta, &k, s.uris[k.upstream])}
 	}
 }
 
@@ -239,7 +248,9 @@ func (l *Links) build(k key, t terms, r *link.Runner) *member {
 	m := &member{Runner: r, opts: &l.opts, key: k, terms: t}
 	m.log = l.opts.Logger.With("upstream", k.upstream, "vhost", k.vhost)
 	fields, _ := link.ReadFields([]byte(t.fields))
-	m.up, m.wrong = parse(k.vhost, k.upstream, fields)
+	if m.up, m.wrong = parse(k.vhost, k.upstream, fields); t.refusal != "" {
+		m.wrong = errors.New(t.refusal)
+	}
 	if len(m.up.uris) > 0 {
 		m.uri = m.up.uris[0].String()
 	}

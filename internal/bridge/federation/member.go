@@ -37,8 +37,9 @@ type key struct {
 // terms are a link's settings. Changing them restarts the link but keeps its upstream
 // backlog.
 type terms struct {
-	fields string // the upstream's settings, as JSON
-	policy string // policy name
+	fields  string // the upstream's settings, as JSON
+	policy  string // policy name
+	refusal string // why the link's authors may not run it, or ""
 }
 
 // end is the part of a link that differs between exchanges and queues.
@@ -60,7 +61,7 @@ type member struct {
 	key   key
 	terms terms
 	up    *upstream
-	wrong error         // the error from parsing the settings, which a newer version may have written
+	wrong error         // why the link cannot run: a refusal, or settings that a newer version has written
 	moved atomic.Uint64 // number of messages moved
 	end   end
 
@@ -72,6 +73,7 @@ type member struct {
 // Run fetches messages until the link is stopped.
 func (m *member) Run() {
 	if m.wrong != nil {
+		m.log.Warn("the link does not run", "error", m.wrong)
 		m.Report(link.Terminated, m.wrong.Error())
 		return
 	}

@@ -3,6 +3,7 @@ package mirror
 import (
 	"cmp"
 	"encoding/json"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -105,8 +106,19 @@ func (r *report) topic(id record.TopicID) *topicReport {
 // outcome records how an activity has ended.
 func (r *report) outcome(a activity, err error) {
 	if delete(r.Problems, a); err != nil {
-		r.Problems[a] = jobstate.ShortError(strings.ReplaceAll(err.Error(), "\n", "; "))
+		r.Problems[a] = summarize(err)
 	}
+}
+
+// summarize shortens an error with a heading and a line for each failure to the first failure. The others often
+// repeat its advice.
+func summarize(err error) string {
+	const shown = 2
+	lines := strings.Split(err.Error(), "\n")
+	if more := len(lines) - shown; more > 0 {
+		lines = append(lines[:shown], fmt.Sprintf("and %d more", more))
+	}
+	return jobstate.ShortError(strings.Join(lines, "; "))
 }
 
 // problems returns the errors in a stable order.

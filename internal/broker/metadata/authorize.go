@@ -21,10 +21,10 @@ import (
 // records also needs the right to read its original.
 func (x *Metadata) AuthorizeUser(who access.Principal, a access.Action, r access.Resource) error {
 	r.Tenant = shard.TenantKey(r.Tenant)
-	if x.deniesSNSTopic(who, a, r) {
+	t := x.resolve(r)
+	if x.deniesSNSTopic(who, a, r) || x.deniesIndirectly(who, a, r, t) {
 		return access.Refusal(who, a, r)
 	}
-	t := x.resolve(r)
 	err := x.authorizeNames(who, a, r, t)
 	for _, original := range x.guards(a, t) {
 		if err == nil {
@@ -78,7 +78,8 @@ func (x *Metadata) Denies(who access.Principal, a access.Action, r access.Resour
 		return false
 	}
 	denies := func(r access.Resource) bool { return x.deniesNames(who, a, r) }
-	return denies(r) || x.deniesSNSTopic(who, a, r) || slices.ContainsFunc(x.guards(a, x.resolve(r)), denies)
+	t := x.resolve(r)
+	return denies(r) || x.deniesSNSTopic(who, a, r) || x.deniesIndirectly(who, a, r, t) || slices.ContainsFunc(x.guards(a, t), denies)
 }
 
 // deniesNames is Denies for one object.

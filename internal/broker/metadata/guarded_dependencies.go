@@ -157,6 +157,7 @@ func deadLetterExchange(settings []byte) string {
 
 // referrers returns the referrers of an exchange that does not exist yet. A route that a policy sets counts only for the
 // policy. Queues follow their policies with a delay, so a queue counts too while it has the route of a deleted policy.
+// Objects that are named like a federation link's count because a later link would use them.
 func (m *machine) referrers(name string) (all []Referrer) {
 	byPolicy := false
 	for _, p := range m.routes.Policies("", false) {
@@ -165,12 +166,16 @@ func (m *machine) referrers(name string) (all []Referrer) {
 		}
 	}
 	for _, x := range m.routes.Snapshot().Exchanges("") {
-		if _, declared := x.Arguments.Lookup("alternate-exchange"); declared && x.Alternate == name {
-			all = append(all, Referrer{ByExchange, x.Name, name})
+		if alternate := x.Arguments.Text("alternate-exchange"); alternate == name || LinkedExchange(x.Name) == name {
+			all = append(all, Referrer{ByExchange, x.Name, alternate})
 		}
 	}
 	for t := m.catalog.Next(0); t != nil; t = m.catalog.Next(t.ID) {
-		if t.Tenant == "" && t.Lease != nil && (deadLetterExchange(definitionOf(t).Settings) == name || !byPolicy && deadLetterExchange(t.Lease) == name) {
+		if t.Tenant != "" {
+			continue
+		}
+		deadLetters := t.Lease != nil && (deadLetterExchange(definitionOf(t).Settings) == name || !byPolicy && deadLetterExchange(t.Lease) == name)
+		if deadLetters || LinkedExchange(t.Name) == name {
 			all = append(all, Referrer{ByQueue, t.Name, name})
 		}
 	}

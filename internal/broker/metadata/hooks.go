@@ -29,6 +29,11 @@ func (h Hooks) Open(q Queues, g Groups) error {
 	return nil
 }
 
+// IsRestrictedLink is Metadata.IsRestrictedLink.
+func (h Hooks) IsRestrictedLink(tenant, name string) bool {
+	return h.meta.IsRestrictedLink(tenant, name)
+}
+
 // Group returns the Raft group.
 func (h Hooks) Group() *replica.Group { return h.meta.machine.Group() }
 

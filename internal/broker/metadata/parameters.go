@@ -53,7 +53,8 @@ func (x *Metadata) WatchParameters() (all []Parameter, changed <-chan struct{}) 
 // PutParameter sets a parameter; a limit applies from then on. Errors: ErrInvalidParameter,
 // ErrUnknownTenant, ErrUnknownUser, ErrPolicy.
 func (x *Metadata) PutParameter(client shard.Client, p *Parameter, done func(created bool, err error)) {
-	x.machine.proposeParameter(client, &parameter.Put{Parameter: Parameter{Key: keyOf(p.Key), Value: p.Value}}, done)
+	cmd := &parameter.Put{Parameter: Parameter{Key: keyOf(p.Key), Value: p.Value, Author: p.Author}}
+	x.withAuthor(&cmd.Author, func() { x.machine.proposeParameter(client, cmd, done) }, func(err error) { done(false, err) })
 }
 
 // DeleteParameter deletes a parameter. Error: ErrUnknownParameter.

@@ -22,7 +22,9 @@ type Policy = route.Policy
 func (x *Metadata) PutPolicy(client shard.Client, p *Policy, done func(created bool, err error)) {
 	cmd := &route.PutPolicy{Policy: *p}
 	cmd.Tenant = shard.TenantKey(p.Tenant)
-	x.machine.proposeRoute(client, cmd, func(r routeResult, err error) { done(r.Created, err) })
+	x.withAuthor(&cmd.Author, func() {
+		x.machine.proposeRoute(client, cmd, func(r routeResult, err error) { done(r.Created, err) })
+	}, func(err error) { done(false, err) })
 }
 
 // DeletePolicy deletes a policy. ErrUnknownPolicy.
@@ -44,7 +46,7 @@ func (x *Metadata) PoliciesOf(topics []*shard.Topic, done func(user, operator []
 		user, operator := make([]*Policy, len(topics)), make([]*Policy, len(topics))
 		for i, t := range topics {
 			if d := t.Definition; d != nil {
-				user[i], operator[i] = x.machine.routes.QueuePolicies(shard.TenantKey(t.Tenant), t.Name, d)
+				user[i], operator[i] = x.machine.queuePolicies(shard.TenantKey(t.Tenant), t.Name, d)
 			}
 		}
 		done(user, operator)
@@ -158,7 +160,7 @@ func declaredSettings(q *route.Queue) (*lease.Settings, error) {
 // withPolicies returns a queue's declared settings merged with its policies.
 func (m *machine) withPolicies(tenant, name string, q *route.Queue, declared *lease.Settings) *lease.Settings {
 	s := *declared
-	user, operator := m.routes.QueuePolicies(tenant, name, q)
+	user, operator := m.queuePolicies(tenant, name, q)
 	quorum := m.routes.IsQuorum(tenant, q)
 	_, overflowDeclared := q.Arguments.Lookup("x-overflow")
 	for _, p := range [...]*Policy{user, operator} {

@@ -23,6 +23,15 @@ func (x *Metadata) deniesSNSTopic(who access.Principal, a access.Action, r acces
 	return r.Naming == access.SNSName || coveredByDenials(x.Exchange(r.Tenant, r.Name))
 }
 
+// PossibleSNSTopic returns an exchange as a resource to which denials on topics apply, whatever the exchange is now.
+func PossibleSNSTopic(tenant, exchange string) access.Resource {
+	r := access.Resource{Tenant: tenant, Type: access.Exchange, Name: exchange}
+	if IsSNSName(exchange) {
+		r.Naming = access.SNSName
+	}
+	return r
+}
+
 // HasDenial reports whether a deny rule, for any user, matches a topic's name. It takes no lock.
 func (x *Metadata) HasDenial(tenant, name string) bool {
 	return shard.TenantKey(tenant) == "" && x.users.Load().HasDenialFor(access.Topic, name)
@@ -91,15 +100,17 @@ func (x *Metadata) CheckProtected(t *SNSTopic) error {
 // denied name. It runs on the metadata group's loop, and must not block. A nil Trust trusts no referrer.
 type Trust func(Referrer) bool
 
-// DeadLetterTopics returns the SNS topics that queues of the default tenant have declared as their dead-letter
-// exchanges, by queue. It takes no lock.
-func (x *Metadata) DeadLetterTopics() map[string]string {
+// QueueRoutes returns the SNS topics that queues of the default tenant have declared as their dead-letter
+// exchanges, or whose federation links they belong to, by queue. It takes no lock.
+func (x *Metadata) QueueRoutes() map[string]string {
 	topics := map[string]string{}
 	for t := range x.TopicsOf(DefaultTenant) {
 		if t.Definition == nil {
 			continue
 		}
-		if s, err := declaredSettings(t.Definition); err == nil && x.SNSTopic(DefaultTenant, s.DeadLetterExchange) != nil {
+		if linked := LinkedExchange(t.Name); x.SNSTopic(DefaultTenant, linked) != nil {
+			topics[t.Name] = linked
+		} else if s, err := declaredSettings(t.Definition); err == nil && x.SNSTopic(DefaultTenant, s.DeadLetterExchange) != nil {
 			topics[t.Name] = s.DeadLetterExchange
 		}
 	}

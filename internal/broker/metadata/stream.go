@@ -30,7 +30,7 @@ func StreamControls(m topic.Mirror, setting string) bool {
 
 // streamConfig returns the values of streamKeys of a stream.
 func (m *machine) streamConfig(tenant, name string, q *route.Queue) []topic.Config {
-	l := q.StreamLimits(m.routes.QueuePolicies(tenant, name, q))
+	l := q.StreamLimits(m.queuePolicies(tenant, name, q))
 	age, size := int64(-1), int64(-1)
 	segment, span := int64(streamSegment), int64(streamSpan)
 	if l.MaxBytes > 0 {

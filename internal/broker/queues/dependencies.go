@@ -114,6 +114,8 @@ type Records interface {
 // Definitions is the part of the metadata group that queues use. Its methods may be called from
 // any goroutine.
 type Definitions interface {
+	// IsRestrictedLink reports whether a queue takes only the messages of an SNS topic with a denial. It takes no lock.
+	IsRestrictedLink(tenant, name string) bool
 	// SettingsFor calls done with the lease settings for a topic's partition, nil if the topic
 	// is not known.
 	SettingsFor(p *shard.Partition, done func(*QueueSettings))

@@ -135,7 +135,7 @@ func (r *Router) lookup(exchange, key []byte, more [][]byte, headers route.Table
 // addByName routes through the default exchange: it adds the queue that the key names.
 func (routes *Routes) addByName(x *Queues, tenant string, key []byte) {
 	t := x.node.Topics.ByName(tenant, string(key))
-	if t == nil {
+	if t == nil || x.definitions.IsRestrictedLink(tenant, t.Name) {
 		return
 	}
 	if q := x.ofTopic(t, key); !slices.Contains(routes.Queues, q) {

@@ -2,7 +2,6 @@ package amqp
 
 import (
 	"errors"
-	"strings"
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
@@ -102,14 +101,11 @@ func (ch *channel) queueBinding(queue []byte, exchange string, key []byte, args 
 	return x, CheckBinding(ch.server.opts.Broker, &ch.principal, x)
 }
 
-// FederationPrefix starts the names of the exchanges and queues that a federation link declares at its upstream.
-const FederationPrefix = "federation: "
-
 // bind adds a binding.
 func (ch *channel) bind(x *metadata.Binding) error {
 	var client shard.Client = ch.session
-	if x.ToExchange && strings.HasPrefix(x.Destination, FederationPrefix) && (ch.isInternal() || ch.principal.Name == access.GuestName) {
-		client = metadata.AnyUser{Client: client} // any policymaker's policy may have selected the link's upstream
+	if x.ToExchange && metadata.LinkedExchange(x.Destination) != "" && (ch.isInternal() || ch.principal.Name == access.GuestName) {
+		client = metadata.AnyUser{Client: client} // any user may have declared the downstream exchange
 	}
 	var err error
 	ch.await(func(done func()) {

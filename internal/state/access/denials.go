@@ -55,3 +55,9 @@ func (r Rule) MayOverlap(p Pattern) bool {
 
 // Refusal returns the error with which Snapshot.Authorize refuses action a on r.
 func Refusal(who Principal, a Action, r Resource) error { return &refusal{who, a, r} }
+
+// LimitsKeys reports whether a topic permission limits a user's routing keys at an exchange, or there is no such user.
+func (s *Snapshot) LimitsKeys(name, tenant, exchange string) bool {
+	u := s.User(name)
+	return u == nil || slices.ContainsFunc(u.Topics, func(t TopicPermission) bool { return t.Tenant == tenant && t.Exchange == exchange })
+}

@@ -28,6 +28,8 @@ func (*Delete) command() {}
 const (
 	kindPut    = 1
 	kindDelete = 2
+	// kindPutAuthored needs feature level 2.
+	kindPutAuthored = 3
 )
 
 func (k *Key) appendTo(dst []byte) []byte {
@@ -37,12 +39,23 @@ func (k *Key) appendTo(dst []byte) []byte {
 	return dst
 }
 
+func readAuthor(r *codec.Reader) string {
+	author := r.String(math.MaxInt32)
+	if author == "" {
+		r.Fail("an empty author")
+	}
+	return author
+}
+
 func readKey(r *codec.Reader) Key {
 	return Key{r.String(math.MaxInt32), r.String(math.MaxInt32), r.String(math.MaxInt32)}
 }
 
 // AppendTo implements Command.
 func (c *Put) AppendTo(dst []byte) []byte {
+	if c.Author != "" {
+		return codec.AppendBytes(codec.AppendBytes(c.appendTo(append(dst, kindPutAuthored)), c.Value), c.Author)
+	}
 	return codec.AppendBytes(c.appendTo(append(dst, kindPut)), c.Value)
 }
 
@@ -56,8 +69,12 @@ func DecodeCommand(b []byte) (Command, error) {
 	r := codec.NewReader(b)
 	var cmd Command
 	switch kind := r.Byte(); kind {
-	case kindPut:
-		cmd = &Put{Parameter{readKey(&r), append([]byte{}, r.Bytes(math.MaxInt32)...)}}
+	case kindPut, kindPutAuthored:
+		p := Parameter{Key: readKey(&r), Value: append([]byte{}, r.Bytes(math.MaxInt32)...)}
+		if kind == kindPutAuthored {
+			p.Author = readAuthor(&r)
+		}
+		cmd = &Put{p}
 	case kindDelete:
 		cmd = &Delete{readKey(&r)}
 	default:

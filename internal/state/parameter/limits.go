@@ -9,6 +9,7 @@ const (
 	// MaxValueLen bounds a value, in bytes.
 	MaxValueLen = 64 << 10
 
-	// pageVersion begins the value of every checkpoint page.
-	pageVersion = 1
+	// pageVersion begins the value of a checkpoint page, and pageAuthored that of a parameter with an author.
+	pageVersion  = 1
+	pageAuthored = 2
 )

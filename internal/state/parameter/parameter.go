@@ -67,6 +67,8 @@ var (
 type Parameter struct {
 	Key
 	Value []byte // JSON
+	// Author is the user whose rights limit what the parameter does, or "". It needs feature level 2.
+	Author string
 }
 
 // Snapshot is the parameters at one moment. It never changes and may be used from
@@ -75,9 +77,10 @@ type Snapshot struct {
 	values immutable.Map[Key, value]
 }
 
-// value is a parameter's JSON and, for a limit, its parsed number.
+// value is a parameter's JSON and author and, for a limit, its parsed number.
 type value struct {
 	json    []byte
+	author  string
 	limit   int64
 	isLimit bool
 }
@@ -98,7 +101,7 @@ func (s *Snapshot) Value(k Key) []byte { return s.get(k).json }
 func (s *Snapshot) All() []Parameter {
 	list := make([]Parameter, 0, s.values.Len())
 	for k, v := range s.values.All() {
-		list = append(list, Parameter{k, v.json})
+		list = append(list, Parameter{k, v.json, v.author})
 	}
 	slices.SortFunc(list, func(a, b Parameter) int { return compare(a.Key, b.Key) })
 	return list
@@ -117,7 +120,7 @@ func compare(a, b Key) int {
 // check validates a parameter. Errors: ErrInvalid.
 func (p *Parameter) check() error {
 	switch {
-	case p.Name == "" || len(p.Name) > MaxNameLen || len(p.Component) > MaxNameLen || len(p.Tenant) > MaxNameLen:
+	case p.Name == "" || len(p.Name) > MaxNameLen || len(p.Component) > MaxNameLen || len(p.Tenant) > MaxNameLen || len(p.Author) > MaxNameLen:
 		return fmt.Errorf("%w: names have 1 to %d bytes", ErrInvalid, MaxNameLen)
 	case len(p.Value) > MaxValueLen:
 		return fmt.Errorf("%w: a value has at most %d bytes", ErrInvalid, MaxValueLen)
@@ -151,7 +154,7 @@ func (s *Snapshot) with(p Parameter) *Snapshot {
 	if p.Value == nil {
 		return &Snapshot{s.values.Delete(p.hash(), p.Key)}
 	}
-	v := value{json: p.Value}
+	v := value{json: p.Value, author: p.Author}
 	if n, is, err := p.limit(); is && err == nil {
 		v.limit, v.isLimit = n, true
 	}

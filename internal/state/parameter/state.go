@@ -1,6 +1,7 @@
 package parameter
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/polylog-mq/polylog/internal/lib/codec"
@@ -85,8 +86,11 @@ func (s *State) EncodePages(emit func(key, value []byte), more func() bool) bool
 }
 
 func (s *State) encodePage(dst []byte, k Key) ([]byte, bool) {
-	v := s.snapshot.Value(k)
-	return append(append(dst, pageVersion), v...), v != nil
+	v := s.snapshot.get(k)
+	if v.author != "" {
+		return append(codec.AppendBytes(append(dst, pageAuthored), v.author), v.json...), true
+	}
+	return append(append(dst, pageVersion), v.json...), v.json != nil
 }
 
 // RestorePage takes one page of a checkpoint into a new state, in any order. Key
@@ -94,16 +98,19 @@ func (s *State) encodePage(dst []byte, k Key) ([]byte, bool) {
 func (s *State) RestorePage(key, value []byte) error {
 	r := codec.NewReader(key)
 	p := Parameter{Key: readKey(&r)}
-	switch {
-	case len(value) == 0 || value[0] != pageVersion:
-		r.Fail("a page of another version")
+	v := codec.NewReader(value)
+	switch v.Byte() {
+	case pageVersion:
+	case pageAuthored:
+		p.Author = readAuthor(&v)
 	default:
-		p.Value = append([]byte{}, value[1:]...)
-		if err := p.check(); err != nil {
-			r.Fail("%v", err)
-		}
+		v.Fail("a page of another version")
 	}
-	if err := r.Close(); err != nil {
+	p.Value = append([]byte{}, value[len(value)-v.Len():]...)
+	if err := p.check(); err != nil {
+		r.Fail("%v", err)
+	}
+	if err := cmp.Or(v.Err(), r.Close()); err != nil {
 		return fmt.Errorf("restoring a page of parameters: %w", err)
 	}
 	s.snapshot = s.snapshot.with(p)

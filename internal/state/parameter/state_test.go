@@ -62,6 +62,9 @@ func (w *world) String() string {
 		if n, ok := w.s.Snapshot().Limit(p.Key); ok {
 			text += fmt.Sprintf(" (%d)", n)
 		}
+		if p.Author != "" {
+			text += " by " + p.Author
+		}
 		all = append(all, text)
 	}
 	return strings.Join(all, "\n")
@@ -75,7 +78,7 @@ func (w *world) holds(want ...string) {
 }
 
 func put(component, tenant, name, value string) *Put {
-	return &Put{Parameter{Key{component, tenant, name}, []byte(value)}}
+	return &Put{Parameter{Key{component, tenant, name}, []byte(value), ""}}
 }
 
 func TestParameters(t *testing.T) {
@@ -119,6 +122,21 @@ func TestParameters(t *testing.T) {
 		t.Error(err)
 	}
 	w.holds(`||cluster_name="two"`)
+}
+
+func TestAuthorIsReplacedWithTheValue(t *testing.T) {
+	w := &world{t: t, s: New(), cut: map[string][]byte{}}
+	for _, c := range []struct{ author, logged, holds string }{
+		{"ann", "\x03\x01c\x00\x01p\x011\x03ann", "c||p=1 by ann"},
+		{"", "\x01\x01c\x00\x01p\x011", "c||p=1"},
+	} {
+		cmd := put("c", "", "p", "1")
+		cmd.Author = c.author
+		if _, err := w.apply(cmd); err != nil || string(cmd.AppendTo(nil)) != c.logged {
+			t.Errorf("logged as %q, with the error %v", cmd.AppendTo(nil), err)
+		}
+		w.holds(c.holds)
+	}
 }
 
 func TestAtMostSoMany(t *testing.T) {

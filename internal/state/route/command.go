@@ -115,10 +115,11 @@ const (
 	kindPutPolicy       = 9
 	kindDeletePolicy    = 10
 	// These need feature level 2.
-	kindAlterExchange = 11
-	kindSubscribe     = 12
-	kindAlterBinding  = 13
-	kindDeleteBinding = 14
+	kindAlterExchange     = 11
+	kindSubscribe         = 12
+	kindAlterBinding      = 13
+	kindDeleteBinding     = 14
+	kindPutAuthoredPolicy = 15
 )
 
 // The flags of an exchange.
@@ -192,7 +193,11 @@ func (c *EndSession) AppendTo(dst []byte) []byte {
 
 // AppendTo implements Command.
 func (c *PutPolicy) AppendTo(dst []byte) []byte {
-	dst = codec.AppendBytes(codec.AppendBool(append(dst, kindPutPolicy), c.Operator), c.Tenant)
+	kind := byte(kindPutPolicy)
+	if c.Author != "" {
+		kind = kindPutAuthoredPolicy
+	}
+	dst = codec.AppendBytes(codec.AppendBool(append(dst, kind), c.Operator), c.Tenant)
 	return c.Policy.appendTo(codec.AppendBytes(dst, c.Name))
 }
 
@@ -201,7 +206,10 @@ func (p *Policy) appendTo(dst []byte) []byte {
 	dst = codec.AppendBytes(dst, p.Pattern)
 	dst = codec.AppendBytes(dst, p.ApplyTo)
 	dst = codec.AppendVarint(dst, p.Priority)
-	return codec.AppendBytes(dst, p.Definition)
+	if dst = codec.AppendBytes(dst, p.Definition); p.Author != "" {
+		dst = codec.AppendBytes(dst, p.Author)
+	}
+	return dst
 }
 
 // AppendTo implements Command.
@@ -248,9 +256,11 @@ func DecodeCommand(b []byte) (Command, error) {
 		cmd = &StartNode{record.NodeID(r.Uvarint(math.MaxUint64))}
 	case kindEndSession:
 		cmd = &EndSession{readOwner(&r)}
-	case kindPutPolicy:
+	case kindPutPolicy, kindPutAuthoredPolicy:
 		p := Policy{Operator: r.Bool(), Tenant: readText(&r), Name: readText(&r)}
-		p.read(&r)
+		if p.read(&r); (p.Author != "") != (kind == kindPutAuthoredPolicy) {
+			r.Fail("a policy of kind %d with the author %q", kind, p.Author)
+		}
 		cmd = &PutPolicy{p}
 	case kindDeletePolicy:
 		c := &DeletePolicy{Operator: r.Bool()}
@@ -273,11 +283,15 @@ func DecodeCommand(b []byte) (Command, error) {
 	return cmd, nil
 }
 
-// read reads what appendTo wrote.
+// read reads what appendTo wrote, which ends the input.
 func (p *Policy) read(r *codec.Reader) {
 	p.Pattern, p.ApplyTo = readText(r), readText(r)
 	p.Priority = int32(r.Varint(math.MinInt32, math.MaxInt32))
-	p.Definition = readTable(r)
+	if p.Definition = readTable(r); r.Len() > 0 {
+		if p.Author = readText(r); p.Author == "" {
+			r.Fail("an empty author")
+		}
+	}
 }
 
 // readText reads a string of any length that the input holds.

@@ -27,7 +27,8 @@ func (p *Policy) rank(o *Policy) int {
 }
 
 // setPolicy replaces a policy with a new one that has the same key. The first argument is nil
-// for a creation, and the second is nil for a deletion.
+// for a creation, and the second is nil for a deletion. It always creates a new snapshot, to notify
+// watchers of queue policies.
 func (s *State) setPolicy(old, next *Policy) {
 	if old != nil {
 		l := old.list()
@@ -43,6 +44,12 @@ func (s *State) setPolicy(old, next *Policy) {
 		s.ranked[l] = slices.Insert(s.ranked[l], i, next)
 		s.policies[next.key()] = next
 	}
+	changed := *s.snapshot
+	changed.targetPolicies = slices.DeleteFunc(slices.Clone(changed.targetPolicies), func(p *Policy) bool { return p == old })
+	if next != nil && next.Tenant == "" && (next.Target(true) != "" || next.Target(false) != "") {
+		changed.targetPolicies = append(changed.targetPolicies, next)
+	}
+	s.show(&changed)
 }
 
 // Policies returns a tenant's operator policies or user policies, sorted by name.
@@ -139,8 +146,7 @@ func (s *State) deletePolicy(cmd *DeletePolicy) (Result, error) {
 	return Result{Queues: s.changePolicy(old, nil)}, nil
 }
 
-// changePolicy replaces a policy as setPolicy does, and updates the exchanges' policies. It
-// always creates a new snapshot, to notify watchers of queue policies.
+// changePolicy replaces a policy as setPolicy does, and updates the exchanges' policies.
 func (s *State) changePolicy(old, next *Policy) *QueueScope {
 	scope := &QueueScope{}
 	for _, p := range [...]*Policy{old, next} {
@@ -150,8 +156,6 @@ func (s *State) changePolicy(old, next *Policy) *QueueScope {
 		}
 	}
 	s.setPolicy(old, next)
-	same := *s.snapshot
-	s.show(&same)
 	if scope.changed[0].Operator { // operator policies do not apply to exchanges
 		return scope
 	}

@@ -22,6 +22,8 @@ type Policy struct {
 	Priority int32
 	// Definition holds the settings, named as in policyKeys.
 	Definition Table
+	// Author is the user whose rights limit the policy's federation links, or "". It needs feature level 2.
+	Author string
 
 	re *regex.Expr
 }
@@ -133,7 +135,7 @@ func (p *Policy) interpret() error {
 	if err := checkName(p.Name); err != nil {
 		return err
 	}
-	if len(p.Pattern) > MaxPatternLen || len(p.Definition) > MaxTableLen {
+	if len(p.Pattern) > MaxPatternLen || len(p.Definition) > MaxTableLen || len(p.Author) > MaxNameLen {
 		return fmt.Errorf("%w: the policy is too long", ErrInvalidArgument)
 	}
 	if !slices.Contains([]string{ToQueues, ToClassic, ToQuorum, ToStreams, ToExchanges, ToAll}, p.ApplyTo) {
@@ -175,13 +177,36 @@ func (p *Policy) interpret() error {
 // RoutesThrough reports whether the policy sends messages to an exchange of the given name, or would give that
 // exchange an alternate exchange or an upstream.
 func (p *Policy) RoutesThrough(exchange string) bool {
-	for key := range p.Definition.All() {
-		if (string(key) == "alternate-exchange" || strings.HasPrefix(string(key), "federation-upstream")) && p.applies(exchange, ToExchanges) {
-			return true
-		}
+	if _, alternate := p.Definition.Lookup("alternate-exchange"); (alternate || p.Federates()) && p.applies(exchange, ToExchanges) {
+		return true
 	}
 	return p.Definition.Text("alternate-exchange") == exchange || p.Definition.Text("dead-letter-exchange") == exchange
 }
+
+// Federates reports whether the policy selects upstreams.
+func (p *Policy) Federates() bool {
+	for key := range p.Definition.All() {
+		if strings.HasPrefix(string(key), "federation-upstream") {
+			return true
+		}
+	}
+	return false
+}
+
+// Target returns the alternate exchange that the policy gives to exchanges, or else the dead-letter exchange that it
+// gives to queues. It is "" for none, and for the default exchange.
+func (p *Policy) Target(ofExchanges bool) string {
+	switch {
+	case p.ApplyTo != ToAll && ofExchanges != (p.ApplyTo == ToExchanges):
+		return ""
+	case ofExchanges:
+		return p.Definition.Text("alternate-exchange")
+	}
+	return p.Definition.Text("dead-letter-exchange")
+}
+
+// Matches reports whether the pattern of a stored policy matches a name.
+func (p *Policy) Matches(name string) bool { return p.re.Match(name) }
 
 // applies reports whether the policy matches a name and kind (ToExchanges or a queue
 // type).
@@ -200,5 +225,5 @@ func (p *Policy) key() policyKey { return policyKey{p.Operator, p.Tenant, p.Name
 // equal reports whether two policies say the same.
 func (p *Policy) equal(o *Policy) bool {
 	return p.key() == o.key() && p.Pattern == o.Pattern && p.ApplyTo == o.ApplyTo &&
-		p.Priority == o.Priority && bytes.Equal(p.Definition, o.Definition)
+		p.Priority == o.Priority && p.Author == o.Author && bytes.Equal(p.Definition, o.Definition)
 }

@@ -150,7 +150,7 @@ func (w *world) run(c *script.Command) string {
 		return w.apply(&StartNode{record.NodeID(c.Int("node", 1))})
 	case "policy":
 		return w.apply(&PutPolicy{Policy{
-			Tenant: c.Str("tenant", ""), Name: c.Args[0], Pattern: c.Args[1], ApplyTo: c.Str("to", "all"),
+			Tenant: c.Str("tenant", ""), Name: c.Args[0], Pattern: c.Args[1], ApplyTo: c.Str("to", "all"), Author: c.Str("by", ""),
 			Priority: int32(c.Int("priority", 0)), Operator: c.Str("of", "") == "operator", Definition: fieldsOf(w.t, c.Body),
 		}})
 	case "delete-policy":
@@ -161,7 +161,7 @@ func (w *world) run(c *script.Command) string {
 			if p == nil {
 				return "none"
 			}
-			return p.Name
+			return strings.TrimSuffix(p.Name+" by "+p.Author, " by ")
 		}
 		return name(user) + ", of the operator " + name(operator)
 	case "logged":

@@ -14,8 +14,12 @@ type Snapshot struct {
 
 	tenants immutable.Map[string, *tenantTables]
 	// byID holds the tables of all exchanges.
-	byID immutable.Map[ID, *table]
+	byID           immutable.Map[ID, *table]
+	targetPolicies []*Policy
 }
+
+// TargetPolicies returns the default tenant's policies that have a Target, in no order. The slice is shared.
+func (s *Snapshot) TargetPolicies() []*Policy { return s.targetPolicies }
 
 // tenantTables holds a tenant's exchanges by name and its default queue type.
 type tenantTables struct {

@@ -135,7 +135,7 @@ func operatorParameters(b *broker.Broker, vhosts []string) []parameterInfo {
 		value, _ := json.Marshal(map[string]any{ // cannot fail: the definition was decoded from JSON
 			"pattern": p.Pattern, "apply-to": p.ApplyTo, "definition": p.Definition, "priority": p.Priority,
 		})
-		list = append(list, parameterInfo{p.Vhost, componentOperatorPolicy, p.Name, value})
+		list = append(list, parameterInfo{p.Vhost, componentOperatorPolicy, p.Name, value, ""})
 	}
 	return list
 }

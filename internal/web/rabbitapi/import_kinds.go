@@ -57,7 +57,7 @@ var kinds = []kind{
 		reader(ruleInfo{}),
 	}, {
 		"policies", "policy", 1, false,
-		[]string{"vhost", "name", "pattern", "apply-to", "definition", "priority"},
+		[]string{"vhost", "name", "pattern", "apply-to", "definition", "priority", "polylog_author"},
 		reader(policyInfo{}),
 	}, {
 		"exchanges", "exchange", importsAtOnce, false,
@@ -112,7 +112,7 @@ var kinds = []kind{
 		reader(statementInfo{}),
 	}, {
 		"parameters", "parameter", 1, false,
-		[]string{"vhost", "component", "name", "value"},
+		[]string{"vhost", "component", "name", "value", "polylog_author"},
 		reader(parameterInfo{}),
 	}, {
 		"global_parameters", "global parameter", 1, true,
@@ -277,7 +277,8 @@ func (im *importing) hasPolicy(p *policyInfo, operator bool) bool {
 		}
 	}
 	old, ok := im.policies[policyID{p.Vhost, p.Name, operator}]
-	return ok && old.Pattern == p.Pattern && old.ApplyTo == cmp.Or(p.ApplyTo, "all") && old.Priority == p.Priority && text(old.Definition) == text(p.Definition)
+	return ok && old.Pattern == p.Pattern && old.ApplyTo == cmp.Or(p.ApplyTo, "all") && old.Priority == p.Priority && old.Author == p.Author &&
+		text(old.Definition) == text(p.Definition)
 }
 
 // kept converts a conflict with an existing object into a warning. The object is unchanged.

@@ -4,9 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"net/http"
-	"net/netip"
 	"slices"
-	"strings"
 
 	"github.com/polylog-mq/polylog/internal/bridge/federation"
 	"github.com/polylog-mq/polylog/internal/bridge/link"
@@ -54,11 +52,7 @@ func checkLineBreaks(names ...*string) error {
 // authorizeLasting authorizes a shovel's use of an exchange. Denials on topics apply whatever the name is now, because
 // the shovel keeps using it once it is an SNS topic.
 func (q *request) authorizeLasting(a access.Action, vhost, exchange string) error {
-	r := access.Resource{Tenant: vhost, Type: access.Exchange, Name: exchange}
-	if metadata.IsSNSName(exchange) {
-		r.Naming = access.SNSName
-	}
-	return q.broker.Authorize(q.principal(), a, r)
+	return q.broker.Authorize(q.principal(), a, metadata.PossibleSNSTopic(vhost, exchange))
 }
 
 func (q *request) denies(a access.Action, vhost, queue string) bool {
@@ -69,27 +63,14 @@ func (q *request) deniesSNSTopic(a access.Action, vhost, topic string) bool {
 	return q.broker.Metadata.Denies(q.principal(), a, access.Resource{Tenant: vhost, Type: access.Exchange, Name: topic})
 }
 
-// withoutLogin returns the local vhosts that the URIs can access without the user's own
-// credentials. Such a URI either has no password, or logs in as guest, who is admitted because
-// the link connects from this machine.
+// withoutLogin returns the local vhosts that the URIs can access without the user's own credentials.
 func (q *request) withoutLogin(uris []*client.URI) (vhosts []string) {
 	for _, u := range uris {
-		if u.Local() && u.Password == "" || u.User == access.GuestName && q.mayAdmitGuest(u) {
+		if link.WithoutLogin(u, q.broker.Metadata.AccessSnapshot()) {
 			vhosts = append(vhosts, u.Vhost)
 		}
 	}
 	return vhosts
-}
-
-// mayAdmitGuest reports whether a URI may lead to this server over loopback. A host name is not
-// resolved, because it may resolve to another address when the link connects. The port is ignored,
-// because other nodes of the cluster may run on this machine.
-func (q *request) mayAdmitGuest(u *client.URI) bool {
-	if ip, err := netip.ParseAddr(u.Host); err == nil {
-		ip = ip.WithZone("").Unmap()
-		return ip.IsLoopback() || ip.IsUnspecified()
-	}
-	return u.Local() || strings.EqualFold(u.Host, "localhost") || q.broker.Metadata.User(access.GuestName) != nil
 }
 
 // authorizeParameter returns why the user may not set a valid parameter.
@@ -101,7 +82,7 @@ func (q *request) authorizeParameter(p *parameterInfo) error {
 	case p.Component == federation.Upstream:
 		return cmp.Or(q.authorizeUpstream(p), q.authorizeTrust(p), q.authorizeFederated(p))
 	case p.Component == federation.UpstreamSet:
-		return cmp.Or(q.authorizeUpstreams(p.Vhost, func(*parameterInfo) bool { return true }), q.authorizeFederated(p))
+		return cmp.Or(q.authorizeUpstreams(p.Vhost, p.hasMember), q.authorizeTrust(p), q.authorizeFederated(p))
 	}
 	return nil
 }
@@ -162,18 +143,16 @@ func (q *request) authorizeUserID(p *wire.Properties) error {
 	return fmt.Errorf("user '%s' may not publish with the user_id '%s': that needs the tag %s", q.user, p.UserID, amqp.ImpersonatorTag)
 }
 
-// authorizeTrust checks that the user may set trust-user-id on an upstream. That option lets
+// authorizeTrust checks that the user may set trust-user-id on an upstream or set. That option lets
 // the upstream server choose any user-id.
 func (q *request) authorizeTrust(p *parameterInfo) error {
-	fields, err := link.ReadFields(p.Value)
-	if err != nil || !fields.Has("trust-user-id") {
-		return err
+	for _, fields := range p.upstreamSettings() {
+		var trust bool
+		if link.Boolean(&trust, fields["trust-user-id"]) == nil && trust && !q.impersonates() {
+			return fmt.Errorf("user '%s' may not set trust-user-id: that needs the tag %s", q.user, amqp.ImpersonatorTag)
+		}
 	}
-	var trust bool
-	if err := link.Boolean(&trust, fields["trust-user-id"]); err != nil || !trust || q.impersonates() {
-		return err
-	}
-	return fmt.Errorf("user '%s' may not set trust-user-id: that needs the tag %s", q.user, amqp.ImpersonatorTag)
+	return nil
 }
 
 // authorizeExchange authorizes publishing or binding with a routing key; nil stands for any key.
@@ -184,10 +163,7 @@ func (q *request) authorizeExchange(a access.Action, vhost, exchange string, key
 	if key != nil {
 		return q.broker.Metadata.AuthorizeKey(q.principal(), a, access.Resource{Tenant: vhost, Type: access.Exchange, Name: exchange}, *key)
 	}
-	limits := func(t access.TopicPermission) bool {
-		return t.Tenant == shard.TenantKey(vhost) && t.Exchange == exchange
-	}
-	if u := q.broker.Metadata.User(q.user); u == nil || slices.ContainsFunc(u.Topics, limits) {
+	if q.broker.Metadata.AccessSnapshot().LimitsKeys(q.user, shard.TenantKey(vhost), exchange) {
 		return fmt.Errorf("user '%s' may use only some routing keys at exchange '%s': give the shovel a dest-exchange-key", q.user, exchange)
 	}
 	return nil
@@ -246,7 +222,7 @@ func (q *request) authorizeUpstreams(vhost string, selects func(*parameterInfo) 
 // change that policy. A link writes to the policy's objects with the server's rights.
 func (q *request) authorizeFederated(p *parameterInfo) error {
 	for _, policy := range allPolicies(q.broker, []string{p.Vhost}, false) {
-		if !policy.mayUse(p) {
+		if !q.usedBy(&policy)(p) {
 			continue
 		}
 		if q.authorizeScope(&policy) != nil {
@@ -256,16 +232,26 @@ func (q *request) authorizeFederated(p *parameterInfo) error {
 	return nil
 }
 
-// mayUse reports whether a parameter can affect a policy's federation links. Any upstream may be in a set.
-func (p *policyInfo) mayUse(x *parameterInfo) bool {
-	if x.Component != federation.Upstream {
-		return x.Component == federation.UpstreamSet && p.Definition["federation-upstream-set"] == x.Name
+// usedBy returns a function that reports whether a parameter is an upstream or set that a policy selects.
+func (q *request) usedBy(p *policyInfo) func(*parameterInfo) bool {
+	set := parameterInfo{Component: federation.UpstreamSet}
+	set.Name, _ = p.Definition["federation-upstream-set"].(string)
+	set.Value = q.broker.Metadata.Parameter(metadata.ParameterKey{Component: set.Component, Tenant: p.Vhost, Name: set.Name})
+	return func(x *parameterInfo) bool {
+		if x.Component != federation.Upstream {
+			return x.Component == set.Component && x.Name == set.Name
+		}
+		if names, ok := p.Definition["federation-upstream-pattern"].(string); ok {
+			pattern, err := regex.Compile(names)
+			return err == nil && pattern.Match(x.Name)
+		}
+		return p.Definition["federation-upstream"] == x.Name || set.Name == federation.AllUpstreams || set.hasMember(x)
 	}
-	if names, ok := p.Definition["federation-upstream-pattern"].(string); ok {
-		pattern, err := regex.Compile(names)
-		return err == nil && pattern.Match(x.Name)
-	}
-	return p.Definition["federation-upstream"] == x.Name || p.Definition["federation-upstream-set"] != nil
+}
+
+// hasMember reports whether a set names an upstream.
+func (p *parameterInfo) hasMember(upstream *parameterInfo) bool {
+	return slices.ContainsFunc(p.upstreamSettings(), func(member link.Fields) bool { return member["upstream"] == upstream.Name })
 }
 
 // authorizePolicy returns an error if the user may not set a policy. It also checks the policy
@@ -280,7 +266,7 @@ func (q *request) authorizePolicy(p *policyInfo) error {
 			err = cmp.Or(err, q.authorizeScope(&old))
 		}
 	}
-	err = cmp.Or(err, q.authorizeUpstreams(p.Vhost, p.mayUse))
+	err = cmp.Or(err, q.authorizeUpstreams(p.Vhost, q.usedBy(p)))
 	exchange, _ := p.Definition["dead-letter-exchange"].(string)
 	if target, _ := p.Definition["dead-letter-routing-key"].(string); exchange == "" && target != "" && q.denies(access.Produce, p.Vhost, target) {
 		err = cmp.Or(err, q.authorize(access.Produce, p.Vhost, access.Topic, target))
@@ -317,6 +303,9 @@ func (q *request) authorizeScope(p *policyInfo) error {
 		}
 	}
 	for t := range q.broker.Metadata.TopicsOf(p.Vhost) { // a deny rule may use another name of the same object
+		if q.broker.Metadata.IsRestrictedLink(p.Vhost, t.Name) {
+			continue // policies do not apply to it
+		}
 		if pattern.Match(t.Name) && slices.ContainsFunc(actions, func(a access.Action) bool { return q.denies(a, p.Vhost, t.Name) }) {
 			return refusal("'" + t.Name + "', on which user '" + q.user + "' has a denial")
 		}

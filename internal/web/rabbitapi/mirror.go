@@ -47,8 +47,8 @@ type sharedDocument struct {
 	definitions
 	credentials
 	GroupConfigs []sharedGroupConfig `json:"group_configs"`
-	// DeadLetterTopics is the result of Metadata.DeadLetterTopics.
-	DeadLetterTopics map[string]string `json:"dead_letter_topics"`
+	// QueueRoutes is the result of Metadata.QueueRoutes.
+	QueueRoutes map[string]string `json:"queue_routes"`
 	// RestrictedTopics is the result of Metadata.RestrictedSNSTopics.
 	RestrictedTopics []string `json:"restricted_topics"`
 }
@@ -107,7 +107,7 @@ func SharedDefinitions(n ops.Node, asking string) []byte {
 			lists[x.part] = append(lists[x.part], x.text)
 		}
 	}
-	document := map[string]any{"cluster": hex.EncodeToString(id[:]), "dead_letter_topics": n.Broker().Metadata.DeadLetterTopics()}
+	document := map[string]any{"cluster": hex.EncodeToString(id[:]), "queue_routes": n.Broker().Metadata.QueueRoutes()}
 	document["restricted_topics"] = n.Broker().Metadata.RestrictedSNSTopics()
 	for part, list := range lists {
 		document[part] = list
@@ -136,7 +136,6 @@ func follow(n ops.Node, source *sharedDocument, local []sharedDefinition, owned 
 	wanted, skipped := withoutClashes(source.shared(), local, owned)
 	wanted, failed := source.withoutDisplacedTopics(b, wanted, owned)
 	imported, removed, kept := compareShared(b, wanted, local, owned)
-	imported, held := source.withoutLocalUpstreams(b, imported)
 	keepLogins(slices.Concat(wanted, local), jobs, kept)
 	// A definition is recorded before it is created, so that a crash does not leave it without an owner.
 	for key := range kept {
@@ -151,7 +150,7 @@ func follow(n ops.Node, source *sharedDocument, local []sharedDefinition, owned 
 			keepLogins([]sharedDefinition{x}, jobs, kept)
 		}
 	}
-	return skipped, cmp.Or(failed, held, importShared(n, imported, source.trust(local)), saveOwned(b, source.Cluster, kept))
+	return skipped, cmp.Or(failed, importShared(n, imported, source.trust(b, local)), saveOwned(b, source.Cluster, kept))
 }
 
 // PreviewFollow describes what Follow would change, a line for each definition. It changes nothing.
@@ -163,7 +162,6 @@ func PreviewFollow(n ops.Node, document []byte) (lines []string, _ error) {
 	wanted, _ := withoutClashes(source.shared(), local, owned)
 	wanted, _ = source.withoutDisplacedTopics(n.Broker(), wanted, owned) // Follow reports them
 	imported, removed, kept := compareShared(n.Broker(), wanted, local, owned)
-	imported, _ = source.withoutLocalUpstreams(n.Broker(), imported)
 	for _, x := range removed {
 		if !kept[x.key] && x.part != "vhosts" {
 			lines = append(lines, describeShared(x.value)+": is deleted")

@@ -2,15 +2,12 @@ package rabbitapi
 
 import (
 	"bytes"
-	"cmp"
 	"fmt"
 	"slices"
 
 	"github.com/polylog-mq/polylog/internal/bridge/mirror"
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
-	"github.com/polylog-mq/polylog/internal/lib/regex"
-	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
 // This file keeps a denied user's definitions at a standby from reaching an SNS topic that a mirror copies.
@@ -27,7 +24,8 @@ func isUnprotected(b *broker.Broker, value any) bool {
 }
 
 // trust accepts the local routes that the source has too. The source has checked them against its denials.
-func (d *sharedDocument) trust(local []sharedDefinition) metadata.Trust {
+// A queue must be a mirror's copy, since one of this cluster can hold a denied user's messages.
+func (d *sharedDocument) trust(b *broker.Broker, local []sharedDefinition) metadata.Trust {
 	here, same := map[mirror.Key][]byte{}, map[metadata.Referrer]bool{}
 	for _, x := range local {
 		here[x.key] = x.text
@@ -43,7 +41,11 @@ func (d *sharedDocument) trust(local []sharedDefinition) metadata.Trust {
 		}
 	}
 	return func(r metadata.Referrer) bool {
-		return same[r] || r.Kind == metadata.ByQueue && d.DeadLetterTopics[r.Name] == r.Route
+		if r.Kind != metadata.ByQueue {
+			return same[r]
+		}
+		t := b.Metadata.TopicOf(metadata.DefaultTenant, r.Name)
+		return t != nil && t.Mirror.Job != 0 && d.QueueRoutes[r.Name] == r.Route
 	}
 }
 
@@ -65,34 +67,6 @@ func (d *sharedDocument) withoutDisplacedTopics(b *broker.Broker, wanted []share
 		binding, ok := x.value.(*bindingInfo)
 		return ok && binding.binds(func(exchange objectID) bool { return displaced[exchange] })
 	}), err
-}
-
-// withoutLocalUpstreams holds back a policy or an SNS topic with a denial whose import would federate that topic from
-// an upstream of this cluster. Upstreams are not copied, so a denied user may have defined it.
-func (d *sharedDocument) withoutLocalUpstreams(b *broker.Broker, imported []sharedDefinition) (_ []sharedDefinition, err error) {
-	parameters, held := allParameters(b, []string{metadata.DefaultTenant}), map[any]error{}
-	for i := range d.Policies {
-		p := &d.Policies[i]
-		used := slices.IndexFunc(parameters, func(x parameterInfo) bool { return p.mayUse(&x) })
-		if used < 0 || p.Vhost != metadata.DefaultTenant || p.ApplyTo != route.ToAll && p.ApplyTo != route.ToExchanges {
-			continue
-		}
-		pattern, invalid := regex.Compile(p.Pattern) // the import reports the error
-		for j := range d.Exchanges {
-			if x := &d.Exchanges[j]; invalid == nil && pattern.Match(x.Name) && d.restricts(b, x) {
-				held[p] = fmt.Errorf("policy '%s' would federate the SNS topic '%s', which has a denial, from this cluster's %s '%s': "+
-					"delete that, and define it again once the policy and the topic are copied", p.Name, x.Name, parameters[used].Component, parameters[used].Name)
-				if !b.Metadata.IsRestrictedSNSTopic(x.Vhost, x.Name) {
-					held[x] = held[p]
-				}
-			}
-		}
-	}
-	imported = slices.DeleteFunc(imported, func(x sharedDefinition) bool {
-		err = cmp.Or(err, held[x.value])
-		return held[x.value] != nil
-	})
-	return imported, err
 }
 
 // restricts reports whether an exchange of the source is an SNS topic with a denial, there or here.

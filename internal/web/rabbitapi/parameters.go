@@ -1,6 +1,7 @@
 package rabbitapi
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -26,6 +27,7 @@ type parameterInfo struct {
 	Component string          `json:"component"`
 	Name      string          `json:"name"`
 	Value     json.RawMessage `json:"value"`
+	Author    string          `json:"polylog_author,omitempty"`
 }
 
 // The components that RabbitMQ stores as parameters and Polylog stores differently.
@@ -69,14 +71,14 @@ func allParameters(b *broker.Broker, vhosts []string) []parameterInfo {
 		case parameter.Global, parameter.UserLimits, parameter.TenantLimits, parameter.TenantMetadata, mirror.OwnedComponent:
 		default:
 			if slices.Contains(vhosts, vhost) {
-				all = append(all, parameterInfo{vhost, p.Component, p.Name, p.Value})
+				all = append(all, parameterInfo{vhost, p.Component, p.Name, p.Value, p.Author})
 			}
 		}
 	}
 	for _, vhost := range vhosts {
 		if value := limitsOf(b, parameter.TenantLimits, vhost); len(value) > 0 {
 			text, _ := json.Marshal(value) // strings and valid JSON cannot fail
-			all = append(all, parameterInfo{vhost, parameter.TenantLimits, limitsName, text})
+			all = append(all, parameterInfo{vhost, parameter.TenantLimits, limitsName, text, ""})
 		}
 	}
 	return all
@@ -88,7 +90,8 @@ func (p *parameterInfo) put(client shard.Client, b *broker.Broker) (created bool
 		created = len(limitsOf(b, p.Component, p.Vhost)) == 0
 		return created, p.putLimits(client, b)
 	}
-	return putParameter(client, b, metadata.ParameterKey{Component: p.Component, Tenant: p.Vhost, Name: p.Name}, p.Value)
+	stored := &metadata.Parameter{Key: metadata.ParameterKey{Component: p.Component, Tenant: p.Vhost, Name: p.Name}, Value: p.Value, Author: p.Author}
+	return broker.AwaitValue(func(done func(bool, error)) { b.Metadata.PutParameter(client, stored, done) })
 }
 
 // putLimits sets a vhost's limits, and removes those that the value omits.
@@ -149,7 +152,7 @@ func (a *api) parameters(q *request) {
 		component := q.r.PathValue("component")
 		return component != "" && p.Component != component
 	})
-	rows(q, found)
+	rows(q, q.hidePasswords(found...))
 }
 
 // theParameter returns the parameter that the path names, or writes an error response and
@@ -159,18 +162,26 @@ func (q *request) theParameter() *parameterInfo {
 	if !ok {
 		return nil
 	}
-	for _, p := range allParameters(q.broker, vhosts) {
-		if p.Component == q.r.PathValue("component") && p.Name == q.r.PathValue("name") {
+	p := findParameter(q.broker, q.r.PathValue("component"), vhosts[0], q.r.PathValue("name"))
+	if p == nil {
+		q.notFound()
+	}
+	return p
+}
+
+// findParameter returns a parameter of a vhost, or nil.
+func findParameter(b *broker.Broker, component, vhost, name string) *parameterInfo {
+	for _, p := range allParameters(b, []string{vhost}) {
+		if p.Component == component && p.Name == name {
 			return &p
 		}
 	}
-	q.notFound()
 	return nil
 }
 
 func (a *api) parameter(q *request) {
 	if p := q.theParameter(); p != nil {
-		q.answer(p)
+		q.answer(q.hidePasswords(*p)[0])
 	}
 }
 
@@ -210,13 +221,14 @@ func (a *api) putParameter(q *request) {
 			err = fmt.Errorf("user %q may not connect to vhost %q", q.user, vhost)
 		}
 	}
-	if err != nil {
+	if err = cmp.Or(err, p.checkHidden()); err != nil {
 		q.invalid(err)
 		return
 	}
-	if q.forbidden(q.authorizeParameter(&p)) {
+	if q.forbidden(cmp.Or(q.authorizeParameter(&p), q.authorizeExisting(p.Component, p.Vhost, p.Name))) {
 		return
 	}
+	p.Author = q.authorOf(p.Component)
 	if created, err = p.put(q.client(), q.broker); err != nil {
 		q.refused(err)
 		return
@@ -227,7 +239,9 @@ func (a *api) putParameter(q *request) {
 func (a *api) deleteParameter(q *request) {
 	p := q.theParameter()
 	switch {
-	case p == nil, q.forbidden(q.authorizeFederated(p)):
+	case p == nil, q.forbidden(cmp.Or(q.authorizeFederated(p), q.authorizeExisting(p.Component, p.Vhost, p.Name))):
+	case p.Component == schema.Component && !q.admin:
+		fail(q.w, http.StatusBadRequest, "bad_request", "only administrators set schemas")
 	case p.Component == parameter.TenantLimits && !q.admin:
 		fail(q.w, http.StatusBadRequest, "bad_request", "only administrators set limits")
 	case p.Component == parameter.TenantLimits:

@@ -19,6 +19,7 @@ type policyInfo struct {
 	ApplyTo    string    `json:"apply-to"`
 	Definition arguments `json:"definition"`
 	Priority   int32     `json:"priority"`
+	Author     string    `json:"polylog_author,omitempty"`
 }
 
 // allPolicies returns the vhosts' policies, or their operator policies if the parameter
@@ -29,7 +30,7 @@ func allPolicies(b *broker.Broker, vhosts []string, operator bool) []policyInfo 
 		answered := make(chan []*metadata.Policy, 1)
 		b.Metadata.Policies(vhost, operator, func(found []*metadata.Policy) { answered <- found })
 		for _, p := range <-answered {
-			all = append(all, policyInfo{vhost, p.Name, p.Pattern, p.ApplyTo, object(wire.Table(p.Definition)), p.Priority})
+			all = append(all, policyInfo{vhost, p.Name, p.Pattern, p.ApplyTo, object(wire.Table(p.Definition)), p.Priority, p.Author})
 		}
 	}
 	return all
@@ -46,6 +47,7 @@ func (p *policyInfo) put(client shard.Client, b *broker.Broker, operator bool) e
 	}
 	policy := &metadata.Policy{
 		Tenant: p.Vhost, Name: p.Name, Operator: operator, Pattern: p.Pattern, ApplyTo: p.ApplyTo, Priority: p.Priority, Definition: route.Table(t),
+		Author: p.Author,
 	}
 	_, err = broker.AwaitValue(func(done func(bool, error)) { b.Metadata.PutPolicy(client, policy, done) })
 	return err

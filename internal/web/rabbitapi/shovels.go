@@ -89,10 +89,16 @@ func (a *api) shovel(q *request) {
 
 func (a *api) deleteShovel(q *request) {
 	k := metadata.ParameterKey{Component: shovel.Component, Tenant: q.r.PathValue("vhost"), Name: q.r.PathValue("name")}
+	if q.forbidden(q.authorizeExisting(k.Component, k.Tenant, k.Name)) {
+		return
+	}
 	q.settled(false, func(done func(error)) { q.broker.Metadata.DeleteParameter(q.client(), k, done) })
 }
 
 func (a *api) restartShovel(q *request) {
+	if q.forbidden(q.authorizeExisting(shovel.Component, q.r.PathValue("vhost"), q.r.PathValue("name"))) {
+		return
+	}
 	all := a.node.Shovels()
 	if all == nil || !all.Restart(q.r.PathValue("vhost"), q.r.PathValue("name")) {
 		q.notFound()

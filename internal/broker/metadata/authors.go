@@ -1,0 +1,27 @@
+package metadata
+
+import (
+	"errors"
+
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/state/member"
+)
+
+// withAuthor calls propose once a command with the given author can be logged, or else fail. While a cluster's upgrade
+// is not final, it clears the author, because released versions accept the same request (ADR 67).
+func (x *Metadata) withAuthor(author *string, propose func(), fail func(error)) {
+	if *author == "" {
+		propose()
+		return
+	}
+	x.node.RequireLevel(member.Level2, func(err error) {
+		if errors.Is(err, shard.ErrUpgradeUnfinished) && x.Members().Founded() {
+			*author, err = "", nil
+		}
+		if err != nil {
+			fail(err)
+			return
+		}
+		propose()
+	})
+}
