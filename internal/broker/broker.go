@@ -144,6 +144,7 @@ func (b *Broker) leaderChanged(id record.ShardID, self bool, leader record.NodeI
 func (b *Broker) Close(ctx context.Context) error {
 	defer b.Tiers.Close()
 	defer b.PubSub.Close()
+	defer b.PubSub.Leave(ctx.Done())
 	if cold := b.Cold(); cold != nil {
 		defer cold.Close()
 	}

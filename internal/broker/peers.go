@@ -17,7 +17,7 @@ type Links = shard.Links
 // another node gets a vote in any group. incarnation counts this node's starts, from 1.
 func (b *Broker) Connect(l Links, incarnation uint64) {
 	b.metadataHooks.KeepContact()
-	b.PubSub.Connect(l)
+	b.PubSub.Connect(l, incarnation)
 	b.node.Connect(l, incarnation)
 }
 

@@ -6,12 +6,14 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/budget"
 	"github.com/polylog-mq/polylog/internal/lib/clock"
 	"github.com/polylog-mq/polylog/internal/lib/glob"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
@@ -76,7 +78,7 @@ type Hub struct {
 	o      Options
 	memory *budget.Client
 	inbox  inbox
-	// acknowledged signals that a peer has confirmed more, or has gone.
+	// acknowledged signals that a peer has confirmed more or has gone, and all progress during Leave.
 	acknowledged shard.Signal
 
 	mu       sync.Mutex
@@ -89,6 +91,11 @@ type Hub struct {
 	shares     map[user]*share // of the users that have subscriptions
 	stats      Stats
 
+	// incarnation counts this node's starts, and started is the monotonic time of the latest.
+	incarnation  uint64
+	started      time.Duration
+	incarnations map[record.NodeID]*incarnation // of the other nodes
+
 	links Links
 	peers []*peer // the connected nodes
 	// disconnected holds what each node has missed since its connection failed.
@@ -99,6 +106,7 @@ type Hub struct {
 	active   bool
 	sequence uint64 // of the latest batch, to any peer
 	probing  clock.Timer
+	leaving  bool
 	closed   bool
 }
 
@@ -138,6 +146,7 @@ func New(o Options) *Hub {
 		o.Budget = budget.New(budget.DefaultLimit, o.Logger)
 	}
 	h := &Hub{o: o, disconnected: map[record.NodeID]*losses{}, entries: map[key]*entry{}, shares: map[user]*share{}}
+	h.started, h.incarnations = o.Clock.Mono(), map[record.NodeID]*incarnation{}
 	h.memory = o.Budget.Open("messages of channels between nodes", nil, func() {}) // never stalls: it reports no transfers
 	h.inbox.init(h.memory.Answers.NewReservation())
 	return h
@@ -154,11 +163,17 @@ func (h *Hub) Close() {
 	for len(h.peers) > 0 {
 		h.removePeer(h.peers[0])
 	}
+	for _, i := range h.incarnations {
+		i.endAbsence()
+	}
 	h.memory.Close()
 }
 
 // admit refuses a client's request if it could not cover the whole cluster. The caller holds h.mu.
 func (h *Hub) admit() error {
+	if h.leaving {
+		return replica.ErrStopped
+	}
 	if !h.o.PeersReady() && !h.o.Alone() {
 		return shard.ErrUpgradeUnfinished
 	}

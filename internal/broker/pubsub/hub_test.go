@@ -57,7 +57,7 @@ func newNetwork(t *testing.T, nodes record.NodeID) *network {
 			PeersReady: func() bool { return n.level2 }, Alone: func() bool { return nodes == 1 },
 		})
 		t.Cleanup(h.Close)
-		h.Connect(port{n, id})
+		h.Connect(port{n, id}, 1)
 		for other, o := range n.hubs {
 			h.Linked(other, true)
 			o.Linked(id, true)
@@ -228,15 +228,9 @@ func TestSubscribersThatMissedAMessageAreDroppedOnReconnection(t *testing.T) {
 }
 
 func TestARestartedNodeReportsWhatItPublishedBeforeItConnected(t *testing.T) {
-	n, restarted := newNetwork(t, 2), newNetwork(t, 1).hubs[1]
+	n := newNetwork(t, 2)
 	missed, idle := n.subscribe(2, "", Channel, "a"), n.subscribe(2, "", Channel, "b")
-	n.settle()
-	n.hubs[1] = restarted
-	restarted.Connect(port{n, 1})
-	n.publish(1, "a", "lost")
-	restarted.Linked(2, true)
-	n.hubs[2].Linked(1, true)
-	n.settle()
+	n.play("settle leave settle restart publish up settle")
 	n.expect(missed, "slow_node")
 	n.expect(idle)
 }
@@ -406,12 +400,12 @@ func TestWireFormat(t *testing.T) {
 	for _, p := range n.packets {
 		got = append(got, fmt.Sprintf("%x", p.body))
 	}
-	want := []string{"300100000000000000" + "0403", "300200000000000000" + "0201017402612a01", "300300000000000000" + "010000026368026869"}
+	want := []string{"300100000000000000" + "0407010003", "300200000000000000" + "0201017402612a01", "300300000000000000" + "010000026368026869"}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
-	for _, batch := range []string{"\x00", "\x01\x01\x00\x00\x00", "\x02\x03\x00\x00\x01", "\x01\x00\x00\x01a\x05x"} {
-		if n.hubs[2].applyBatch(nil, []byte(batch)) == nil {
+	for _, batch := range []string{"\x00", "\x07\x01", "\x01\x01\x00\x00\x00", "\x02\x03\x00\x00\x01", "\x01\x00\x00\x01a\x05x"} {
+		if n.hubs[2].applyBatch(1, nil, []byte(batch)) == nil {
 			t.Errorf("%q is accepted", batch)
 		}
 	}

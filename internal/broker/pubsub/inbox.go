@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/polylog-mq/polylog/internal/lib/budget"
 	"github.com/polylog-mq/polylog/internal/lib/codec"
@@ -105,8 +106,8 @@ func (h *Hub) receive() {
 	}
 }
 
-// handle handles a peer message. Of a batch from an earlier connection only the published messages
-// count: its counts are out of date, and its sender no longer waits for an acknowledgement.
+// handle handles a peer message. If a batch is from an earlier connection, its counts are out of
+// date, and its sender no longer waits for an acknowledgement.
 func (h *Hub) handle(x received) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -115,7 +116,7 @@ func (h *Hub) handle(x received) {
 		p = nil
 	}
 	if h.active = true; x.body[0] == msgBatch {
-		if err := h.applyBatch(p, x.body[headerSize:]); err != nil {
+		if err := h.applyBatch(x.from, p, x.body[headerSize:]); err != nil {
 			h.o.Logger.Warn("cannot decode a message from another node", "node", uint64(x.from), "error", err)
 			return
 		}
@@ -136,7 +137,7 @@ func (h *Hub) handle(x received) {
 
 // applyBatch carries out the operations of a batch. p is nil unless the batch arrived on its
 // sender's present connection.
-func (h *Hub) applyBatch(p *peer, batch []byte) error {
+func (h *Hub) applyBatch(from record.NodeID, p *peer, batch []byte) error {
 	var m Message
 	for r := codec.NewReader(batch); r.Len() > 0; {
 		x := readOperation(&r)
@@ -150,13 +151,20 @@ func (h *Hub) applyBatch(p *peer, batch []byte) error {
 		case x.op == opLost:
 			h.dropReceivers(x.key)
 		case x.op == opLostAny:
-			h.dropAll()
+			h.dropSubscribedBy(h.o.Clock.Mono())
+		case x.op == opHello:
+			h.handleHello(from, x.incarnation, x.uptime)
+		case x.op == opLeave:
+			if h.incarnationOf(from).running = false; p != nil {
+				p.left = true
+			}
 		case p == nil:
 		case x.op == opAskTable:
 			p.sendTable = true
 		case x.op == opTable:
 			h.forgetTable(p)
 			p.known = true
+			h.incarnationOf(from).endAbsence()
 		case x.op == opCount:
 			h.setRemote(h.entry(x.key), p, x.count)
 		}
@@ -176,10 +184,13 @@ func (h *Hub) dropReceivers(k key) {
 	})
 }
 
-func (h *Hub) dropAll() {
+// dropSubscribedBy drops the subscribers that have had subscriptions since a monotonic time, or longer.
+func (h *Hub) dropSubscribedBy(t time.Duration) {
 	for _, e := range h.entries {
 		for _, x := range e.local {
-			x.subscriber.drop(NodeSlow)
+			if x.subscriber.since <= t {
+				x.subscriber.drop(NodeSlow)
+			}
 		}
 	}
 }

@@ -3,6 +3,7 @@ package pubsub
 import (
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/polylog-mq/polylog/internal/lib/budget"
 	"github.com/polylog-mq/polylog/internal/record"
@@ -26,6 +27,8 @@ type peer struct {
 	known bool
 	// wanted marks the peer during Publish.
 	wanted bool
+	// leaveSent and left are set once this node and the peer have sent opLeave on the present connection.
+	leaveSent, left bool
 
 	// What the next control batch must say. p.changed is unused while p.sendTable is set.
 	askTable, sendTable bool
@@ -50,11 +53,11 @@ type sentBatch struct {
 	version  uint64 // the Hub.version that a control batch brings the peer to, otherwise 0
 }
 
-// Connect sets the transport. It must be called before Linked.
-func (h *Hub) Connect(l Links) {
+// Connect sets the transport. It must be called before Linked. incarnation counts this node's starts, from 1.
+func (h *Hub) Connect(l Links, incarnation uint64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.links = l
+	h.links, h.incarnation = l, incarnation
 }
 
 // Linked reports a new connection to a node, or its loss. Either way, earlier messages in both
@@ -71,6 +74,7 @@ func (h *Hub) Linked(node record.NodeID, up bool) {
 	if !up || h.closed {
 		if p != nil {
 			h.removePeer(p)
+			h.startAbsence(node)
 		}
 		return
 	}
@@ -86,7 +90,7 @@ func (h *Hub) Linked(node record.NodeID, up bool) {
 	}
 	h.forgetTable(p)
 	p.connection, p.confirmed, p.askTable, p.sendTable = connection, 0, true, true
-	p.inFlight, p.inFlightBytes = nil, 0
+	p.inFlight, p.inFlightBytes, p.leaveSent, p.left = nil, 0, false, false
 	p.memory.Resize(p.backlogBytes)
 	h.flush(p)
 }
@@ -179,8 +183,14 @@ func (h *Hub) flush(p *peer) {
 		p.backlogBytes -= len(p.backlog[0])
 		p.backlog[0], p.backlog = nil, p.backlog[1:]
 	}
+	if h.leaving {
+		if !p.leaveSent && p.drained() {
+			p.leaveSent = h.send(p, append(newPeerMessage(msgBatch, 1), opLeave), 0)
+		}
+		h.acknowledged.Notify()
+	}
 	p.memory.Resize(p.backlogBytes + p.inFlightBytes)
-	if h.probing == nil && (len(p.inFlight)+len(p.backlog) > 0 || p.needsControl()) {
+	if h.probing == nil && !p.drained() {
 		h.probing = h.o.Clock.AfterFunc(probeInterval, h.probe)
 	}
 }
@@ -193,7 +203,7 @@ func (h *Hub) controlBatch(p *peer) []byte {
 	}
 	b = p.lost.appendTo(b)
 	if p.sendTable {
-		b = append(b, opTable)
+		b = append(appendHello(b, h.incarnation, h.o.Clock.Mono()-h.started), opTable)
 		for k, e := range h.entries {
 			if len(e.local) > 0 {
 				b = appendCount(b, k, len(e.local))
@@ -257,28 +267,36 @@ func (h *Hub) Sync(cancel <-chan struct{}) error {
 	h.mu.Lock()
 	version := h.version
 	h.mu.Unlock()
+	if !h.awaitPeers(syncTimeout, cancel, func(p *peer) bool { return p.confirmed >= version }) {
+		return ErrUnconfirmed
+	}
+	return nil
+}
+
+// awaitPeers blocks until done is true of every peer. It returns false after the timeout, or if cancel is closed first.
+func (h *Hub) awaitPeers(timeout time.Duration, cancel <-chan struct{}, done func(*peer) bool) bool {
 	var expired chan struct{}
 	for {
 		changed := h.acknowledged.Watch()
-		if h.confirmed(version) {
-			return nil
+		if h.allPeers(done) {
+			return true
 		}
 		if expired == nil {
 			expired = make(chan struct{})
-			defer h.o.Clock.AfterFunc(syncTimeout, func() { close(expired) }).Stop()
+			defer h.o.Clock.AfterFunc(timeout, func() { close(expired) }).Stop()
 		}
 		select {
 		case <-changed:
 		case <-expired:
-			return ErrUnconfirmed
+			return false
 		case <-cancel:
-			return ErrUnconfirmed
+			return false
 		}
 	}
 }
 
-func (h *Hub) confirmed(version uint64) bool {
+func (h *Hub) allPeers(done func(*peer) bool) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return !h.maySend() || !slices.ContainsFunc(h.peers, func(p *peer) bool { return p.confirmed < version })
+	return !h.maySend() || !slices.ContainsFunc(h.peers, func(p *peer) bool { return !done(p) })
 }

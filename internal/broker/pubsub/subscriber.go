@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
@@ -26,7 +27,7 @@ type Reason uint8
 const (
 	TooSlow  Reason = iota // its Sink was full
 	Revoked                // its user was deleted, or may no longer consume one of its channels
-	NodeSlow               // another node had no room or no connection for a message to this node
+	NodeSlow               // another node had no room or no connection for a message to this node, or has failed
 	NumReasons
 )
 
@@ -49,6 +50,8 @@ type Subscriber struct {
 	who           access.Principal
 	subscriptions [numKinds]map[string]*subscription
 	dropped       bool
+	// since is the monotonic time from which the subscriber has had subscriptions.
+	since time.Duration
 	// latest spares a message that matches many of the subscriber's patterns a check for each.
 	latest permission
 }
@@ -170,6 +173,7 @@ func (s *Subscriber) add(e *entry, charged *share) *subscription {
 	h, k := s.hub, e.key
 	if s.counts().Total() == 0 {
 		h.stats.Subscribers++
+		s.since = h.o.Clock.Mono()
 	}
 	if len(e.local) == 0 {
 		h.stats.Names[k.kind]++

@@ -3,6 +3,7 @@ package pubsub
 import (
 	"encoding/binary"
 	"math"
+	"time"
 
 	"github.com/polylog-mq/polylog/internal/lib/codec"
 )
@@ -30,6 +31,8 @@ const (
 	opAskTable                 // asks for an opTable
 	opLost                     // the sender has dropped a message of a channel
 	opLostAny                  // the sender has dropped messages of channels that it does not name
+	opHello                    // the sender's incarnation and uptime
+	opLeave                    // the sender is stopping, and has delivered or reported every message
 )
 
 // IsPeerMessage reports whether a message from another node is for Hub.Received.
@@ -56,6 +59,10 @@ func appendCount(dst []byte, k key, n int) []byte {
 	return codec.AppendUvarint(appendKey(dst, opCount, k), uint(n))
 }
 
+func appendHello(dst []byte, incarnation uint64, uptime time.Duration) []byte {
+	return codec.AppendUvarint(codec.AppendUvarint(append(dst, opHello), incarnation), uint64(uptime))
+}
+
 func appendMessage(dst []byte, m *Message) []byte {
 	return codec.AppendBytes(appendKey(dst, opMessage, m.key()), m.Payload)
 }
@@ -66,11 +73,17 @@ type operation struct {
 	key     key
 	count   int
 	payload []byte
+
+	incarnation uint64
+	uptime      time.Duration
 }
 
 func readOperation(r *codec.Reader) (x operation) {
 	switch x.op = r.Byte(); x.op {
-	case opTable, opAskTable, opLostAny:
+	case opTable, opAskTable, opLostAny, opLeave:
+		return x
+	case opHello:
+		x.incarnation, x.uptime = r.Uvarint(math.MaxUint64), time.Duration(r.Uvarint(math.MaxInt64))
 		return x
 	case opMessage, opCount, opLost:
 	default:

@@ -1,0 +1,77 @@
+package pubsub
+
+import (
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/lib/clock"
+	"github.com/polylog-mq/polylog/internal/record"
+)
+
+// A node's losses are in its memory, so it cannot report them after it has stopped. It therefore sends opLeave once
+// it has nothing left to deliver or report. An incarnation that ends without opLeave may have lost messages of any
+// channel, and the other nodes drop their subscribers.
+
+// incarnation is the latest process of another node that this hub has heard from. Hub.mu guards it.
+type incarnation struct {
+	number uint64 // 0 for none
+	// running is set from the incarnation's opHello until its opLeave.
+	running bool
+	// absence runs from the loss of the connection until the node's table arrives on a new one.
+	absence clock.Timer
+}
+
+func (h *Hub) incarnationOf(node record.NodeID) *incarnation {
+	if h.incarnations[node] == nil {
+		h.incarnations[node] = new(incarnation)
+	}
+	return h.incarnations[node]
+}
+
+// handleHello drops the subscribers that may have missed messages of a node's earlier incarnations.
+func (h *Hub) handleHello(node record.NodeID, number uint64, uptime time.Duration) {
+	last := h.incarnationOf(node)
+	if number != last.number && (last.running || number != last.number+1) {
+		h.dropSubscribedBy(h.o.Clock.Mono() - uptime)
+	}
+	last.number, last.running = number, true
+}
+
+// startAbsence drops all subscribers unless a node has left, or reconnects within absenceTimeout.
+func (h *Hub) startAbsence(node record.NodeID) {
+	last := h.incarnationOf(node)
+	if last.absence != nil || !h.maySend() {
+		return
+	}
+	var timer clock.Timer
+	timer = h.o.Clock.AfterFunc(absenceTimeout, func() {
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		if last.absence != timer {
+			return
+		}
+		if last.absence = nil; last.running || last.number == 0 {
+			h.dropSubscribedBy(h.o.Clock.Mono())
+		}
+	})
+	last.absence = timer
+}
+
+func (i *incarnation) endAbsence() {
+	if i.absence != nil {
+		i.absence.Stop()
+		i.absence = nil
+	}
+}
+
+// Leave refuses further requests with replica.ErrStopped, and tells each connected node when it has received all of this
+// node's messages. It blocks until they have acknowledged that, leaveTimeout has passed, or cancel is closed.
+func (h *Hub) Leave(cancel <-chan struct{}) {
+	h.mu.Lock()
+	h.leaving, h.active = true, true
+	h.flushAll()
+	h.mu.Unlock()
+	h.awaitPeers(leaveTimeout, cancel, func(p *peer) bool { return p.left || p.leaveSent && p.drained() })
+}
+
+// drained reports whether the peer has acknowledged all that this node has for it.
+func (p *peer) drained() bool { return len(p.inFlight)+len(p.backlog) == 0 && !p.needsControl() }

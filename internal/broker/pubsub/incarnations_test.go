@@ -1,0 +1,82 @@
+package pubsub
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/replica"
+)
+
+// play runs steps in which node 1 publishes, stops and starts, while node 2 keeps running.
+func (n *network) play(steps string) {
+	for step := range strings.FieldsSeq(steps) {
+		switch h := n.hubs[1]; step {
+		case "publish":
+			n.publish(1, "a", "x")
+		case "leave":
+			now := make(chan struct{})
+			close(now)
+			h.Leave(now)
+		case "restart":
+			h.Close()
+			n.clock.Advance(time.Second)
+			n.hubs[1] = New(h.o)
+			n.t.Cleanup(n.hubs[1].Close)
+			n.hubs[1].Connect(port{n, 1}, h.incarnation+1)
+		case "settle":
+			n.settle()
+		case "wait":
+			n.clock.Advance(absenceTimeout * 2 / 3)
+		case "up", "down":
+			n.packets = nil
+			h.Linked(2, step == "up")
+			n.hubs[2].Linked(1, step == "up")
+		default:
+			n.t.Fatalf("unknown step %q", step)
+		}
+	}
+}
+
+func TestSubscribersAreDroppedIfANodeStopsWithoutLeaving(t *testing.T) {
+	const dropped, restart = "slow_node", " leave settle down restart up settle "
+	for name, c := range map[string]struct{ before, after, want string }{
+		"stopped while disconnected":  {"", "down publish leave restart up", dropped},
+		"killed":                      {"", "publish down restart up", dropped},
+		"only the new link is seen":   {"", "publish restart up", dropped},
+		"never returns":               {"", "down publish wait wait", dropped},
+		"returns too briefly":         {"", "down publish wait up down wait", dropped},
+		"an incarnation is missed":    {"", "leave settle down restart publish leave restart up", dropped},
+		"never heard from":            {"down", "publish restart up", dropped},
+		"reconnects while leaving":    {"", "publish leave up settle down", dropped},
+		"killed after a restart":      {"", restart + "publish down restart up", dropped},
+		"restarts":                    {"", restart + restart + "wait wait publish", "x"},
+		"leaves permanently":          {"", "leave settle down wait wait", ""},
+		"leaves again on a new link":  {"", "leave up settle down restart up", ""},
+		"reconnects":                  {"", "down wait up settle wait", ""},
+		"left before the first use":   {"leave settle down", "restart up", ""},
+		"killed before the first use": {"down restart wait", "up", ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			n := newNetwork(t, 2)
+			n.play(c.before)
+			subscriber := n.subscribe(2, "", Channel, "a")
+			n.play("settle " + c.after + " settle")
+			n.expect(subscriber, strings.Fields(c.want)...)
+		})
+	}
+}
+
+func TestALeavingNodeDeliversItsBacklogFirst(t *testing.T) {
+	n := newNetwork(t, 2)
+	c := n.subscribe(2, "", Channel, "a")
+	n.play("settle " + strings.Repeat("publish ", 2*windowBatches) + "leave settle")
+	n.hubs[1].Leave(nil) // returns, since node 2 has acknowledged
+	if _, err := n.hubs[1].Publish(&Message{Channel: "a"}); !errors.Is(err, replica.ErrStopped) {
+		t.Errorf("publishing after Leave: %v", err)
+	}
+	n.play("down restart up settle")
+	n.expect(c, slices.Repeat([]string{"x"}, 2*windowBatches)...)
+}
