@@ -261,7 +261,7 @@ func clientReply(s *session, args [][]byte) {
 		s.settle()
 		s.quiet = silent
 	case is(args[2], "skip"):
-		if s.quiet == loud {
+		if s.quiet != silent {
 			s.quiet = skipNext
 		}
 	default:

@@ -17,6 +17,7 @@ const (
 	errSyntax    = "ERR syntax error"
 	errInteger   = "ERR value is not an integer or out of range"
 	errWrongType = "WRONGTYPE Operation against a key holding the wrong kind of value"
+	errWrongPass = "WRONGPASS invalid username-password pair or user is disabled."
 	errNoKey     = "ERR no such key"
 	errID        = "ERR Invalid stream ID specified as stream command argument"
 )

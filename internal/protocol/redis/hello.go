@@ -103,13 +103,19 @@ func (s *session) login(user, password string) bool {
 	b := s.server.opts.Broker
 	_ = s.admit() // ignore the error: a known user may log in even without a cluster majority
 	var rights *access.Snapshot
+	var authenticated bool
 	known, err := b.Lookup(func() bool {
 		rights = b.Metadata.AccessSnapshot()
-		return rights.Authenticate(user, password, s.principal.Loopback) && b.Metadata.MayConnect(user, s.tenant)
+		authenticated = rights.Authenticate(user, password, s.principal.Loopback)
+		return authenticated && b.Metadata.MayConnect(user, s.tenant)
 	})
 	if !known {
+		text := errWrongPass
+		if authenticated { // clients recognize a failed login by the start of the reply
+			text += " The password is correct, but the user is disabled until it has permissions in the vhost /: grant some with 'polylog permission set'."
+		}
 		if s.failLogin(user); !s.failed(err) {
-			s.Error("WRONGPASS invalid username-password pair or user is disabled.")
+			s.Error(text)
 		}
 		return false
 	}
@@ -158,7 +164,10 @@ func quit(s *session, _ [][]byte) {
 
 func reset(s *session, _ [][]byte) {
 	s.unsubscribeAll()
-	s.multi, s.quiet, s.Three, s.principal.Name = transaction{}, loud, false, ""
+	if s.quiet != skipThis {
+		s.quiet = loud
+	}
+	s.multi, s.Three, s.principal.Name = transaction{}, false, ""
 	s.about.set(func(a *about) { a.name, a.user, a.three = "", "", false })
 	s.updateSubscriber()
 	s.Simple("RESET")

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
@@ -169,13 +170,19 @@ func execCommand(s *session, _ [][]byte) {
 	if spansCommits(t.queue) {
 		release, err := s.admitTransaction(t.queue)
 		if err != nil {
-			s.Error("EXECABORT Transaction discarded because of: " + errorText(err))
+			s.abortTransaction(errorText(err))
 			return
 		}
 		defer release()
 		s.multi.admitted = true
 	}
 	s.runTransaction(t.queue)
+}
+
+// abortTransaction answers a refused EXEC, and discards the transaction and its watched keys.
+func (s *session) abortTransaction(refused string) {
+	s.multi = transaction{}
+	s.Error("EXECABORT Transaction discarded because of: " + strings.TrimPrefix(refused, "ERR "))
 }
 
 // runTransaction runs the commands of a transaction, and writes the reply of EXEC.

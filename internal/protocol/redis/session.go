@@ -169,6 +169,10 @@ func (s *session) dispatch(args [][]byte) {
 		if c != nil {
 			c.stats.rejected.Add(1)
 		}
+		if c != nil && c.name == "exec" && text != errNoAuth {
+			s.abortTransaction(text)
+			return
+		}
 		s.multi.spoiled = s.multi.spoiled || s.multi.begun
 		s.Error(text)
 		return

@@ -73,12 +73,18 @@ func TestLogin(t *testing.T) {
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}
+	address, _ := serveOver(t, b, strict{b})
+	c := dial(t, address)
+	c.expect("-"+errWrongPass, "AUTH", "ann", "wrong")
+	for _, login := range []string{"AUTH ann secret", "HELLO 2 AUTH ann secret"} {
+		if got := c.do(strings.Fields(login)...); !strings.HasPrefix(got, "-"+errWrongPass) || !strings.Contains(got, "polylog permission set") {
+			t.Errorf("%s without permissions: %s", login, got)
+		}
+	}
 	b.Metadata.SetPermission(nil, "ann", "", "", "^orders", "^orders", func(err error) { done <- err })
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}
-	address, _ := serveOver(t, b, strict{b})
-	c := dial(t, address)
 	c.expect("-NOAUTH Authentication required.", "PING")
 	c.expect("-NOAUTH Authentication required.", "NOTHING")
 	c.expect("-WRONGPASS invalid username-password pair or user is disabled.", "AUTH", "ann", "wrong")
@@ -119,6 +125,31 @@ func TestQuietClients(t *testing.T) {
 			t.Errorf("%s, want %s", got, want)
 		}
 	}
+}
+
+func TestSkipAppliesToAnyNextCommand(t *testing.T) {
+	address, _ := serve(t)
+	for _, skipped := range [][]string{{"RESET"}, {"CLIENT REPLY SKIP", "PING"}, {"CLIENT REPLY SKIP", "RESET"}} {
+		c := dial(t, address)
+		c.send("CLIENT", "REPLY", "SKIP")
+		for _, line := range skipped {
+			c.send(strings.Fields(line)...)
+		}
+		c.expect("$3 end", "PING", "end")
+	}
+}
+
+func TestRefusedExecDiscardsTheTransaction(t *testing.T) {
+	const aborted = "-EXECABORT Transaction discarded because of: "
+	address, _ := serve(t)
+	c := dial(t, address)
+	c.do("WATCH", "k")
+	c.do("SET", "k", "v")
+	c.do("MULTI")
+	c.expect(aborted+"wrong number of arguments for 'exec' command", "EXEC", "now")
+	c.transact("*1 +PONG", "PING")
+	c.do("SUBSCRIBE", "a")
+	c.expect(aborted+"Can't execute 'exec': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context", "EXEC")
 }
 
 // TestPipelines: answers come in the order of the commands, whatever each waits for.

@@ -203,3 +203,9 @@ func TestEmptiedSetLosesItsExpiry(t *testing.T) {
 	c.transact("*3 :1 :1 :9999999999", "ZADD z 1 b", "ZREM z a", "EXPIRETIME z")
 	c.transact("*3 :1 :1 :-1", "ZREM z b", "ZADD z 1 c", "EXPIRETIME z")
 }
+
+// Redis gives these replies for a set with the encoding listpack.
+func TestNegativeZeroIsStoredAsZero(t *testing.T) {
+	address, _ := serve(t)
+	dial(t, address).transact("*3 :1 $2 -0 *2 $1 0 $1 0", "ZADD z -0 a", "ZINCRBY z -0 b", "ZMSCORE z a b")
+}
