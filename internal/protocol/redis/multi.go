@@ -168,6 +168,10 @@ func execCommand(s *session, _ [][]byte) {
 	}
 	s.sendAll()
 	if spansCommits(t.queue) {
+		if text := s.moveRefusal(t.queue); text != "" {
+			s.abortTransaction(text)
+			return
+		}
 		release, err := s.admitTransaction(t.queue)
 		if err != nil {
 			s.abortTransaction(errorText(err))

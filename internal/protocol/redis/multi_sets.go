@@ -1,12 +1,16 @@
 package redis
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/item"
+	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
 // A delay queue moves a message with one transaction, which adds it to one key and removes it from another. If either
@@ -44,6 +48,75 @@ func (s *session) admitTransaction(queue []queued) (release func(), err error) {
 		return nil, err
 	}
 	return b.Items.AdmitToSets(writes)
+}
+
+// moveRefusal returns why the server would refuse an XADD that follows a removal from a sorted set, "" if it would not.
+// Running the XADD first instead could lose a message too: its consumer may put it back before the removal.
+func (s *session) moveRefusal(queue []queued) string {
+	first := slices.IndexFunc(queue, func(q queued) bool { return q.command.onSet != nil && q.command.needs == access.Delete })
+	if first < 0 {
+		return ""
+	}
+	refreshed := map[string]bool{}
+	for _, q := range queue[first:] {
+		if q.command.name != "xadd" {
+			continue
+		}
+		if key := q.args[1]; !refreshed[string(key)] {
+			if err := s.refreshKey(key); err != nil {
+				return errorText(err)
+			}
+			refreshed[string(key)] = true
+		}
+		if text := s.addRefusal(q); text != "" {
+			return text
+		}
+	}
+	return ""
+}
+
+// addRefusal returns the permission or limit that an XADD would fail on, or "". It ignores the errors after which
+// Redis continues a transaction.
+func (s *session) addRefusal(q queued) string {
+	var a adds
+	at, malformed := a.parse(q.args, true)
+	key, fields := q.args[1], q.args[min(at+1, len(q.args)):]
+	if malformed != "" || len(fields) < 2 || len(fields)%2 != 0 {
+		return ""
+	}
+	if text := cmp.Or(s.commandDenial(q.command, q.args), s.trimDenial(&a.trim, key)); text != "" {
+		return text
+	}
+	st, is, err := s.find(key)
+	switch {
+	case err != nil:
+	case is == isStream:
+		err = s.checkEntry(st, fields)
+	case is != nothing || a.dontMake:
+	case !s.allows(access.Create, access.Topic, string(key)):
+		return refusal(s.principal, "", true)
+	default:
+		err = topic.ValidateQueueName(string(key))
+	}
+	if err != nil {
+		return errorText(err)
+	}
+	return ""
+}
+
+// checkEntry returns why a stream would refuse an entry, or nil.
+func (s *session) checkEntry(st *stream, fields [][]byte) error {
+	r := s.packer.pack(fields)
+	r.Timestamp = s.now()
+	var b record.Builder
+	b.Reset(record.Template(record.None))
+	b.Add(r)
+	batch, err := b.Batch()
+	settings := st.part.Settings()
+	if err != nil || settings == nil {
+		return err
+	}
+	return cmp.Or(settings.CheckSize(len(batch)), st.part.CheckWrite(batch), st.part.CheckSchemas(batch, shard.CurrentSchemas))
 }
 
 // noteFailure halts a running transaction after an error, which may be nil. As in Redis, it continues after a command

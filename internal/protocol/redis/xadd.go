@@ -71,8 +71,7 @@ func xadd(s *session, args [][]byte) {
 		s.Error("ERR The ID specified in XADD must be greater than 0-0")
 		return
 	}
-	if a.trim.By != redisstream.TrimNothing && s.denied(access.Delete, access.Topic, args[1]) {
-		s.Error("NOPERM User " + s.principal.String() + " has no permissions to trim this stream: leave out MAXLEN and MINID")
+	if s.refused(s.trimDenial(&a.trim, args[1])) {
 		s.multi.halt()
 		return
 	}
@@ -94,6 +93,14 @@ func xadd(s *session, args [][]byte) {
 	} else {
 		s.multi.halt()
 	}
+}
+
+// trimDenial returns why the client's XADD may not trim a stream, "" if it may.
+func (s *session) trimDenial(t *trim, key []byte) string {
+	if t.By != redisstream.TrimNothing && s.denied(access.Delete, access.Topic, key) {
+		return "NOPERM User " + s.principal.String() + " has no permissions to trim this stream: leave out MAXLEN and MINID"
+	}
+	return ""
 }
 
 // xtrim removes entries from the beginning of a stream.

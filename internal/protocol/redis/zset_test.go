@@ -195,6 +195,20 @@ func TestNoRemovalFollowsARefusedAddition(t *testing.T) {
 	}
 }
 
+func TestNoRemovalPrecedesARefusedEntry(t *testing.T) {
+	b, end := openBroker(t, vfs.NewMem())
+	t.Cleanup(end)
+	open, _ := serveOver(t, b, b)
+	restricted, _ := serveOver(t, b, forbid{access.Create, access.Topic})
+	owner, c, large := dial(t, open), dial(t, restricted), strings.Repeat("x", maxBulk*3/4)
+	owner.transact("*2", "XADD to 1-1 job a", "ZADD due 1 job 2 other")
+	c.transact("-EXECABORT", "ZREM due job", "XADD new * job a")
+	c.transact("-EXECABORT", "ZPOPMIN due", "XADD to * job a", "XADD to * a "+large+" b "+large)
+	owner.transact("-EXECABORT", "ZREMRANGEBYSCORE due 0 1", "XADD "+large[:256]+" * job a")
+	c.transact("*3 :1 $3 2-1 $-1", "ZREM due job", "XADD to 2-1 job a", "XADD new NOMKSTREAM * job a")
+	owner.transact("*3 :1 $3 1-1 -ERR wrong number", "ZREM due other", "XADD new 1-1 job a", "XADD to * job a b")
+}
+
 func TestEmptiedSetLosesItsExpiry(t *testing.T) {
 	address, _ := serve(t)
 	c := dial(t, address)
