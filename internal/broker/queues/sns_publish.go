@@ -118,7 +118,10 @@ func (x *Queues) Notify(topic *route.Exchange, n *Notification, done func(Notifi
 	m, raw := n.Message, routes.Queues
 	var envelopes []Envelope
 	if routes.Selection != nil {
-		raw, envelopes = routes.Selection.match(m.Attributes, m.Body)
+		if raw, envelopes, err = routes.Selection.match(m.Attributes, m.Body, n.Client); err != nil {
+			done(Notified{}, err)
+			return
+		}
 	}
 	now := x.node.Clock.Now()
 	e := sqsmessage.Envelope{Region: n.Region, MessageID: id, Subject: n.Subject, Time: now.UnixMilli()}

@@ -2,14 +2,17 @@ package queues
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 
 	"github.com/google/uuid"
 
 	"github.com/polylog-mq/polylog/internal/broker/deadletter"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/broker/sqsmessage"
 	"github.com/polylog-mq/polylog/internal/lib/filterpolicy"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
@@ -68,8 +71,9 @@ func (routes *Routes) addSelection(x *Queues, snapshot *route.Snapshot, f *route
 }
 
 // match returns the queues that receive a message as it is, and the envelopes without their
-// records. The caller may append to the results.
-func (s *Selection) match(attributes []sqsmessage.Attribute, body []byte) (raw []*Queue, envelopes []Envelope) {
+// records. The caller may append to the results. Costly filtering stops if the client, which may be
+// nil, has disconnected.
+func (s *Selection) match(attributes []sqsmessage.Attribute, body []byte, client shard.Client) (raw []*Queue, envelopes []Envelope, err error) {
 	m := filterpolicy.Message{Attributes: make([]filterpolicy.Attribute, len(attributes)), Body: body}
 	for i := range attributes {
 		m.Attributes[i] = filterpolicy.Attribute{Name: attributes[i].Name, Type: attributes[i].Type, Value: attributes[i].Text()}
@@ -80,8 +84,18 @@ func (s *Selection) match(attributes []sqsmessage.Attribute, body []byte) (raw [
 	}
 	raw = s.plain
 	for _, sub := range s.subscriptions {
-		if served[sub.queue] || sub.Filter != nil && !sub.Filter.Matches(&m) {
+		if served[sub.queue] {
 			continue
+		}
+		if sub.Filter != nil {
+			switch matched, err := sub.Filter.Matches(&m); {
+			case err != nil:
+				return nil, nil, costlyError{sub.topic.Name, sub.queue.Name()}
+			case m.Costly() && client != nil && client.Gone():
+				return nil, nil, errPublisherGone
+			case !matched:
+				continue
+			}
 		}
 		if s.repeats {
 			served[sub.queue] = true
@@ -95,12 +109,25 @@ func (s *Selection) match(attributes []sqsmessage.Attribute, body []byte) (raw [
 			envelopes = append(envelopes, Envelope{Queues: []*Queue{sub.queue}, topic: sub.topic})
 		}
 	}
-	return raw, envelopes
+	return raw, envelopes, nil
+}
+
+var errPublisherGone = fmt.Errorf("%w: the publisher disconnected while its message was being filtered", replica.ErrBusy)
+
+// costlyError refuses a message whose filtering has reached its limit at a queue's subscription.
+type costlyError struct{ topic, queue string }
+
+func (costlyError) Unwrap() error { return route.ErrInvalidArgument }
+
+func (e costlyError) Error() string {
+	return fmt.Sprintf("%v: shorten its arrays and strings, or simplify the policies of the SNS topic '%s' (stopped at that of the queue '%s')",
+		filterpolicy.ErrTooCostly, e.topic, e.queue)
 }
 
 // Select returns the queues that receive another protocol's record as it is, and its envelopes for
 // the other queues. The results do not alias the record, and the caller may append to them. The
-// error wraps ErrInvalidArgument if the record passes a FIFO topic, or is too large to be wrapped.
+// error wraps ErrInvalidArgument if the record passes a FIFO topic, is too costly to filter, or is
+// too large to be wrapped.
 func (s *Selection) Select(r *record.Record) (raw []*Queue, envelopes []Envelope, err error) {
 	if s.fifo != nil {
 		return nil, nil, invalidNotification("'%s' is an SNS FIFO topic, whose messages need a group: publish through SNS", s.fifo.Name)
@@ -108,8 +135,8 @@ func (s *Selection) Select(r *record.Record) (raw []*Queue, envelopes []Envelope
 	headersOnly := *r
 	headersOnly.Value = nil
 	described := typedMessage(&headersOnly)
-	if raw, envelopes = s.match(described.Attributes, r.Value); envelopes == nil {
-		return raw, nil, nil
+	if raw, envelopes, err = s.match(described.Attributes, r.Value, shard.NoClient); envelopes == nil {
+		return raw, nil, err
 	}
 	if size := len(r.Value) + attributesSize(described.Attributes); size > MaxNotification {
 		return nil, nil, invalidNotification("a message of %d bytes is too large for the envelope of the SNS topic '%s', which holds %d: use raw delivery",

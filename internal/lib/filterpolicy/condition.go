@@ -9,24 +9,30 @@ import (
 // operators are the keys of the objects in a list of values.
 var operators = []string{"anything-but", "cidr", "equals-ignore-case", "exists", "numeric", "prefix", "suffix", "wildcard"}
 
-// test reports whether a scalar of a message is acceptable.
-type test func(*value) bool
+// test is one value in a key's list.
+type test struct {
+	accepts func(*value) bool
+	// Each of the regions, of which there is at least one, contains all accepted scalars. If tight is
+	// set, the first one contains no others.
+	regions []region
+	tight   bool
+	// A call of accepts takes 1 + extraSteps steps, each of which reads at most reads bytes.
+	extraSteps, reads int
+}
+
+// run reports whether the budget covers the test and the test accepts a scalar.
+func (t *test) run(b *budget, v *value) bool {
+	steps := 1 + t.extraSteps
+	return b.spend(steps, steps*min(t.reads, len(v.text))) && t.accepts(v)
+}
 
 // condition is a key's list of values, of which one must match.
 type condition struct {
-	exact map[scalar]struct{}
 	tests []test
 	// absent is set by {"exists": false}.
 	absent bool
 	// values is the number that counts towards maxCombinations.
 	values int
-}
-
-func (c *condition) accepts(v *value) bool {
-	if _, ok := c.exact[v.scalar()]; ok {
-		return true
-	}
-	return slices.ContainsFunc(c.tests, func(t test) bool { return t(v) })
 }
 
 func compileCondition(values []value) (condition, error) {
@@ -57,10 +63,11 @@ func compileCondition(values []value) (condition, error) {
 }
 
 func (c *condition) addExact(v *value) error {
-	if c.exact == nil {
-		c.exact = map[scalar]struct{}{}
-	}
-	c.exact[v.scalar()] = struct{}{}
+	want := v.scalar()
+	c.tests = append(c.tests, test{
+		accepts: func(v *value) bool { return v.scalar() == want },
+		regions: []region{byValue.between(want, want)}, reads: len(want.text),
+	})
 	return checkRange(v)
 }
 
@@ -83,13 +90,12 @@ func (c *condition) addOperator(operand *value) (err error) {
 			c.absent = true
 			return nil
 		}
-		t = func(v *value) bool { return v.kind != null }
+		t.accepts = func(v *value) bool { return v.kind != null }
+		t.regions = []region{byValue.outside([]span{{"", byValue.sortKey(scalar{kind: boolean})}})}
 	case "anything-but":
-		var excluded condition
-		excluded, err = compileExcluded(operand)
+		t, err = compileExcluded(operand)
 		// Exact values cost one look-up together, but each pattern has to be tried.
-		c.values += max(len(excluded.tests)-1, 0)
-		t = func(v *value) bool { return !excluded.accepts(v) }
+		c.values += t.extraSteps
 	case "numeric":
 		t, err = compileNumeric(operand)
 	case "cidr":
@@ -104,12 +110,12 @@ func (c *condition) addOperator(operand *value) (err error) {
 }
 
 // compileExcluded compiles the operand of "anything-but".
-func compileExcluded(operand *value) (c condition, err error) {
+func compileExcluded(operand *value) (t test, err error) {
 	pattern := ""
 	if operand.kind == object && len(operand.items) == 1 {
 		operand = &operand.items[0]
 		if pattern = operand.name; !slices.Contains([]string{"prefix", "suffix", "equals-ignore-case", "wildcard"}, pattern) {
-			return c, invalid("Unsupported anything-but pattern: %.100s", pattern)
+			return t, invalid("Unsupported anything-but pattern: %.100s", pattern)
 		}
 	}
 	values := operand.items
@@ -117,61 +123,104 @@ func compileExcluded(operand *value) (c condition, err error) {
 	case operand.kind == text || operand.kind == number:
 		values = []value{*operand}
 	case operand.kind != array:
-		return c, invalid("Value of anything-but must be an array or single string/number value.")
+		return t, invalid("Value of anything-but must be an array or single string/number value.")
 	case len(values) == 0:
-		return c, errEmpty
+		return t, errEmpty
 	}
+	var patterns []test
 	for i := 0; i < len(values) && err == nil; i++ {
 		switch v := &values[i]; {
 		case v.kind != text && v.kind != number:
 			err = invalid("Inside anything but list, start|null|boolean is not supported.")
 		case pattern == "":
-			err = c.addExact(v)
+			err = checkRange(v)
 		default:
-			var t test
 			t, err = compilePattern(pattern, v)
-			c.tests = append(c.tests, t)
+			patterns = append(patterns, t)
 		}
 	}
-	return c, err
+	switch {
+	case err != nil:
+		return t, err
+	case pattern == "":
+		return excludeValues(values), nil
+	}
+	return excludePatterns(patterns), nil
+}
+
+// excludeValues needs no narrow region: among distinct scalars, it rejects at most len(values).
+func excludeValues(values []value) test {
+	excluded, longest := make(map[scalar]bool, len(values)), 0
+	for i := range values {
+		excluded[values[i].scalar()], longest = true, max(longest, len(values[i].text))
+	}
+	return test{
+		accepts: func(v *value) bool { return v.kind == text && len(v.text) > longest || !excluded[v.scalar()] },
+		regions: []region{everything}, reads: longest,
+	}
+}
+
+func excludePatterns(patterns []test) test {
+	t := test{extraSteps: len(patterns) - 1, accepts: func(v *value) bool {
+		return !slices.ContainsFunc(patterns, func(p test) bool { return p.accepts(v) })
+	}}
+	var excluded [numOrders][]span
+	for _, p := range patterns {
+		t.reads = max(t.reads, p.reads)
+		if r := p.regions[0]; p.tight {
+			excluded[r.order] = append(excluded[r.order], r.spans...)
+		}
+	}
+	for o := range numOrders {
+		if excluded[o] != nil {
+			t.regions = append(t.regions, o.outside(excluded[o]))
+		}
+	}
+	if t.regions == nil {
+		t.regions = []region{everything}
+	}
+	return t
 }
 
 // compileNumeric compiles [operator, number], or a lower bound followed by an upper bound.
 func compileNumeric(operand *value) (test, error) {
 	if operand.kind != array {
-		return nil, invalid("Value of numeric must be an array.")
+		return test{}, invalid("Value of numeric must be an array.")
 	}
 	terms := operand.items
 	if len(terms) == 0 {
-		return nil, invalid("Invalid member in numeric match: ]")
+		return test{}, invalid("Invalid member in numeric match: ]")
 	}
 	if terms[0].kind != text {
-		return nil, invalid("Invalid member in numeric match: %.100s", terms[0].token())
+		return test{}, invalid("Invalid member in numeric match: %.100s", terms[0].token())
 	}
 	first := terms[0].text
 	low, high, err := bounds(terms)
 	switch {
 	case err != nil:
-		return nil, err
+		return test{}, err
 	case len(terms) == 2:
 	case first != ">" && first != ">=":
-		return nil, invalid("Too many elements in numeric expression")
+		return test{}, invalid("Too many elements in numeric expression")
 	case terms[2].kind != text:
-		return nil, invalid("Bad value in numeric range: %.100s", terms[2].token())
+		return test{}, invalid("Bad value in numeric range: %.100s", terms[2].token())
 	case terms[2].text != "<" && terms[2].text != "<=":
-		return nil, invalid("Bad numeric range operator: %.100s", terms[2].text)
+		return test{}, invalid("Bad numeric range operator: %.100s", terms[2].text)
 	default:
 		if _, high, err = bounds(terms[2:]); err != nil {
-			return nil, err
+			return test{}, err
 		}
 		if len(terms) > 4 {
-			return nil, invalid("Too many terms in numeric range expression")
+			return test{}, invalid("Too many terms in numeric range expression")
 		}
 		if terms[1].units >= terms[3].units {
-			return nil, invalid("Bottom must be less than top")
+			return test{}, invalid("Bottom must be less than top")
 		}
 	}
-	return func(v *value) bool { return v.kind == number && low <= v.units && v.units <= high }, nil
+	return test{
+		accepts: func(v *value) bool { return v.kind == number && low <= v.units && v.units <= high },
+		regions: []region{byValue.between(scalar{kind: number, units: low}, scalar{kind: number, units: high})},
+	}, nil
 }
 
 // bounds returns the closed interval, in units, of the operator and number that begin terms.
@@ -202,14 +251,14 @@ func bounds(terms []value) (low, high float64, err error) {
 
 func compileCIDR(operand *value) (test, error) {
 	if operand.kind != text {
-		return nil, invalid("cidr match pattern must be a string")
+		return test{}, invalid("cidr match pattern must be a string")
 	}
 	network, err := netip.ParsePrefix(operand.text)
 	if err != nil {
-		return nil, invalid("Malformed CIDR %.100q: it must be an IP address, a '/' and a number of bits", operand.text)
+		return test{}, invalid("Malformed CIDR %.100q: it must be an IP address, a '/' and a number of bits", operand.text)
 	}
-	return func(v *value) bool {
-		address, err := netip.ParseAddr(v.text)
-		return err == nil && network.Contains(address)
+	return test{
+		accepts: func(v *value) bool { return network.Contains(parseAddress(v.text)) },
+		regions: []region{addressesIn(network)}, extraSteps: stepsToParse,
 	}, nil
 }

@@ -6,8 +6,18 @@
 //	{"kind": ["order", {"prefix": "refund"}], "$or": [{"vip": [true]}, {"sum": [{"numeric": [">", 99]}]}]}
 //
 // Compile multiplies "$or" out, so a Policy is a list of alternatives, each a tree of keys with
-// conditions at its leaves. Amazon's limits bound that list, so the cost of Matches is linear in
-// the size of the message.
+// conditions at its leaves. Amazon's limits bound that list.
+//
+// All policies share what a Message has parsed and indexed, so that their cost is the sum of their
+// size and the message's, times a logarithm, rather than the product:
+//
+//   - The distinct scalars of an array are sorted so that an operator's matches are adjacent
+//     (order.go), and a test looks only at those (index.go).
+//   - An array of objects has such an index for each path below it. The condition with the fewest
+//     matches selects the objects on which the others are tried (match.go).
+//
+// No order helps with text between two wildcards, or with keys that each match many objects but
+// never the same one. A budget per message bounds that work; see ErrTooCostly.
 //
 // These rules are Amazon's too:
 //

@@ -1,6 +1,7 @@
 package filterpolicy
 
 import (
+	"math"
 	"slices"
 	"strings"
 )
@@ -22,44 +23,53 @@ type Message struct {
 
 	parsed [Body + 1]struct {
 		done, valid bool
-		members     []value
+		members     members
 	}
+	budget budget
 }
 
-// Matches reports whether the policy accepts the message.
-func (p *Policy) Matches(m *Message) bool {
+// Costly reports whether the policies so far have taken an eighth of the message's steps.
+func (m *Message) Costly() bool { return m.budget.spent > m.budget.limit/8 }
+
+// Matches reports whether the policy accepts the message. The only error is ErrTooCostly.
+func (p *Policy) Matches(m *Message) (bool, error) {
 	if len(p.alternatives) == 0 {
-		return true
+		return true, nil
 	}
-	members, valid := m.members(p.scope)
-	if !valid {
-		return false
-	}
-	for _, root := range p.alternatives {
-		if root.matchesObject(members) {
-			return true
+	if m.budget.limit == 0 {
+		m.budget.limit = maxSteps + maxStepsPerByte*len(m.Body)
+		for _, a := range m.Attributes {
+			m.budget.limit += maxStepsPerByte * len(a.Value)
 		}
 	}
-	return false
+	o, valid := m.members(p.scope)
+	matched := valid && slices.ContainsFunc(p.alternatives, func(root *key) bool { return root.matchesObject(&m.budget, o) })
+	if m.budget.exhausted() {
+		return false, ErrTooCostly
+	}
+	return matched, nil
 }
 
 // members returns the attributes or the body as the members of an object, and false if the
 // message has nothing to filter in that scope.
-func (m *Message) members(scope Scope) ([]value, bool) {
+func (m *Message) members(scope Scope) (members, bool) {
 	cache := &m.parsed[scope]
 	switch {
 	case cache.done:
 	case scope == Body:
 		body, err := parse(m.Body)
-		cache.members, cache.valid = body.items, err == nil && body.kind == object
+		if cache.valid = err == nil && body.kind == object; cache.valid {
+			cache.members = cache.members.with(body.items).sorted()
+		}
 	default:
-		cache.members, cache.valid = make([]value, 0, len(m.Attributes)), len(m.Attributes) > 0
+		values := make([]value, 0, len(m.Attributes))
 		for _, a := range m.Attributes {
 			if v, ok := a.parse(); ok {
 				v.name = a.Name
-				cache.members = append(cache.members, v)
+				values = append(values, v)
 			}
 		}
+		cache.members, cache.valid = cache.members.with(values).sorted(), len(m.Attributes) > 0
 	}
 	cache.done = true
 	return cache.members, cache.valid
@@ -83,76 +93,125 @@ func (a Attribute) parse() (value, bool) {
 }
 
 // matchesObject reports whether an object satisfies every key below k.
-func (k *key) matchesObject(members []value) bool {
+func (k *key) matchesObject(b *budget, o members) bool {
+	if b.exhausted() {
+		return false
+	}
 	for _, child := range k.children {
 		for i := range child.conditions {
-			if !child.conditions[i].matches(members, child.name) {
+			if !child.conditions[i].matches(b, o.scalars(b, child.name)) {
 				return false
 			}
 		}
-		if len(child.children) > 0 && !child.matchesNested(members) {
+		if len(child.children) > 0 && !child.matchesAny(b, o.nested(b, child.name)) {
 			return false
 		}
 	}
 	return true
 }
 
-// matchesNested reports whether one of the objects that members has under k's name satisfies the
-// keys below k. A missing object counts as an empty one.
-func (k *key) matchesNested(members []value) bool {
-	var merged []value
-	inArray := false
-	for i := range members {
-		m := &members[i]
-		rest, ok := strings.CutPrefix(m.name, k.name)
-		switch {
-		case !ok:
-		case strings.HasPrefix(rest, "."):
-			merged = append(merged, *m)
-			merged[len(merged)-1].name = rest[1:]
-		case rest != "":
-		case m.kind == object && merged == nil:
-			// The capacity is cut so that a later append copies the cached members.
-			merged = slices.Clip(m.items)
-		case m.kind == object:
-			merged = append(merged, m.items...)
-		case m.kind == array:
-			matched := m.anyItem(func(item *value) bool {
-				inArray = inArray || item.kind == object
-				return item.kind == object && k.matchesObject(item.items)
-			})
-			if matched {
+// matches reports whether a list, which may be nil, satisfies the condition.
+func (c *condition) matches(b *budget, list *scalarList) bool {
+	if list == nil || c.absent && !list.present {
+		return c.absent
+	}
+	if list.tests += c.values; list.tests > fewTests && len(list.items) > fewScalars {
+		if list.index == nil {
+			list.index = newIndex(b, list.items)
+		}
+		return list.index.anyAccepted(b, c, func(int) bool { return true })
+	}
+	for i := range c.tests {
+		for _, item := range list.items {
+			if c.tests[i].run(b, item.value) {
 				return true
 			}
 		}
 	}
-	return (len(merged) > 0 || !inArray) && k.matchesObject(merged)
-}
-
-// matches reports whether the members of the given name satisfy the condition.
-func (c *condition) matches(members []value, name string) bool {
-	present := false
-	for i := range members {
-		matched := members[i].name == name && members[i].anyItem(func(item *value) bool {
-			present = present || item.isScalar() && item.kind != null
-			return item.isScalar() && c.accepts(item)
-		})
-		if matched {
-			return true
-		}
-	}
-	return c.absent && !present
-}
-
-// anyItem reports whether f accepts v or, if v is an array, one of its items at any depth.
-func (v *value) anyItem(f func(*value) bool) bool {
-	if v.kind != array {
-		return f(v)
-	}
-	for i := range v.items {
-		if v.items[i].anyItem(f) {
-			return true
-		}
-	}
 	return false
+}
+
+// matchesAny reports whether one object of a list satisfies every key below k.
+func (k *key) matchesAny(b *budget, list *objectList) bool {
+	if len(list.items) == 1 {
+		return k.matchesObject(b, list.items[0])
+	}
+	best := candidates{count: math.MaxInt}
+	if list.tests += k.tests; list.tests > fewTests {
+		list.narrow(b, k, list.columns(b), &best)
+	}
+	switch {
+	case best.count == 0:
+		return false
+	case best.condition == nil:
+		return slices.ContainsFunc(list.items, func(o members) bool { return k.matchesObject(b, o) })
+	}
+	try := func(i int) bool {
+		fresh := list.tried[i] != list.tests
+		list.tried[i] = list.tests
+		return b.spend(1, 0) && fresh && k.matchesObject(b, list.items[i])
+	}
+	return best.condition.absent && slices.ContainsFunc(best.column.lacking, try) || best.column.index.anyAccepted(b, best.condition, try)
+}
+
+// candidates are the objects of a list that satisfy one condition. There are at most count.
+type candidates struct {
+	condition *condition
+	column    *column
+	count     int
+}
+
+// columns returns the list's root column.
+func (l *objectList) columns(b *budget) *column {
+	if l.root == nil {
+		l.root, l.tried = new(column), make([]int, len(l.items))
+		for i, o := range l.items {
+			b.spend(len(o), 0)
+			for _, m := range o {
+				l.root.unsplit = append(l.root.unsplit, ownedMember{m.name, owned{m.value, i}})
+			}
+		}
+	}
+	return l.root
+}
+
+// narrow replaces best if a condition below k has fewer candidates. at is k's column, or nil.
+func (l *objectList) narrow(b *budget, k *key, at *column, best *candidates) {
+	for _, child := range k.children {
+		if best.count == 0 || !b.spend(1, 0) {
+			return
+		}
+		below := at.child(b, child.name)
+		for i := range child.conditions {
+			if n := l.estimate(b, &child.conditions[i], below); n < best.count {
+				*best = candidates{&child.conditions[i], below, n}
+			}
+		}
+		l.narrow(b, child, below, best)
+	}
+}
+
+// estimate prepares a column for a condition, and returns an upper bound on the objects that satisfy
+// it. It returns math.MaxInt if most objects do because they lack the path.
+func (l *objectList) estimate(b *budget, c *condition, at *column) int {
+	switch {
+	case c.absent && (at == nil || len(at.scalars) < len(l.items)/2):
+		return math.MaxInt
+	case at == nil:
+		return 0
+	case at.index == nil:
+		at.index = newIndex(b, at.scalars)
+	}
+	if !c.absent {
+		return at.index.estimate(b, c)
+	}
+	if at.lacking == nil {
+		at.lacking = []int{}
+		for i, o := range l.items {
+			if o.lacks(b, at.path) {
+				at.lacking = append(at.lacking, i)
+			}
+		}
+	}
+	return len(at.lacking) + at.index.estimate(b, c)
 }

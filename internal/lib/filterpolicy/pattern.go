@@ -1,23 +1,51 @@
 package filterpolicy
 
-import "strings"
+import (
+	"math"
+	"strings"
+)
 
 // compilePattern compiles one of the operators that apply to strings.
 func compilePattern(operator string, operand *value) (test, error) {
 	if operand.kind != text {
-		return nil, invalid("%s match pattern must be a string", operator)
+		return test{}, invalid("%s match pattern must be a string", operator)
 	}
 	matches, pattern := strings.EqualFold, operand.text
+	var r region
 	switch operator {
 	case "prefix":
-		matches = strings.HasPrefix
+		matches, r = strings.HasPrefix, byValue.extending(pattern)
 	case "suffix":
-		matches = strings.HasSuffix
+		matches, r = strings.HasSuffix, bySuffix.extending(pattern)
 	case "wildcard":
-		parts, err := splitWildcard(pattern)
-		return func(v *value) bool { return v.kind == text && matchesWildcard(v.text, parts) }, err
+		return compileWildcard(pattern)
+	default:
+		r = byFolding.between(operand.scalar(), operand.scalar())
 	}
-	return func(v *value) bool { return v.kind == text && matches(v.text, pattern) }, nil
+	return test{
+		accepts: func(v *value) bool { return v.kind == text && matches(v.text, pattern) },
+		regions: []region{r}, tight: true, reads: len(pattern),
+	}, nil
+}
+
+func compileWildcard(pattern string) (test, error) {
+	parts, err := splitWildcard(pattern)
+	if err != nil {
+		return test{}, err
+	}
+	t := test{accepts: func(v *value) bool { return v.kind == text && matchesWildcard(v.text, parts) }, reads: len(pattern)}
+	prefix, suffix := parts[0], parts[len(parts)-1]
+	if prefix != "" || suffix == "" {
+		t.regions = append(t.regions, byValue.extending(prefix))
+	}
+	if suffix != "" {
+		t.regions = append(t.regions, bySuffix.extending(suffix))
+	}
+	t.tight = len(parts) == 2 && len(t.regions) == 1
+	if len(parts) > 2 {
+		t.reads = math.MaxInt
+	}
+	return t, nil
 }
 
 // splitWildcard returns the literal texts around a pattern's stars. A backslash escapes a star

@@ -29,6 +29,8 @@ type key struct {
 	name       string
 	conditions []condition
 	children   []*key
+	// tests is the number of values in the conditions of all descendants.
+	tests int
 }
 
 // alternative is one choice of a branch from every "$or".
@@ -188,6 +190,7 @@ func (a alternative) tree() *key {
 	for _, l := range a.leaves {
 		at := root
 		for _, name := range l.path {
+			at.tests += l.condition.values
 			i := slices.IndexFunc(at.children, func(k *key) bool { return k.name == name })
 			if i < 0 {
 				i, at.children = len(at.children), append(at.children, &key{name: name})

@@ -61,20 +61,28 @@ var bodyCases = []struct {
 	{`{"$or":[{"prefix":"a"},{"prefix":"b"}]}`, []string{`{"$or":"ax"}`}, []string{`{"prefix":"a"}`}},
 }
 
-func mustCompile(t *testing.T, policy string, scope Scope) *Policy {
-	t.Helper()
+func mustCompile(tb testing.TB, policy string, scope Scope) *Policy {
+	tb.Helper()
 	p, err := Compile([]byte(policy), scope)
 	if err != nil {
-		t.Fatalf("%s: %v", policy, err)
+		tb.Fatalf("%s: %v", policy, err)
 	}
 	return p
+}
+
+func matches(t *testing.T, p *Policy, m *Message) bool {
+	matched, err := p.Matches(m)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return matched
 }
 
 func TestBodies(t *testing.T) {
 	for _, c := range bodyCases {
 		p := mustCompile(t, c.policy, Body)
 		for i, body := range slices.Concat(c.yes, c.no) {
-			if got := p.Matches(&Message{Body: []byte(body)}); got != (i < len(c.yes)) {
+			if got := matches(t, p, &Message{Body: []byte(body)}); got != (i < len(c.yes)) {
 				t.Errorf("%s on %s: %v", c.policy, body, got)
 			}
 		}
@@ -98,21 +106,21 @@ func TestAttributes(t *testing.T) {
 		`{"one":[7]}`: true, `{"broken":["x"]}`: false, `{"bin":["x"]}`: false, `{"bin":[{"exists":true}]}`: false,
 		`{"a.b":["x"]}`: true, `{"body":[1]}`: false, `{"body":[{"exists":false}]}`: true, `{"nan":[{"anything-but":1}]}`: false,
 	} {
-		if got := mustCompile(t, policy, Attributes).Matches(m); got != want {
+		if got := matches(t, mustCompile(t, policy, Attributes), m); got != want {
 			t.Errorf("%s: %v", policy, got)
 		}
 	}
-	if !mustCompile(t, `{"body":[1]}`, Body).Matches(m) {
+	if !matches(t, mustCompile(t, `{"body":[1]}`, Body), m) {
 		t.Error("the parsed attributes were taken for the body")
 	}
-	if mustCompile(t, `{"a":[{"exists":false}]}`, Attributes).Matches(&Message{}) {
+	if matches(t, mustCompile(t, `{"a":[{"exists":false}]}`, Attributes), &Message{}) {
 		t.Error("a message without attributes matches")
 	}
 }
 
 func TestMessageIsParsedOnce(t *testing.T) {
 	p, m := mustCompile(t, `{"a":{"b":[{"prefix":"x"}]}}`, Body), &Message{Body: []byte(`{"a":{"b":["y","xy"]}}`)}
-	if n := testing.AllocsPerRun(10, func() { p.Matches(m) }); n != 0 {
+	if n := testing.AllocsPerRun(10, func() { matches(t, p, m) }); n != 0 {
 		t.Errorf("%v allocations for a further policy", n)
 	}
 }
@@ -180,7 +188,7 @@ func FuzzPolicy(f *testing.F) {
 				t.Fatal("a policy that is not JSON compiles")
 			}
 			m := &Message{Body: body, Attributes: []Attribute{{"a", "String.Array", string(body)}, {"b", "Number", string(body)}}}
-			if first := p.Matches(m); first != p.Matches(m) {
+			if first := matches(t, p, m); first != matches(t, p, m) {
 				t.Fatal("the second result differs")
 			}
 		}
