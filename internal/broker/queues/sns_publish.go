@@ -3,6 +3,7 @@ package queues
 import (
 	"crypto/sha256"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"strconv"
 	"strings"
@@ -178,9 +179,26 @@ func (x *Queues) publishForms(forms []Envelope, c shard.Conditions, client shard
 		}
 		x.Publish(&Publish{
 			Batch: batch, Targets: forms[i].Queues, Info: BatchInfo{Bytes: int64(len(forms[i].Record.Value))},
-			Conditions: c, Schemas: shard.CurrentSchemas, Client: client, Done: func(p *Publish) { answered(p.Err) },
+			Conditions: c, Schemas: shard.CurrentSchemas, Client: client, Done: func(p *Publish) { answered(p.namedError()) },
 		})
 	}
+}
+
+// namedError returns p.Err with the name of the queue that caused it. A refusal by a queue's settings
+// has the name already, and one by this node concerns no particular queue.
+func (p *Publish) namedError() error {
+	if e, ok := errors.AsType[*shard.TargetError](p.Err); ok {
+		for _, q := range p.Targets {
+			if q.ID() == e.Target {
+				return q.deliveryError(p.Err)
+			}
+		}
+	}
+	return p.Err
+}
+
+func (q *Queue) deliveryError(err error) error {
+	return fmt.Errorf("delivery to the subscribed queue %q failed: %w", q.Name(), err)
 }
 
 // deduplicationKey returns the key by which queues recognize a repeated message of a FIFO topic. It

@@ -24,7 +24,7 @@ func (s *Shard) applyAppend(e *replica.Entry, payload []byte, end int) error {
 	if targets.len() == 0 {
 		s.locals.nextAppend()
 	}
-	s.locals.checkTargets(targets.len())
+	s.locals.checkTargets(targets)
 	var local *appendProposal
 	for i := range targets.len() {
 		a := appender{s: s, e: e, target: targets.at(i), info: info, answers: i == 0, local: local}
@@ -115,6 +115,9 @@ func (a *appender) appendOne(h *record.Header, batch []byte) {
 	if a.answers {
 		local = a.s.locals.nextAppend()
 		a.local = local
+	}
+	if a.local != nil {
+		a.local.current = a.target.Partition
 	}
 	p := a.part
 	if p == nil {

@@ -131,12 +131,12 @@ func (l *Locals) setLocal(p *sequencedCommand, r refusal) {
 
 // checkTargets marks a forwarded publish as refused if fewer targets were logged than
 // requested. Only the leader knows the reason.
-func (l *Locals) checkTargets(targets int) {
+func (l *Locals) checkTargets(targets targetList) {
 	if l.result != nil {
-		l.result.targets = targets
+		l.result.targets = append(l.result.targets[:0], targets...)
 	}
-	if p, ok := l.local.(*appendProposal); ok && targets < len(p.targets) {
-		p.refused = true
+	if p, ok := l.local.(*appendProposal); ok {
+		p.noteLogged(targets)
 	}
 }
 

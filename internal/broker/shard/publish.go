@@ -14,6 +14,16 @@ import (
 // ErrRejected reports that a queue is full and refuses publishes.
 var ErrRejected = errors.New("a queue is full")
 
+// TargetError says which target a Publication has failed for. If several have, or their whole shard,
+// it is the first of them. Its text is that of Err.
+type TargetError struct {
+	Target record.PartitionID
+	Err    error
+}
+
+func (e *TargetError) Error() string { return e.Err.Error() }
+func (e *TargetError) Unwrap() error { return e.Err }
+
 // Publication is a request to append one batch to one or more partitions of one shard: Reset
 // it, Add the partitions, and Publish it. It may be reused once the publisher has been
 // answered.
@@ -58,7 +68,7 @@ func (a *Publication) Add(p *Partition, priority uint8) error {
 // Answer returns the first target's result, after a successful publish.
 func (a *Publication) Answer() Answer { return a.proposal.result }
 
-// Publisher receives a Publication's outcome, on the shard's loop.
+// Publisher receives a Publication's outcome, on the shard's loop. Errors are of type *TargetError.
 type Publisher interface {
 	// Fail reports that a partition did not accept the batch. Finish follows.
 	Fail(err error)
@@ -94,6 +104,8 @@ type publishState struct {
 	// targets.
 	refusedBy []Gate
 	refused   bool
+	// firstRefused is the first such target, and current is the one whose result is being recorded.
+	firstRefused, current record.PartitionID
 	// hadUndefined is copied from the Publication.
 	hadUndefined bool
 }
@@ -147,8 +159,10 @@ func (n *Node) lacksDedupKeys(c *Conditions) bool {
 // finishPublish tells the publisher that the batch is committed or has failed.
 func (p *appendProposal) finishPublish(err error) {
 	p.notifyGates(err)
-	if err == nil && p.refused {
-		err = ErrRejected
+	if err != nil {
+		err = &TargetError{p.partition.id, err}
+	} else if p.refused {
+		err = &TargetError{p.firstRefused, ErrRejected}
 	}
 	p.batch, p.next = nil, nil
 	p.publisher.Finish(err)
@@ -170,7 +184,7 @@ var errUndefined = fmt.Errorf("%w: a queue is still being created", replica.ErrB
 // failPublish records a target's error. A deleted queue counts as success.
 func (p *appendProposal) failPublish(err error) {
 	if !errors.Is(err, topic.ErrUnknownPartition) {
-		p.publisher.Fail(err)
+		p.publisher.Fail(&TargetError{p.current, err})
 	}
 }
 
@@ -191,7 +205,9 @@ func (p *appendProposal) selectTargets(s *Shard) []Target {
 			p.records = int64(h.LastOffsetDelta) + 1
 		}
 		if part.gate.Refuses(p.records, p.info.Bytes) && !p.isRetry(s, part.id) {
-			p.refused = true
+			if !p.refused {
+				p.refused, p.firstRefused = true, part.id
+			}
 			p.refusedBy = append(p.refusedBy, part.gate)
 			if len(kept) == len(p.targets) {
 				kept = slices.Clone(kept)
@@ -204,6 +220,19 @@ func (p *appendProposal) selectTargets(s *Shard) []Target {
 		p.countedBy = append(p.countedBy, part.gate)
 	}
 	return kept
+}
+
+// noteLogged marks the batch as refused if the leader has logged only some of its targets. They keep
+// their order.
+func (p *appendProposal) noteLogged(logged targetList) {
+	if logged.len() >= len(p.targets) {
+		return
+	}
+	i := 0
+	for i < logged.len() && logged.at(i).Partition == p.targets[i].Partition {
+		i++
+	}
+	p.refused, p.firstRefused = true, p.targets[i].Partition
 }
 
 // isRetry reports whether a batch with a deduplication key or an idempotent producer is already

@@ -21,9 +21,9 @@ type remoteResult struct {
 	kind Kind
 	// proposal stands in for the sender's, and is nil if the command was refused.
 	proposal replica.Proposal
-	// targets is the number of an append's logged targets, which excludes full queues. missing
+	// targets are an append's logged targets, which exclude full queues. missing
 	// lists the logged targets that the shard does not have.
-	targets int
+	targets targetList
 	missing []record.PartitionID
 }
 
@@ -42,7 +42,7 @@ func (s *Shard) encodeResult(r *remoteResult) []byte {
 	dst := []byte{byte(r.from.refusal)}
 	switch p := r.proposal.(type) {
 	case *appendProposal:
-		dst = codec.AppendUvarint(dst, uint(r.targets))
+		dst = codec.AppendBytes(dst, r.targets)
 		dst = AppendList(dst, r.missing, codec.AppendUvarint[record.PartitionID])
 		return s.appendResult(dst, partResult{KindAppend, p.owner, p.owner.Err})
 	case *Command:
@@ -62,7 +62,7 @@ func (s *Shard) decodeResult(p *sequencedCommand, encoded []byte) error {
 	}
 	switch local := p.local.(type) {
 	case *appendProposal:
-		targets := int(r.Uvarint(MaxTargets))
+		targets := targetList(r.Bytes(MaxTargets * TargetSize))
 		missing := ReadList(&r, func(r *codec.Reader) record.PartitionID { return record.PartitionID(r.Uvarint(math.MaxUint64)) })
 		result := s.readResult(&r)
 		if a, ok := result.result.(*Append); ok {
@@ -81,16 +81,21 @@ func (s *Shard) decodeResult(p *sequencedCommand, encoded []byte) error {
 }
 
 // judge gives an append the outcome that applying it on this node would have given it.
-func (p *appendProposal) judge(got *Append, err error, targets int, missing []record.PartitionID) {
-	p.refused = targets < len(p.targets)
+func (p *appendProposal) judge(got *Append, err error, targets targetList, missing []record.PartitionID) {
+	p.refused = false
+	p.noteLogged(targets)
 	for _, id := range missing {
 		// A missing queue was deleted only if it was defined before the batch was sent, or if the
 		// catalog has deleted it since.
 		if p.hadUndefined && p.partition.shard.node.PartitionByID(id) != nil && !fault.On(fault.MissingIsDeleted) {
+			p.current = id
 			p.fail(errUndefined)
 		}
 	}
 	if err != nil {
+		if targets.len() > 0 {
+			p.current = targets.at(0).Partition
+		}
 		p.fail(err)
 		return
 	}

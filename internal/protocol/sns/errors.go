@@ -62,8 +62,8 @@ var brokerErrors = [...]struct {
 	{broker.ErrInvalidTimestamp, errParameter},
 	{broker.ErrUpgradeUnfinished, errState},
 	{broker.ErrResting, errState},
+	{broker.ErrNoMoreIDs, errState},
 	{broker.ErrMirrored, errState},
-	{broker.ErrRejected, errThrottled.Say("A queue that subscribes to the topic is full. Retry when its consumers have caught up, or raise its maximum length.")},
 	{broker.ErrBusy, errThrottled},
 	{broker.ErrDiskFull, errThrottled},
 	{broker.ErrNoRoom, errThrottled},
@@ -87,6 +87,9 @@ func ofBroker(err error) error {
 	}
 	if e, ok := errors.AsType[*metadata.ParameterError](err); ok {
 		return invalid("%s Reason: %s", e.Parameter, e)
+	}
+	if errors.Is(err, broker.ErrRejected) {
+		return errThrottled.Say("%s. Retry when its consumers have caught up, or raise its maximum length.", err)
 	}
 	for _, x := range brokerErrors {
 		switch {
