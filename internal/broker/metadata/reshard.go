@@ -22,7 +22,9 @@ func (x *Metadata) Reshard(client shard.Client, cmd *topic.Reshard, done func(*s
 		}
 		done(results[0].Topic, err)
 	})
-	r.change(0, func(*topic.Catalog) (topic.CatalogCommand, error) { return cmd, nil })
+	r.change(0, func(c *topic.Catalog) (topic.CatalogCommand, error) {
+		return cmd, x.machine.checkFIFOSources(c.ByUUID(cmd.UUID))
+	})
 }
 
 // NextKinesisShard calls done with a topic's topic.Lineage.Next, including logged reshards that

@@ -245,7 +245,7 @@ type GrowTopic struct {
 
 // CreatePartitions adds partitions to topics. It answers when the shards have
 // them. ErrUnknownTopic, ErrInvalidPartitions if the total is not larger than
-// the present one or the PartitionGuard refuses, ErrPolicy.
+// the present one, the PartitionGuard refuses or the topic subscribes to a FIFO topic, ErrPolicy.
 func (x *Metadata) CreatePartitions(client shard.Client, topics []GrowTopic, validateOnly bool, done func([]TopicResult)) {
 	r := x.newRequest(client, len(topics), validateOnly, done)
 	for i, g := range topics {
@@ -264,7 +264,7 @@ func (x *Metadata) CreatePartitions(client shard.Client, topics []GrowTopic, val
 			if err != nil {
 				return nil, err
 			}
-			return &topic.CreatePartitions{UUID: t.UUID, Count: g.Partitions}, nil
+			return &topic.CreatePartitions{UUID: t.UUID, Count: g.Partitions}, x.machine.checkFIFOSources(t)
 		})
 	}
 }

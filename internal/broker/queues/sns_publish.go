@@ -105,7 +105,7 @@ type sequencer struct {
 // so a retry reaches just the others. n is not retained.
 //
 // Notify blocks as Publish does with shard.CurrentSchemas, and done must not call it. Errors: those
-// of Check and Publish.Err, ErrUnknownExchange.
+// of Check and Publish.Err, ErrUnknownExchange, ErrResharded.
 func (x *Queues) Notify(topic *route.Exchange, n *Notification, done func(Notified, error)) {
 	routes, err := x.routeNotification(topic, n)
 	var id string
@@ -126,12 +126,12 @@ func (x *Queues) Notify(topic *route.Exchange, n *Notification, done func(Notifi
 	}
 	now := x.node.Clock.Now()
 	e := sqsmessage.Envelope{Region: n.Region, MessageID: id, Subject: n.Subject, Time: now.UnixMilli()}
-	var conditions shard.Conditions
+	var dedupKey [16]byte
 	if topic.FIFO {
 		if m.Deduplication == nil {
 			m.Deduplication = sqsmessage.ContentID(m.Body)
 		}
-		conditions.DedupKey = deduplicationKey(topic, &m)
+		dedupKey = deduplicationKey(topic, &m)
 		s := &x.sequencers[topic.ID%topicSequencers]
 		s.Lock()
 		defer s.Unlock()
@@ -144,11 +144,21 @@ func (x *Queues) Notify(topic *route.Exchange, n *Notification, done func(Notifi
 	if len(raw) > 0 {
 		envelopes = append(envelopes, Envelope{Record: m.Record(e.Time), Queues: raw})
 	}
+	key := m.Group
+	if key == nil {
+		key = []byte(id) // random, so that messages without a group spread
+	}
+	parts, err := x.placeForms(topic, envelopes, key)
+	if err != nil {
+		done(Notified{}, err)
+		return
+	}
 	done = x.NotifyCounts.counting(len(routes.Queues), done)
-	x.publishForms(envelopes, conditions, n.Client, Notified{MessageID: id, SequenceNumber: e.SequenceNumber}, done)
+	x.publishParts(parts, dedupKey, n.Client, Notified{MessageID: id, SequenceNumber: e.SequenceNumber}, done)
 }
 
-// routeNotification checks a notification and returns its candidate queues.
+// routeNotification checks a notification and returns its candidate queues. In a target of several
+// partitions, the candidate is an arbitrary one; see placeForms.
 func (x *Queues) routeNotification(topic *route.Exchange, n *Notification) (Routes, error) {
 	if err := n.Check(topic); err != nil {
 		return Routes{}, err
@@ -164,21 +174,22 @@ func (x *Queues) routeNotification(topic *route.Exchange, n *Notification) (Rout
 	return routes, err
 }
 
-// publishForms publishes each form of a message to its queues, and passes done the result when all
-// have answered.
-func (x *Queues) publishForms(forms []Envelope, c shard.Conditions, client shard.Client, result Notified, done func(Notified, error)) {
-	for i := range forms {
-		result.Queues += len(forms[i].Queues)
+// publishParts publishes the parts of a message, and passes done the result when all have answered.
+func (x *Queues) publishParts(parts []notifyPart, dedupKey [16]byte, client shard.Client, result Notified, done func(Notified, error)) {
+	for i := range parts {
+		result.Queues += len(parts[i].queues)
 	}
-	answered := shard.Gather(len(forms), func(err error) { done(result, err) })
-	for i := range forms {
-		batch, err := batchOf(forms[i].Record)
+	answered := shard.Gather(len(parts), func(err error) { done(result, err) })
+	for i := range parts {
+		r, c := &parts[i].form.Record, parts[i].fence
+		c.DedupKey = dedupKey
+		batch, err := batchOf(*r)
 		if err != nil {
 			answered(err)
 			continue
 		}
 		x.Publish(&Publish{
-			Batch: batch, Targets: forms[i].Queues, Info: BatchInfo{Bytes: int64(len(forms[i].Record.Value))},
+			Batch: batch, Targets: parts[i].queues, Info: BatchInfo{Bytes: int64(len(r.Value))},
 			Conditions: c, Schemas: shard.CurrentSchemas, Client: client, Done: func(p *Publish) { answered(p.namedError()) },
 		})
 	}

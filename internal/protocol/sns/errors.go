@@ -69,6 +69,7 @@ var brokerErrors = [...]struct {
 	{broker.ErrNoRoom, errThrottled},
 	{broker.ErrMemoryLow, errThrottled},
 	{broker.ErrUnknownQueue, aws.ErrUnavailable}, // deleted during a publish; a retry no longer routes to it
+	{broker.ErrResharded, aws.ErrUnavailable},
 	{broker.ErrPromoting, aws.ErrUnavailable},
 	{broker.ErrNotLeader, aws.ErrUnavailable},
 	{broker.ErrUnknownFate, aws.ErrUnavailable},

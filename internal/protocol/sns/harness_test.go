@@ -13,6 +13,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/protocol/aws"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/testkit/brokertest"
@@ -135,7 +136,11 @@ func (c *client) subscribe(topic, queue string, attributes ...string) string {
 // bodies returns the bodies in a queue's log.
 func (c *client) bodies(queue string) []string {
 	c.t.Helper()
-	p := c.broker.Queue("", queue).Partition()
+	return c.bodiesIn(c.broker.Queue("", queue).Partition())
+}
+
+func (c *client) bodiesIn(p *shard.Partition) []string {
+	c.t.Helper()
 	c.await(func(done func(error)) { c.broker.ReadBarrier(p.Shard(), done) })
 	log, err := p.Log()
 	if err != nil {

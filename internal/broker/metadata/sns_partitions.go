@@ -1,0 +1,36 @@
+package metadata
+
+import (
+	"fmt"
+
+	"github.com/polylog-mq/polylog/internal/state/route"
+	"github.com/polylog-mq/polylog/internal/state/topic"
+)
+
+// Each partition knows only its own deduplication keys, so the subscribers of an SNS FIFO topic must
+// have one partition. These checks run on the group's loop before a command is proposed. What they miss,
+// such as concurrent requests or a route through another exchange, is refused by Queues.Notify.
+
+// checkFIFOTarget refuses to bind a topic of several partitions to a FIFO topic. source may be nil.
+func checkFIFOTarget(source *Exchange, to *topic.Topic) error {
+	if source == nil || !source.FIFO || len(to.Partitions) == 1 {
+		return nil
+	}
+	return refusedParameter("Endpoint", route.ErrInvalidArgument,
+		"%q has several partitions, across which the FIFO topic %q cannot deduplicate; use one partition or a standard topic", to.Name, source.Name)
+}
+
+// checkFIFOSources refuses to add partitions to a subscriber of a FIFO topic. t may be nil.
+func (m *machine) checkFIFOSources(t *topic.Topic) error {
+	if t == nil {
+		return nil
+	}
+	bindings := m.routes.BindingsTo(route.Dest{Topic: t.ID})
+	for b := range bindings.All() {
+		if source := m.routes.Snapshot().ExchangeByID(b.Source); source != nil && source.FIFO {
+			return fmt.Errorf("%w: %q subscribes to the SNS FIFO topic %q, which cannot deduplicate across partitions or shards; unsubscribe it first",
+				topic.ErrInvalidPartitions, t.Name, source.Name)
+		}
+	}
+	return nil
+}
