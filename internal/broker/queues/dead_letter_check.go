@@ -40,12 +40,20 @@ func checkLetter(r *record.Record, targets []*Queue) (*checkedLetter, error) {
 	return &checkedLetter{batch, int64(len(r.Value)), targets}, nil
 }
 
+// costlyDelay is refusedDelay for a dead letter that is too costly to filter: each attempt occupies the
+// shard's loop.
+const costlyDelay = time.Minute
+
 // holdRefused pauses the transfers of a queue whose oldest dead letter was refused.
 func (d *dispatcher) holdRefused(offset record.Offset, refusal error) {
 	if !d.refusalLogged {
 		d.q.log.Warn("a dead letter stays in its queue", "tenant", d.queue.Tenant(), "queue", d.queue.Name(), "offset", offset, "reason", refusal)
 	}
 	d.transferring, d.refusalLogged = true, true
+	if _, costly := errors.AsType[costlyError](refusal); costly {
+		d.retryTransfer(costlyDelay)
+		return
+	}
 	d.retryTransfer(refusedDelay)
 }
 
