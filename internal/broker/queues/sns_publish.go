@@ -3,6 +3,7 @@ package queues
 import (
 	"crypto/sha256"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"strconv"
 	"strings"
@@ -104,7 +105,7 @@ type sequencer struct {
 // so a retry reaches just the others. n is not retained.
 //
 // Notify blocks as Publish does with shard.CurrentSchemas, and done must not call it. Errors: those
-// of Check and Publish.Err, ErrUnknownExchange.
+// of Check and Publish.Err, ErrUnknownExchange, ErrResharded.
 func (x *Queues) Notify(topic *route.Exchange, n *Notification, done func(Notified, error)) {
 	routes, err := x.routeNotification(topic, n)
 	var id string
@@ -118,16 +119,19 @@ func (x *Queues) Notify(topic *route.Exchange, n *Notification, done func(Notifi
 	m, raw := n.Message, routes.Queues
 	var envelopes []Envelope
 	if routes.Selection != nil {
-		raw, envelopes = routes.Selection.match(m.Attributes, m.Body)
+		if raw, envelopes, err = routes.Selection.match(m.Attributes, m.Body, n.Client); err != nil {
+			done(Notified{}, err)
+			return
+		}
 	}
 	now := x.node.Clock.Now()
 	e := sqsmessage.Envelope{Region: n.Region, MessageID: id, Subject: n.Subject, Time: now.UnixMilli()}
-	var conditions shard.Conditions
+	var dedupKey [16]byte
 	if topic.FIFO {
 		if m.Deduplication == nil {
 			m.Deduplication = sqsmessage.ContentID(m.Body)
 		}
-		conditions.DedupKey = deduplicationKey(topic, &m)
+		dedupKey = deduplicationKey(topic, &m)
 		s := &x.sequencers[topic.ID%topicSequencers]
 		s.Lock()
 		defer s.Unlock()
@@ -140,11 +144,21 @@ func (x *Queues) Notify(topic *route.Exchange, n *Notification, done func(Notifi
 	if len(raw) > 0 {
 		envelopes = append(envelopes, Envelope{Record: m.Record(e.Time), Queues: raw})
 	}
+	key := m.Group
+	if key == nil {
+		key = []byte(id) // random, so that messages without a group spread
+	}
+	parts, err := x.placeForms(topic, envelopes, key)
+	if err != nil {
+		done(Notified{}, err)
+		return
+	}
 	done = x.NotifyCounts.counting(len(routes.Queues), done)
-	x.publishForms(envelopes, conditions, n.Client, Notified{MessageID: id, SequenceNumber: e.SequenceNumber}, done)
+	x.publishParts(parts, dedupKey, n.Client, Notified{MessageID: id, SequenceNumber: e.SequenceNumber}, done)
 }
 
-// routeNotification checks a notification and returns its candidate queues.
+// routeNotification checks a notification and returns its candidate queues. In a target of several
+// partitions, the candidate is an arbitrary one; see placeForms.
 func (x *Queues) routeNotification(topic *route.Exchange, n *Notification) (Routes, error) {
 	if err := n.Check(topic); err != nil {
 		return Routes{}, err
@@ -160,24 +174,42 @@ func (x *Queues) routeNotification(topic *route.Exchange, n *Notification) (Rout
 	return routes, err
 }
 
-// publishForms publishes each form of a message to its queues, and passes done the result when all
-// have answered.
-func (x *Queues) publishForms(forms []Envelope, c shard.Conditions, client shard.Client, result Notified, done func(Notified, error)) {
-	for i := range forms {
-		result.Queues += len(forms[i].Queues)
+// publishParts publishes the parts of a message, and passes done the result when all have answered.
+func (x *Queues) publishParts(parts []notifyPart, dedupKey [16]byte, client shard.Client, result Notified, done func(Notified, error)) {
+	for i := range parts {
+		result.Queues += len(parts[i].queues)
 	}
-	answered := shard.Gather(len(forms), func(err error) { done(result, err) })
-	for i := range forms {
-		batch, err := batchOf(forms[i].Record)
+	answered := shard.Gather(len(parts), func(err error) { done(result, err) })
+	for i := range parts {
+		r, c := &parts[i].form.Record, parts[i].fence
+		c.DedupKey = dedupKey
+		batch, err := batchOf(*r)
 		if err != nil {
 			answered(err)
 			continue
 		}
 		x.Publish(&Publish{
-			Batch: batch, Targets: forms[i].Queues, Info: BatchInfo{Bytes: int64(len(forms[i].Record.Value))},
-			Conditions: c, Schemas: shard.CurrentSchemas, Client: client, Done: func(p *Publish) { answered(p.Err) },
+			Batch: batch, Targets: parts[i].queues, Info: BatchInfo{Bytes: int64(len(r.Value))},
+			Conditions: c, Schemas: shard.CurrentSchemas, Client: client, Done: func(p *Publish) { answered(p.namedError()) },
 		})
 	}
+}
+
+// namedError returns p.Err with the name of the queue that caused it. A refusal by a queue's settings
+// has the name already, and one by this node concerns no particular queue.
+func (p *Publish) namedError() error {
+	if e, ok := errors.AsType[*shard.TargetError](p.Err); ok {
+		for _, q := range p.Targets {
+			if q.ID() == e.Target {
+				return q.deliveryError(p.Err)
+			}
+		}
+	}
+	return p.Err
+}
+
+func (q *Queue) deliveryError(err error) error {
+	return fmt.Errorf("delivery to the subscribed queue %q failed: %w", q.Name(), err)
 }
 
 // deduplicationKey returns the key by which queues recognize a repeated message of a FIFO topic. It
