@@ -467,7 +467,7 @@ func (m *machine) bind(client shard.Client, cmd route.Command, x *Binding, by ui
 		if t := m.catalog.Lookup(tenant, name); err == nil && !x.ToExchange && t != nil {
 			err = definitionOf(t).MayUse(m.meta.owner(by), tenant, name)
 			if _, subscribes := proposed.(*route.Subscribe); subscribes && err == nil {
-				err = checkFIFOTarget(m.routes.Snapshot().Exchange(tenant, x.Source), t)
+				err = checkFIFOTarget(m.routes.Snapshot().Exchange(tenant, x.Source), t.Name, len(t.Partitions))
 			}
 		}
 		if err != nil {

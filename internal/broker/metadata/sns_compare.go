@@ -55,7 +55,7 @@ func (x *Metadata) CompareSNSBinding(b *Binding) (exists bool, err error) {
 	bindings := x.node.Routes.Snapshot().BindingsFrom(t.ID)
 	old := route.FindSubscription(bindings.All(), &route.Binding{Source: t.ID, Dest: route.Dest{Topic: to.ID}, Key: b.Key, Arguments: b.Arguments})
 	if old == nil {
-		return false, nil
+		return false, checkFIFOTarget(t.Exchange, to.Name, len(to.Partitions))
 	}
 	return true, sameSubscription(subscriptionRules.complete(asked), old)
 }

@@ -12,12 +12,12 @@ import (
 // such as concurrent requests or a route through another exchange, is refused by Queues.Notify.
 
 // checkFIFOTarget refuses to bind a topic of several partitions to a FIFO topic. source may be nil.
-func checkFIFOTarget(source *Exchange, to *topic.Topic) error {
-	if source == nil || !source.FIFO || len(to.Partitions) == 1 {
+func checkFIFOTarget(source *Exchange, name string, partitions int) error {
+	if source == nil || !source.FIFO || partitions == 1 {
 		return nil
 	}
 	return refusedParameter("Endpoint", route.ErrInvalidArgument,
-		"%q has several partitions, across which the FIFO topic %q cannot deduplicate; use one partition or a standard topic", to.Name, source.Name)
+		"%q has several partitions, across which the FIFO topic %q cannot deduplicate; use one partition or a standard topic", name, source.Name)
 }
 
 // checkFIFOSources refuses to add partitions to a subscriber of a FIFO topic. t may be nil.

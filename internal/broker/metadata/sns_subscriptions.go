@@ -208,7 +208,7 @@ func (x *Metadata) checkSubscription(e *route.Ends, old *route.Binding, by uint6
 	if s, err := lease.DecodeSettings(to.Lease); err == nil && s.Grouped && !source.FIFO && old == nil {
 		return ErrFIFOQueue
 	}
-	if err := cmp.Or(checkFIFOTarget(source, to), checkSize(e.Arguments)); err != nil {
+	if err := cmp.Or(checkFIFOTarget(source, to.Name, len(to.Partitions)), checkSize(e.Arguments)); err != nil {
 		return err
 	}
 	filter, err := route.CompileFilter(e.Arguments.SNSAttribute(route.FilterPolicy), e.Arguments.SNSAttribute(route.FilterPolicyScope))

@@ -97,6 +97,10 @@ func TestRoutesCannotBePreparedForADeniedSNSTopic(t *testing.T) {
 	for path, body := range map[string]string{
 		"/api/queues/%2F/own":    `{"durable":true,"arguments":{"x-dead-letter-exchange":"denied"}}`,
 		"/api/exchanges/%2F/own": `{"type":"direct","arguments":{"alternate-exchange":"denied"}}`,
+
+		"/api/queues/%2F/federation:%20denied%20-%3E%20x":    `{"durable":true}`,
+		"/api/exchanges/%2F/federation:%20denied%20-%3E%20x": `{"type":"fanout"}`,
+
 		"/api/policies/%2F/to":   `{"pattern":"^own$","definition":{"dead-letter-exchange":"denied"}}`,
 		"/api/policies/%2F/from": `{"pattern":"^den","apply-to":"exchanges","definition":{"alternate-exchange":"own"}}`,
 	} {
@@ -238,15 +242,15 @@ func TestAnImportBindsNothingToAnExchangeThatHasADeniedTopicsName(t *testing.T) 
 	}
 }
 
-// The policy is accepted because the upstream does not exist yet.
+// The link has no author, but a denied user has declared its exchange.
 func TestALinkWithoutALoginCannotReadADeniedSNSTopic(t *testing.T) {
 	n := start(t)
 	n.addPolicymaker("ann", ".*", topicRule("ann", "denied", true))
 	n.askAWS("sns:CreateTopic", `{"Name":"denied"}`)
 	n.wantHTTP(true, "ann", "PUT /api/exchanges/%2F/own", `{"type":"fanout"}`)
 	n.wantHTTP(true, "ann", "POST /api/bindings/%2F/e/own/q/"+queue, `{}`)
-	n.wantHTTP(true, "ann", "PUT /api/parameters/federation-upstream-set/%2F/s", `{"value":[{"upstream":"later","exchange":"denied"}]}`)
-	n.wantHTTP(true, "ann", "PUT /api/policies/%2F/p", `{"pattern":"^own$","definition":{"federation-upstream-set":"s"}}`)
+	n.wantHTTP(true, root, "PUT /api/parameters/federation-upstream-set/%2F/s", `{"value":[{"upstream":"later","exchange":"denied"}]}`)
+	n.wantHTTP(true, root, "PUT /api/policies/%2F/p", `{"pattern":"^own$","definition":{"federation-upstream-set":"s"}}`)
 	n.wantHTTP(true, root, "PUT /api/parameters/federation-upstream/%2F/later", `{"value":{"uri":"amqp://"}}`)
 	n.eventually("the link fails", func() bool { return strings.Contains(n.askHTTP("GET /api/federation-links", ""), `"error"`) })
 	if bindings := n.askHTTP("GET /api/exchanges/%2F/denied/bindings/source", ""); strings.Contains(bindings, "federation") {

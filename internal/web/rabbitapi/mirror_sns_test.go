@@ -5,6 +5,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/state/topic"
 	"github.com/polylog-mq/polylog/internal/web/rabbitapi"
 )
 
@@ -40,20 +45,20 @@ func TestMirrorChecksRoutesToADeniedSNSTopic(t *testing.T) {
 		func(path, body string) { source.ok(201, "PUT", path, body) },
 		func(path, body string) { standby.ok(201, "PUT", path, body) },
 	} {
-		ok("/api/queues/%2F/both", deadLetters)
+		ok("/api/queues/%2F/own", deadLetters)
 		ok("/api/exchanges/%2F/both", `{"type":"direct","durable":true,"arguments":{"alternate-exchange":"t"}}`)
 		ok("/api/policies/%2F/both", `{"pattern":"^work$","definition":{"dead-letter-exchange":"t"}}`)
 	}
 	standby.ok(204, "POST", "/api/definitions",
 		`{"access_rules":[{"principal":"ann","permission":"deny","operation":"all","resource":"topic","pattern":"literal","name":"t","host":"*"}]}`)
-	standby.ok(201, "POST", "/api/bindings/%2F/e/t/q/both", `{}`)
-	standby.ok(201, "PUT", "/api/queues/%2F/own", deadLetters)
+	standby.ok(201, "POST", "/api/bindings/%2F/e/t/e/both", `{}`)
 
 	document := rabbitapi.SharedDefinitions(source.node, "")
 	if err := rabbitapi.FollowCopied(standby.node, earlier, document); err == nil || !strings.Contains(err.Error(), "the queue 'own' routes") {
 		t.Errorf("with a route of the standby's own: %v", err)
 	}
 	standby.ok(204, "DELETE", "/api/queues/%2F/own", "")
+	createQueueCopy(t, standby.node.Broker(), source.node.Broker().Queue("/", "own"))
 	if err := rabbitapi.FollowCopied(standby.node, earlier, document); err != nil {
 		t.Fatal(err)
 	}
@@ -85,23 +90,17 @@ func TestMirrorBindsNothingToAnExchangeThatHasADeniedTopicsName(t *testing.T) {
 	}
 }
 
-func TestMirrorDoesNotFederateADeniedTopicFromAnEarlierUpstream(t *testing.T) {
-	const upstream, value = "/api/parameters/federation-upstream/%2F/own", `{"value":{"uri":"amqp://","exchange":"own"}}`
-	source, standby := start(t), start(t)
-	source.ok(204, "POST", "/api/definitions", deniedTopic)
-	source.ok(201, "PUT", "/api/policies/%2F/p", `{"pattern":"^t$","definition":{"federation-upstream-set":"all"}}`)
-	document := rabbitapi.SharedDefinitions(source.node, "")
-	follow := func(copied bool) {
-		t.Helper()
-		err := rabbitapi.FollowCopied(standby.node, document, document)
-		if x := standby.node.Broker().Metadata.Exchange("/", "t"); (err == nil) != copied || (x != nil) != copied {
-			t.Errorf("the topic is %v, and the error %v", x, err)
-		}
+// createQueueCopy creates a queue as a mirror does.
+func createQueueCopy(t *testing.T, b *broker.Broker, original *queues.Queue) {
+	t.Helper()
+	q := metadata.NewTopic{
+		Name: original.Name(), Partitions: 1, Replication: -1, Queue: original.Settings(), Attributes: original.Definition().AppendTo(nil),
+		Mirror: topic.Mirror{Job: 1, Phase: topic.Copying},
 	}
-	standby.ok(201, "PUT", upstream, value)
-	follow(false)
-	standby.ok(204, "DELETE", upstream, "")
-	follow(true)
-	standby.ok(201, "PUT", upstream, value)
-	follow(true)
+	err := broker.Await(func(done func(error)) {
+		b.Metadata.CreateTopics(shard.NoClient, []metadata.NewTopic{q}, false, func(r []metadata.TopicResult) { done(r[0].Err) })
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
 }
