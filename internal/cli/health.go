@@ -114,6 +114,7 @@ func (a *App) checkCommand() *cobra.Command {
 			f.Duration("max-lag", apitypes.DefaultMaxLag, "how far a topic may be behind")
 		}),
 		a.check("connectors", "Succeed if no connector has failed or has a problem", nil),
+		a.check("federation", "Succeed if no federation link is refused, as when its author lacks a right", nil),
 		a.check("lag [GROUP]", "Succeed if no record has waited long for a group", func(f *pflag.FlagSet) {
 			f.Duration("max-lag", apitypes.DefaultMaxLag, "how long a record may wait")
 		}),

@@ -118,6 +118,9 @@ func writeSNSTopic(w io.Writer, topic *apitypes.SNSTopic) error {
 	for _, name := range slices.Sorted(maps.Keys(topic.Attributes)) {
 		t.row(name, oneLineJSON(topic.Attributes[name]))
 	}
+	for _, name := range topic.Exchanges {
+		t.row("bound exchange", name)
+	}
 	if err := t.flush(); err != nil || len(topic.Subscriptions) == 0 {
 		return err
 	}

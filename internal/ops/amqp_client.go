@@ -23,8 +23,8 @@ func (o *Operator) AsAMQPClient(vhost string) *Operator {
 func (o *Operator) authorizeAMQP(a access.Action, on access.Type, name string) error {
 	who, r := o.Who, access.Resource{Tenant: o.Tenant, Type: on, Name: name}
 	who.Tenant = shard.TenantKey(o.Tenant)
-	if o.broker.Authorize(who, a, r) != nil {
-		return fromAMQP(amqp.AccessRefused(who.Name, r))
+	if err := o.broker.Authorize(who, a, r); err != nil {
+		return fromAMQP(amqp.AccessRefused(who.Name, r, err))
 	}
 	return nil
 }

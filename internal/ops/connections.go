@@ -107,7 +107,7 @@ func (o *Operator) Connections(ctx context.Context) ([]apitypes.Connection, erro
 		return u != nil && slices.ContainsFunc(tags, u.HasTag)
 	}
 	seesAll := o.RequireAdministrator() == nil || tagged("monitoring")
-	if !seesAll && !tagged("management", "policymaker") {
+	if !seesAll && !tagged("management", access.PolicymakerTag) {
 		return nil, Errorf(Denied, "user '%s' has none of the tags %s, monitoring, policymaker and management", o.Who.Name, access.AdministratorTag)
 	}
 	all := append([]apitypes.Connection{}, localConnections(ctx, o.node)...)

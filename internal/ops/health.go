@@ -15,6 +15,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/sharegroups"
 	"github.com/polylog-mq/polylog/internal/cluster/membership"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/state/item"
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
@@ -63,8 +64,10 @@ var checks = []struct {
 	{"disk", func(_ context.Context, c *checkup) (string, string) { return checkDisk(c.node.Broker().Health()) }},
 	{"memory", func(_ context.Context, c *checkup) (string, string) {
 		status, message := checkMemoryAndBudget(c.node)
-		if used, limit := c.node.Broker().Items.ItemMemory(); limit > 0 && used >= limit-limit/10 {
-			message += fmt.Sprintf("; Redis strings, sorted sets and DynamoDB items take %s of their %s", size(uint64(used)), size(uint64(limit)))
+		used, limit := c.node.Broker().Items.ItemMemory()
+		_, _, largest := c.node.Broker().Items.LocalSets()
+		if full := itemWarnings(used, limit, largest); full != "" {
+			message += full
 			if status == ok {
 				status = warning
 			}
@@ -86,6 +89,7 @@ var checks = []struct {
 	{"queries", checkQueries},
 	{"mirrors", checkMirrors},
 	{"connectors", checkConnectors},
+	{"federation", checkFederation},
 	{"lag", checkLag},
 	{"dead-letters", checkDeadLetters},
 }
@@ -225,6 +229,17 @@ func checkLag(ctx context.Context, c *checkup) (status, message string) {
 		}
 	}
 	return summarize(found, fmt.Sprintf("no group is %s behind", c.MaxLag))
+}
+
+// itemWarnings returns a clause for each limit of items that is 90 % reached. Sizes are in bytes; a limit of 0 is none.
+func itemWarnings(used, limit, largestSet int64) (clauses string) {
+	if limit > 0 && used >= limit-limit/10 {
+		clauses += fmt.Sprintf("; Redis strings, sorted sets and DynamoDB items take %s of their %s", size(uint64(used)), size(uint64(limit)))
+	}
+	if largestSet >= item.MaxSetBytes-item.MaxSetBytes/10 {
+		clauses += fmt.Sprintf("; a sorted set takes %s of its %s (see 'polylog sorted-set list')", size(uint64(largestSet)), size(item.MaxSetBytes))
+	}
+	return clauses
 }
 
 func checkDeadLetters(ctx context.Context, c *checkup) (status, message string) {

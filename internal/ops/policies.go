@@ -30,7 +30,7 @@ func (o *Operator) Policies(ctx context.Context, operator bool) ([]apitypes.Poli
 // authorizePolicies returns a Denied error unless the principal may change policies of this kind.
 func (o *Operator) authorizePolicies(operator bool) error {
 	u := o.broker.Metadata.User(o.Who.Name)
-	if o.amqpClient && u != nil && (u.HasTag(access.AdministratorTag) || !operator && u.HasTag("policymaker")) {
+	if o.amqpClient && u != nil && (u.HasTag(access.AdministratorTag) || !operator && u.HasTag(access.PolicymakerTag)) {
 		return nil
 	}
 	return o.RequireAdministrator()
@@ -47,7 +47,7 @@ func (o *Operator) PutPolicy(ctx context.Context, name string, operator bool, p 
 	}
 	client := shard.ClientOf(ctx)
 	if u := o.broker.Metadata.User(o.Who.Name); u == nil || !u.HasTag(access.AdministratorTag) {
-		if client = o.userClient(ctx); policy.Federates() {
+		if client = o.userClient(ctx); policy.Federates() || o.broker.Metadata.UserHasDenial(o.Who.Name) {
 			policy.Author = o.Who.Name
 		}
 	}

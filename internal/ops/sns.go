@@ -23,6 +23,9 @@ func (o *Operator) describeSNSTopic(t *metadata.SNSTopic, withSubscriptions bool
 	if err := o.broker.Metadata.CheckProtected(t); err != nil {
 		d.Warnings = []string{"SNS clients are refused: " + err.Error()}
 	}
+	if withSubscriptions {
+		d.Exchanges = o.broker.Metadata.BoundExchanges(t.Exchange)
+	}
 	for i := 0; withSubscriptions && i < len(all); i++ {
 		d.Subscriptions = append(d.Subscriptions, describeSubscription(&all[i]))
 	}

@@ -26,13 +26,26 @@ type use struct {
 
 // refusal returns why a link with the given upstream URIs must not run, or "".
 func (all authors) refusal(m *metadata.Metadata, k *key, uris []*client.URI) string {
+	if x := m.Exchange(k.vhost, k.name); k.queue == nil && x != nil && x.FIFO {
+		return "a FIFO topic takes messages only through SNS: leave it out of the policy"
+	}
+	for _, uri := range uris {
+		if m.IsRestrictedLink(uri.Vhost, lineBreaks.Replace(k.remote)) { // any user may have declared the local object
+			return "the remote name belongs to another link, of an SNS topic with a denial"
+		}
+	}
 	for _, part := range [...]struct{ kind, user string }{{"policy", all.policy}, {"upstream set", all.set}, {"upstream", all.upstream}} {
-		if part.user == "" {
+		u := m.User(part.user)
+		if part.user == "" || u != nil && u.HasTag(access.AdministratorTag) {
 			continue
 		}
-		a := author{m, access.Principal{Name: part.user, Host: access.Any}, m.User(part.user)}
+		a := author{m, metadata.AuthorPrincipal(part.user), u == nil || !u.HasTag(access.PolicymakerTag)}
 		if err := a.authorize(k, uris, part.user == all.upstream); err != nil {
-			return fmt.Sprintf("user '%s' has defined the link's %s: %v. To accept the link, define the %[2]s again as an administrator", part.user, part.kind, err)
+			why := ": " + err.Error()
+			if a.former {
+				why = ", and was deleted or is no longer a policymaker"
+			}
+			return fmt.Sprintf("user '%s' has defined the link's %s%s. To accept the link, define the %[2]s again as an administrator", part.user, part.kind, why)
 		}
 	}
 	return ""
@@ -42,14 +55,12 @@ func (all authors) refusal(m *metadata.Metadata, k *key, uris []*client.URI) str
 type author struct {
 	meta *metadata.Metadata
 	who  access.Principal
-	user *access.User // nil if the user was deleted
+	// former is set if the user was deleted or has lost its tag.
+	former bool
 }
 
 // authorize checks both ends of a link. The upstream server itself checks a login that the author has supplied.
 func (a *author) authorize(k *key, uris []*client.URI, ownUpstream bool) error {
-	if a.user != nil && a.user.HasTag(access.AdministratorTag) {
-		return nil
-	}
 	if local := k.resource(k.vhost, k.name); a.denied(use{access.Produce, local}) {
 		return access.Refusal(a.who, access.Produce, local)
 	}
@@ -73,20 +84,21 @@ func (a *author) authorize(k *key, uris []*client.URI, ownUpstream bool) error {
 	return nil
 }
 
-// denied reports whether a denial forbids a use. A deleted user's rules are gone, so those of all users count.
+// denied reports whether a denial forbids a use. A former author's rules may be gone, so those of all users count.
 func (a *author) denied(u use) bool {
 	switch {
-	case a.user != nil:
+	case !a.former:
 		return a.meta.Denies(a.who, u.action, u.Resource)
 	case u.Type == access.Exchange && u.Naming != access.SNSName:
-		return a.meta.IsRestrictedSNSTopic(u.Tenant, u.Name) || a.meta.IsRestrictedLink(u.Tenant, u.Name)
+		return a.meta.IsRestrictedSNSTopic(u.Tenant, u.Name)
 	}
-	return a.meta.HasDenial(u.Tenant, u.Name) || a.meta.IsRestrictedLink(u.Tenant, u.Name)
+	return a.meta.HasDenial(u.Tenant, u.Name)
 }
 
 // lacksPermission reports whether the author could not perform a use as a client of this server.
 func (a *author) lacksPermission(u use) bool {
-	return a.meta.AuthorizeUser(a.who, u.action, u.Resource) != nil || u.Type == access.Exchange && a.meta.AccessSnapshot().LimitsKeys(a.who.Name, u.Tenant, u.Name)
+	return a.former || a.meta.AuthorizeUser(a.who, u.action, u.Resource) != nil ||
+		u.Type == access.Exchange && a.meta.AccessSnapshot().LimitsKeys(a.who.Name, u.Tenant, u.Name)
 }
 
 // resource returns an object of the link's kind.

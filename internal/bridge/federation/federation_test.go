@@ -38,7 +38,7 @@ func TestCheck(t *testing.T) {
 // A policy can select one upstream, a set, the upstreams that match a pattern, or all
 // upstreams.
 func TestPolicyNamesUpstreams(t *testing.T) {
-	all := upstreamsOf(nil, []metadata.Parameter{
+	all := upstreamsOf([]metadata.Parameter{
 		{Key: metadata.ParameterKey{Component: UpstreamSet, Name: "set"}, Value: []byte(`[{"upstream":"b1","exchange":"y"},{"upstream":"gone"}]`)},
 		{Key: metadata.ParameterKey{Component: Upstream, Name: "a1"}, Value: []byte(`{"uri":"amqp://a"}`)},
 		{Key: metadata.ParameterKey{Component: Upstream, Name: "b1"}, Value: []byte(`{"uri":"amqp://b"}`)},
@@ -72,7 +72,7 @@ func TestPolicyNamesUpstreams(t *testing.T) {
 // new settings name another server.
 func TestLinksOfChangedUpstream(t *testing.T) {
 	keyed := func(value string) key {
-		all := upstreamsOf(nil, []metadata.Parameter{{Key: metadata.ParameterKey{Component: Upstream, Name: "u"}, Value: []byte(value)}})
+		all := upstreamsOf([]metadata.Parameter{{Key: metadata.ParameterKey{Component: Upstream, Name: "u"}, Value: []byte(value)}})
 		links := map[key]terms{}
 		all["/"].add(links, key{vhost: "/", exchange: 7, name: "x"}, &metadata.Policy{Definition: route.AppendText(nil, "federation-upstream", "u")})
 		for k := range links {

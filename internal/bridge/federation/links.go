@@ -62,7 +62,7 @@ func (l *Links) Run(ctx context.Context) {
 		routes := l.opts.Broker.WatchRoutes() // watch before reading, to miss no change
 		parameters, changed := l.opts.Broker.Metadata.WatchParameters()
 		began := time.Now()
-		servers := upstreamsOf(l.opts.Broker.Metadata, parameters)
+		servers := upstreamsOf(parameters)
 		l.fleet.Adjust(ctx, l.wanted(ctx, servers), l.build)
 		for _, m := range l.fleet.Members() {
 			m.end.reconcile(ctx)
@@ -123,7 +123,6 @@ func (l *Links) Restart(vhost, id string) bool {
 
 // servers holds a vhost's upstreams and upstream sets.
 type servers struct {
-	meta      *metadata.Metadata
 	upstreams map[string]link.Fields
 	uris      map[string][]*client.URI // by upstream
 	sets      map[string][]link.Fields
@@ -133,7 +132,7 @@ type servers struct {
 
 // upstreamsOf returns the upstreams by vhost. It skips unreadable parameters, such as
 // those of a newer version.
-func upstreamsOf(meta *metadata.Metadata, parameters []metadata.Parameter) map[string]*servers {
+func upstreamsOf(parameters []metadata.Parameter) map[string]*servers {
 	all := map[string]*servers{}
 	for _, p := range parameters {
 		if p.Component != Upstream {
@@ -143,7 +142,7 @@ func upstreamsOf(meta *metadata.Metadata, parameters []metadata.Parameter) map[s
 			vhost := route.TenantName(p.Tenant)
 			if all[vhost] == nil {
 				all[vhost] = &servers{
-					meta: meta, upstreams: map[string]link.Fields{}, uris: map[string][]*client.URI{}, sets: map[string][]link.Fields{},
+					upstreams: map[string]link.Fields{}, uris: map[string][]*client.URI{}, sets: map[string][]link.Fields{},
 					upstreamAuthors: map[string]string{}, setAuthors: map[string]string{},
 				}
 			}
@@ -183,7 +182,7 @@ func (s *servers) of(p *metadata.Policy) []link.Fields {
 	return list
 }
 
-// wanted returns the links that should be running.
+// wanted returns the configured links, or nil if ctx ends first.
 func (l *Links) wanted(ctx context.Context, all map[string]*servers) map[key]terms {
 	links, cluster := map[key]terms{}, l.opts.Broker.Metadata.ClusterName()
 	for vhost, s := range all {
@@ -202,11 +201,26 @@ func (l *Links) wanted(ctx context.Context, all map[string]*servers) map[key]ter
 					s.add(links, key{cluster: cluster, vhost: vhost, queue: q, name: q.Name()}, policies[i])
 				}
 			case <-ctx.Done():
-				return links
+				return nil
 			}
 		}
 	}
+	for k, t := range links {
+		t.refusal = t.authors.refusal(l.opts.Broker.Metadata, &k, all[k.vhost].uris[k.upstream])
+		links[k] = t
+	}
 	return links
+}
+
+// Refused returns the links that must not run, each with its names and the reason, in no order. It works on any node,
+// and returns none if ctx ends first.
+func Refused(ctx context.Context, b *broker.Broker) (list []Status) {
+	for k, t := range New(Options{Broker: b}).wanted(ctx, upstreamsOf(b.Metadata.Parameters())) {
+		if t.refusal != "" {
+			list = append(list, Status{Status: link.Status{Reason: t.refusal}, Vhost: k.vhost, Name: k.name, Upstream: k.upstream})
+		}
+	}
+	return list
 }
 
 // alone reports whether a queue is never federated: a stream, an exclusive queue, or one of
@@ -239,7 +253,7 @@ func (s *servers) add(links map[key]terms, k key, p *metadata.Policy) {
 		k.place = fmt.Sprint(s.uris[k.upstream], fields["expires"], fields["message-ttl"], fields["queue-type"])
 		text, _ := json.Marshal(fields) // cannot fail: parsed from JSON
 		by := authors{p.Author, s.setAuthors[p.Definition.Text("federation-upstream-set")], s.upstreamAuthors[k.upstream]}
-		links[k] = terms{string(text), p.Name, by.refusal(s.meta, &k, s.uris[k.upstream])}
+		links[k] = terms{fields: string(text), policy: p.Name, authors: by}
 	}
 }
 

@@ -39,7 +39,8 @@ type key struct {
 type terms struct {
 	fields  string // the upstream's settings, as JSON
 	policy  string // policy name
-	refusal string // why the link's authors may not run it, or ""
+	authors authors
+	refusal string // why the link must not run, or ""
 }
 
 // end is the part of a link that differs between exchanges and queues.

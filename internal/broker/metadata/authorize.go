@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"strings"
@@ -22,10 +23,10 @@ import (
 func (x *Metadata) AuthorizeUser(who access.Principal, a access.Action, r access.Resource) error {
 	r.Tenant = shard.TenantKey(r.Tenant)
 	t := x.resolve(r)
-	if x.deniesSNSTopic(who, a, r) || x.deniesIndirectly(who, a, r, t) {
+	if x.deniesSNSTopic(who, a, r) {
 		return access.Refusal(who, a, r)
 	}
-	err := x.authorizeNames(who, a, r, t)
+	err := cmp.Or(x.authorizeNames(who, a, r, t), x.indirectDenial(who, a, r, t))
 	for _, original := range x.guards(a, t) {
 		if err == nil {
 			err = x.authorizeNames(who, a, original, x.resolve(original))
@@ -79,7 +80,7 @@ func (x *Metadata) Denies(who access.Principal, a access.Action, r access.Resour
 	}
 	denies := func(r access.Resource) bool { return x.deniesNames(who, a, r) }
 	t := x.resolve(r)
-	return denies(r) || x.deniesSNSTopic(who, a, r) || x.deniesIndirectly(who, a, r, t) || slices.ContainsFunc(x.guards(a, t), denies)
+	return denies(r) || x.deniesSNSTopic(who, a, r) || x.indirectDenial(who, a, r, t) != nil || slices.ContainsFunc(x.guards(a, t), denies)
 }
 
 // deniesNames is Denies for one object.

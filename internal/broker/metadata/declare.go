@@ -35,6 +35,9 @@ func (m *machine) proposeRoute(client shard.Client, cmd route.Command, done func
 		if err == nil {
 			err = m.routeRefusal(client, cmd)
 		}
+		if err == nil {
+			err = m.linkRefusal(cmd)
+		}
 		if err != nil {
 			done(routeResult{}, err)
 			return

@@ -54,10 +54,23 @@ func (x *Metadata) DeclareExchange(client shard.Client, s *ExchangeSpec, done fu
 
 // DeleteExchange deletes an exchange and the bindings from and to it. A missing exchange is not
 // an error. Errors: ErrReserved, and ErrInUse if ifUnused is set and the exchange is the source
-// of a binding, and ErrMirrored.
+// of a binding, ErrMirrored, and ErrInvalidArgument for a federated SNS topic with a denial.
 func (x *Metadata) DeleteExchange(client shard.Client, tenant, name string, ifUnused bool, done func(err error)) {
 	cmd := &route.DeleteExchange{Tenant: shard.TenantKey(tenant), Name: name, IfUnused: ifUnused}
 	x.machine.proposeRoute(client, cmd, func(_ routeResult, err error) { done(err) })
+}
+
+// BoundExchanges returns the names of the exchanges that are bound to a source, sorted. It takes no lock.
+func (x *Metadata) BoundExchanges(source *Exchange) (names []string) {
+	routes := x.node.Routes.Snapshot()
+	bindings := routes.BindingsFrom(source.ID)
+	for b := range bindings.All() {
+		if to := routes.ExchangeByID(b.Dest.Exchange); to != nil {
+			names = append(names, to.Name)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
 // Exchange returns the exchange of this name, nil if there is none. The default

@@ -113,19 +113,33 @@ func (m *machine) exchangesUsedBy(cmd Command) (all []exchangeUse) {
 	case *topic.CreateTopic:
 		if q, err := route.DecodeQueue(c.Attributes); err == nil {
 			tenant, all = c.Tenant, []exchangeUse{use(deadLetterExchange(q.Settings), access.Produce)}
+			all = appendLinkQueue(all, c.Name)
 		}
 	}
 	if tenant != "" {
 		return nil
 	}
+	for i, u := range all {
+		if linked := LinkedExchange(u.exchange); linked != "" {
+			all[i] = use(linked, access.Consume, access.Produce)
+		}
+	}
 	return all
+}
+
+// appendLinkQueue appends a queue if it belongs to a federation link, since it then stands for the linked exchange.
+func appendLinkQueue(all []exchangeUse, queue string) []exchangeUse {
+	if LinkedExchange(queue) == "" {
+		return all
+	}
+	return append(all, use(queue))
 }
 
 func boundExchanges(e *route.Ends) []exchangeUse {
 	if e.ToExchange {
 		return []exchangeUse{use(e.Source, access.Consume), use(e.Destination, access.Produce)}
 	}
-	return []exchangeUse{use(e.Source, access.Consume)}
+	return appendLinkQueue([]exchangeUse{use(e.Source, access.Consume)}, e.Destination)
 }
 
 // exchangesOfPolicy returns a policy's targets, and the existing exchanges that it matches.
@@ -140,7 +154,7 @@ func (m *machine) exchangesOfPolicy(p *Policy) []exchangeUse {
 	}
 	actions := PolicyActions()
 	for _, x := range m.routes.Snapshot().Exchanges(p.Tenant) {
-		if pattern.Match(x.Name) {
+		if pattern.Match(x.Name) && LinkedExchange(x.Name) == "" {
 			all = append(all, exchangeUse{x.Name, actions})
 		}
 	}
@@ -161,20 +175,21 @@ func deadLetterExchange(settings []byte) string {
 func (m *machine) referrers(name string) (all []Referrer) {
 	byPolicy := false
 	for _, p := range m.routes.Policies("", false) {
-		if p.RoutesThrough(name) {
+		if p.RoutesThrough(name) || LinkedExchange(p.Target(true)) == name || LinkedExchange(p.Target(false)) == name {
 			all, byPolicy = append(all, PolicyReferrer(p.Name, p.Pattern, p.ApplyTo, p.Definition.Text)), true
 		}
 	}
 	for _, x := range m.routes.Snapshot().Exchanges("") {
-		if alternate := x.Arguments.Text("alternate-exchange"); alternate == name || LinkedExchange(x.Name) == name {
+		if alternate := x.Arguments.Text("alternate-exchange"); topicBehind(alternate) == name || LinkedExchange(x.Name) == name {
 			all = append(all, Referrer{ByExchange, x.Name, alternate})
 		}
 	}
+	targets := func(settings []byte) bool { return topicBehind(deadLetterExchange(settings)) == name }
 	for t := m.catalog.Next(0); t != nil; t = m.catalog.Next(t.ID) {
 		if t.Tenant != "" {
 			continue
 		}
-		deadLetters := t.Lease != nil && (deadLetterExchange(definitionOf(t).Settings) == name || !byPolicy && deadLetterExchange(t.Lease) == name)
+		deadLetters := t.Lease != nil && (targets(definitionOf(t).Settings) || !byPolicy && targets(t.Lease))
 		if deadLetters || LinkedExchange(t.Name) == name {
 			all = append(all, Referrer{ByQueue, t.Name, name})
 		}

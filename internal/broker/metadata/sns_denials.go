@@ -185,7 +185,7 @@ func (x *Metadata) checkDenials(d *definition, on *dependencies) error {
 		}
 	}
 	name, _ := declaredSNSTopic(d.cmd)
-	i := slices.IndexFunc(on.referrers, func(r Referrer) bool { return d.trusts == nil || !d.trusts(r) })
+	i := slices.IndexFunc(on.referrers, func(r Referrer) bool { return d.trusts == nil || !d.trusts(r) || x.machine.hasDeniedAuthor(r, name) })
 	if i < 0 || !x.HasDenial(DefaultTenant, name) {
 		return nil
 	}

@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -41,27 +42,79 @@ func (x *Metadata) IsRestrictedLink(tenant, name string) bool {
 	return topic != "" && x.IsRestrictedSNSTopic(tenant, topic)
 }
 
-// deniesIndirectly reports whether an action on r would get around a denial on an SNS topic. t is the topic or
-// queue that r names, or nil.
-func (x *Metadata) deniesIndirectly(who access.Principal, a access.Action, r access.Resource, t *shard.Topic) bool {
+// IndirectDenial refuses an action on an object through which the user would reach a denied SNS topic.
+type IndirectDenial struct {
+	refusal error
+	// Reason names the topic, and says how the object reaches it.
+	Reason string
+}
+
+func (e *IndirectDenial) Error() string { return e.refusal.Error() + ": " + e.Reason }
+
+// Unwrap returns an error that wraps access.ErrDenied.
+func (e *IndirectDenial) Unwrap() error { return e.refusal }
+
+// indirectDenial returns an *IndirectDenial if an action on r would get around a denial on an SNS topic. t is the topic
+// or queue that r names, or nil.
+func (x *Metadata) indirectDenial(who access.Principal, a access.Action, r access.Resource, t *shard.Topic) error {
 	if r.Tenant != "" || r.Type != access.Topic && r.Type != access.Exchange {
-		return false
-	}
-	denies := func(a access.Action, topic string) bool {
-		return x.deniesSNSTopic(who, a, access.Resource{Type: access.Exchange, Name: topic})
+		return nil
 	}
 	if t != nil {
 		r.Name = t.Name
 	}
-	// Any right on a link's objects is enough to redirect its messages, so either denial refuses all actions.
-	if topic := LinkedExchange(r.Name); topic != "" && (denies(access.Consume, topic) || denies(access.Produce, topic)) {
-		return true
+	if topic := LinkedExchange(r.Name); topic != "" && coveredByDenials(x.Exchange("", topic)) && x.DeniesLink(who, "", r.Name) {
+		return &IndirectDenial{access.Refusal(who, a, r), "it belongs to the denied SNS topic '" + topic + "'"}
 	}
 	if a != access.Create || t != nil || r.Type == access.Exchange && x.Exchange("", r.Name) != nil {
-		return false
+		return nil
 	}
-	return slices.ContainsFunc(x.node.Routes.Snapshot().TargetPolicies(), func(p *Policy) bool {
-		return denies(access.Produce, p.Target(r.Type == access.Exchange)) && p.Matches(r.Name)
+	for _, p := range x.node.Routes.Snapshot().TargetPolicies() {
+		topic := topicBehind(p.Target(r.Type == access.Exchange))
+		if x.deniesSNSTopic(who, access.Produce, access.Resource{Type: access.Exchange, Name: topic}) && p.Matches(r.Name) {
+			return &IndirectDenial{access.Refusal(who, a, r), "policy '" + p.Name + "' would route it to the denied SNS topic '" + topic + "'"}
+		}
+	}
+	return nil
+}
+
+// DeniesLink reports whether name is a LinkName that the user could not use if its exchange were an SNS topic. Any
+// right on such an object can redirect its messages, so a denial of reading or of writing refuses all actions. It takes no lock.
+func (x *Metadata) DeniesLink(who access.Principal, tenant, name string) bool {
+	topic := PossibleSNSTopic(shard.TenantKey(tenant), LinkedExchange(name))
+	return topic.Name != "" && (x.deniesSNSTopic(who, access.Consume, topic) || x.deniesSNSTopic(who, access.Produce, topic))
+}
+
+// topicBehind returns the exchange in a LinkName, and any other name as it is.
+func topicBehind(name string) string { return cmp.Or(LinkedExchange(name), name) }
+
+// linkRefusal refuses to delete a restricted SNS topic while a link's queue depends on it for protection. Only the
+// group's loop calls it.
+func (m *machine) linkRefusal(cmd route.Command) error {
+	c, ok := cmd.(*route.DeleteExchange)
+	if !ok || !m.meta.IsRestrictedSNSTopic(c.Tenant, c.Name) {
+		return nil
+	}
+	for t := range m.meta.TopicsOf(DefaultTenant) {
+		if LinkedExchange(t.Name) == c.Name {
+			return invalidSNS("remove the federation link and its queue '%s' first: without the topic, its denial would not protect them", t.Name)
+		}
+	}
+	return nil
+}
+
+// hasDeniedAuthor reports whether a referrer of a topic is a policy that its author could not have defined if the topic
+// had existed. Only the group's loop calls it.
+func (m *machine) hasDeniedAuthor(r Referrer, topic string) bool {
+	return r.Kind == ByPolicy && slices.ContainsFunc(m.routes.Policies("", false), func(p *Policy) bool {
+		if p.Name != r.Name || p.Author == "" {
+			return false
+		}
+		actions := []access.Action{access.Produce}
+		if p.Matches(topic) {
+			actions = PolicyActions()
+		}
+		return m.meta.denialOf(ClientFor(AuthorPrincipal(p.Author), shard.NoClient), exchangeUse{topic, actions}) != nil
 	})
 }
 

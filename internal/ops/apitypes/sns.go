@@ -24,6 +24,8 @@ type SNSTopic struct {
 	SubscriptionCount int `json:"subscriptionCount" yaml:"subscriptionCount"`
 	// Subscriptions is left out of lists.
 	Subscriptions []Subscription `json:"subscriptions,omitempty" yaml:"subscriptions,omitempty"`
+	// Exchanges are the bound exchanges, including those of federation links. It is left out of lists.
+	Exchanges []string `json:"exchanges,omitempty" yaml:"exchanges,omitempty"`
 }
 
 // NewSNSTopic is the body that creates an SNS topic. A name that ends in ".fifo" creates a FIFO

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/lib/budget"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
@@ -380,13 +381,18 @@ func authorizeKey(b *broker.Broker, who *access.Principal, a access.Action, tena
 	return nil
 }
 
-// AccessRefused returns the error for a user who lacks a permission on a queue or exchange.
-func AccessRefused(user string, r access.Resource) error {
+// AccessRefused returns the error for a user who lacks a permission on a queue or exchange. cause is the
+// authorizer's error.
+func AccessRefused(user string, r access.Resource, cause error) error {
 	what := "queue"
 	if r.Type == access.Exchange {
 		what = "exchange"
 	}
-	return refuse(codeAccessRefused, "access to %s '%s' in vhost '%s' refused for user '%s'", what, r.Name, r.Tenant, user)
+	var reason string
+	if denial, ok := errors.AsType[*metadata.IndirectDenial](cause); ok {
+		reason = ": " + denial.Reason
+	}
+	return refuse(codeAccessRefused, "access to %s '%s' in vhost '%s' refused for user '%s'%s", what, r.Name, r.Tenant, user, reason)
 }
 
 // allows checks that the client may perform action a on a resource. The method's row in api.go
@@ -394,7 +400,7 @@ func AccessRefused(user string, r access.Resource) error {
 func (s *session) allows(a access.Action, t access.Type, name string) error {
 	r := access.Resource{Tenant: s.tenant, Type: t, Name: name}
 	if err := s.server.opts.Access.Authorize(s.principal, a, r); err != nil {
-		return AccessRefused(s.principal.Name, r)
+		return AccessRefused(s.principal.Name, r, err)
 	}
 	return nil
 }

@@ -31,6 +31,9 @@ var (
 // tenants. It grants no access to messages.
 const AdministratorTag = "administrator"
 
+// PolicymakerTag is the tag of users who may set the policies and parameters of their tenants.
+const PolicymakerTag = "policymaker"
+
 // User holds a user's credentials, tags and permissions. It is immutable.
 type User struct {
 	Name    string

@@ -198,11 +198,11 @@ func (s *State) assignPolicy(x *Exchange) {
 }
 
 // usePolicy sets the policy, and takes the alternate exchange from the arguments or else from
-// the policy.
+// the policy. An author may be denied the messages of a federation link, so its policy gives a link's exchange none.
 func (x *Exchange) usePolicy(p *Policy) {
 	x.Policy = p
 	v, ok := x.Arguments.Lookup("alternate-exchange")
-	if !ok && p != nil {
+	if !ok && p != nil && (p.Author == "" || x.Kind != Federation) {
 		v, ok = p.Definition.Lookup("alternate-exchange")
 	}
 	x.Alternate, x.HasAlternate = "", ok

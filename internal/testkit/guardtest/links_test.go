@@ -92,20 +92,53 @@ func TestALaterDenialStopsAnImportedLink(t *testing.T) {
 	n.awaitLinks(2, "user 'ann' has defined")
 }
 
+func TestLinksThatNobodyMayRun(t *testing.T) {
+	n := startWithDeniedNames(t)
+	n.define("PUT /v1/sns-topics/f.fifo", `{}`)
+	n.wantHTTP(true, root, putUpstream, upstreamOf("amqp://", metadata.LinkName("denied", "west")))
+	n.wantHTTP(true, root, putPolicy, federate("(own|f.fifo)", "all"))
+	n.awaitLinks(2, "belongs to another link")
+	n.awaitLinks(1, "a FIFO topic")
+	if answer := n.askHTTP("GET /v1/health?checks=federation", ""); strings.Count(answer, "is not federated") != 3 {
+		t.Errorf("the health is %s", answer)
+	}
+}
+
+func TestAnImportDoesNotAcceptADeniedUsersPolicy(t *testing.T) {
+	n := start(t)
+	n.addPolicymaker("ann", ".*", topicRule("ann", "denied", true))
+	n.wantHTTP(true, "ann", putPolicy, `{"pattern":"^own$","definition":{"dead-letter-exchange":"denied"}}`)
+	exported := n.askHTTP("GET /api/policies", "")
+	exported = exported[strings.Index(exported, `[{"`) : strings.LastIndex(exported, "}]")+2]
+	if answer := n.askHTTP("POST /api/definitions", `{"sns_topics":[{"name":"denied"}],"policies":`+exported+`}`); !strings.Contains(answer, "routes messages") {
+		t.Errorf("the import answers %s", answer)
+	}
+}
+
 func TestADenialCoversTheObjectsOfALink(t *testing.T) {
 	n := startWithDeniedNames(t)
-	n.wantHTTP(true, "ann", putPolicy, `{"pattern":"^federation","definition":{"max-length":7}}`)
+	n.wantHTTP(true, "ann", putPolicy, `{"pattern":"^federation","definition":{"max-length":7,"alternate-exchange":"amq.fanout"}}`)
 	for topic, open := range map[string]bool{"own": true, "denied": false} {
 		name := metadata.LinkName(topic, "west")
 		path := url.PathEscape(name)
 		n.wantHTTP(true, root, "PUT /api/queues/%2F/"+path, `{"durable":true}`)
-		n.wantHTTP(true, root, "PUT /api/exchanges/%2F/"+path+"%20A", `{"type":"fanout"}`)
+		n.wantHTTP(true, root, "PUT /api/exchanges/%2F/"+path+"%20A", `{"type":"x-federation-upstream","arguments":{"x-max-hops":1}}`)
 		n.wantHTTP(open, "ann", "POST /api/bindings/%2F/e/"+path+"%20A/q/own", `{}`)
-		n.wantHTTP(open, "ann", "POST /api/bindings/%2F/e/own/q/"+path, `{}`)
+		n.wantHTTP(open, "ann", "POST /api/bindings/%2F/e/amq.direct/q/"+path, `{}`)
 		n.wantHTTP(open, "ann", "POST /api/queues/%2F/"+path+"/get", `{"count":1}`)
 		n.wantHTTP(true, "ann", "POST /api/exchanges/%2F/amq.default/publish", fmt.Sprintf(`{"routing_key":%q,"payload":"x"}`, name))
 		if written, limited := n.recordsIn(name) > 0, n.Broker().Queue("/", name).Settings().MaxLength == 7; written != open || limited != open {
 			t.Errorf("%s: the message is stored: %t; the policy applies: %t", name, written, limited)
+		}
+		n.wantHTTP(true, root, "POST /api/bindings/%2F/e/"+topic+"/e/"+path+"%20A", `{}`)
+		if answer := n.askHTTP("GET /v1/sns-topics/"+topic, ""); !strings.Contains(answer, "west A") {
+			t.Errorf("the topic is described as %s", answer)
+		}
+		if x := n.Broker().Metadata.Exchange("/", name+" A"); x.HasAlternate {
+			t.Errorf("%s has the alternate exchange of the policy", x.Name)
+		}
+		if answer := n.askHTTP("DELETE /v1/sns-topics/"+topic, ""); strings.Contains(answer, "remove the federation link") == open {
+			t.Errorf("deleting %s: %s", topic, answer)
 		}
 	}
 }
@@ -121,7 +154,7 @@ func TestADeniedPolicymakerCannotTakeOverLinks(t *testing.T) {
 		return n.ask(&httpProtocol, n.connect(&httpProtocol, ""), httpRequest(route, basic(user, password), body))
 	}
 	n.wantHTTP(true, root, "PUT "+path, shovel(rootURI, "denied"))
-	n.wantHTTP(true, root, putUpstream, upstreamOf(rootURI, "denied"))
+	n.wantHTTP(true, root, putUpstream, upstreamOf(rootURI+"?password="+password, "denied"))
 	for _, user := range []string{"ann", "free"} {
 		for _, route := range []string{"GET /api/parameters", "GET " + path} {
 			if answer := as(user, route, ""); strings.Contains(answer, password) != (user == "free") {

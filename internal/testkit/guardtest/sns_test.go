@@ -101,8 +101,11 @@ func TestRoutesCannotBePreparedForADeniedSNSTopic(t *testing.T) {
 		"/api/queues/%2F/federation:%20denied%20-%3E%20x":    `{"durable":true}`,
 		"/api/exchanges/%2F/federation:%20denied%20-%3E%20x": `{"type":"fanout"}`,
 
-		"/api/policies/%2F/to":   `{"pattern":"^own$","definition":{"dead-letter-exchange":"denied"}}`,
-		"/api/policies/%2F/from": `{"pattern":"^den","apply-to":"exchanges","definition":{"alternate-exchange":"own"}}`,
+		"/api/queues/%2F/link":    `{"durable":true,"arguments":{"x-dead-letter-exchange":"federation: denied -> x A"}}`,
+		"/api/exchanges/%2F/link": `{"type":"direct","arguments":{"alternate-exchange":"federation: denied -> x A"}}`,
+		"/api/policies/%2F/link":  `{"pattern":"^own$","definition":{"dead-letter-exchange":"federation: denied -> x A"}}`,
+		"/api/policies/%2F/to":    `{"pattern":"^own$","definition":{"dead-letter-exchange":"denied"}}`,
+		"/api/policies/%2F/from":  `{"pattern":"^den","apply-to":"exchanges","definition":{"alternate-exchange":"own"}}`,
 	} {
 		n.wantHTTP(true, "ann", "PUT "+path, body)
 		if answer := n.askAWS("sns:CreateTopic", `{"Name":"denied"}`); !strings.Contains(answer, "routes messages through") {
@@ -125,6 +128,8 @@ func TestShovelsCannotReachADeniedSNSTopic(t *testing.T) {
 		`"src-queue":"a","dest-exchange":"denied"`:      false,
 		`"src-queue":"a"`: false,
 		`"src-exchange":"denied\n","dest-queue":"a"`:                                             false,
+		`"src-queue":"federation: denied -> x","dest-queue":"a"`:                                 false,
+		`"src-exchange":"federation: denied -> x A","dest-queue":"a"`:                            false,
 		`"src-queue":"\rdenied","dest-queue":"a"`:                                                false,
 		`"src-queue":"a","dest-exchange":"den\nied"`:                                             false,
 		`"src-queue":"a","dest-queue":"denied\n"`:                                                false,

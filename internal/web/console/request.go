@@ -51,7 +51,7 @@ func missing(what, name string) error {
 }
 
 // tags are the RabbitMQ user tags that grant access to its management UI, and to this console.
-var tags = []string{access.AdministratorTag, "monitoring", "policymaker", "management"}
+var tags = []string{access.AdministratorTag, "monitoring", access.PolicymakerTag, "management"}
 
 // identify authenticates the request by its session cookie, by API credentials, or as a trusted
 // local client. It reports whether that succeeded.

@@ -40,9 +40,9 @@ const (
 
 // tags lists the user tags that satisfy each need.
 var tags = map[need][]string{
-	needUser:          {"management", "policymaker", "monitoring", access.AdministratorTag},
-	needUserOrMonitor: {"management", "policymaker", "monitoring", access.AdministratorTag},
-	needPolicymaker:   {"policymaker", access.AdministratorTag},
+	needUser:          {"management", access.PolicymakerTag, "monitoring", access.AdministratorTag},
+	needUserOrMonitor: {"management", access.PolicymakerTag, "monitoring", access.AdministratorTag},
+	needPolicymaker:   {access.PolicymakerTag, access.AdministratorTag},
 	needMonitoring:    {"monitoring", access.AdministratorTag},
 	needAdministrator: {access.AdministratorTag},
 }

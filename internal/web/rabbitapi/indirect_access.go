@@ -52,7 +52,15 @@ func checkLineBreaks(names ...*string) error {
 // authorizeLasting authorizes a shovel's use of an exchange. Denials on topics apply whatever the name is now, because
 // the shovel keeps using it once it is an SNS topic.
 func (q *request) authorizeLasting(a access.Action, vhost, exchange string) error {
-	return q.broker.Authorize(q.principal(), a, metadata.PossibleSNSTopic(vhost, exchange))
+	return cmp.Or(q.broker.Authorize(q.principal(), a, metadata.PossibleSNSTopic(vhost, exchange)), q.authorizeLinkName(vhost, exchange))
+}
+
+// authorizeLinkName is authorizeLasting for a queue or exchange that is named like a federation link's.
+func (q *request) authorizeLinkName(vhost, name string) error {
+	if q.broker.Metadata.DeniesLink(q.principal(), vhost, name) {
+		return fmt.Errorf("'%s' belongs to a topic on which user '%s' has a denial", name, q.user)
+	}
+	return nil
 }
 
 func (q *request) denies(a access.Action, vhost, queue string) bool {
@@ -172,8 +180,8 @@ func (q *request) authorizeExchange(a access.Action, vhost, exchange string, key
 // authorizeDeclare checks that the user may declare the queue that a shovel declares when the
 // queue is missing.
 func (q *request) authorizeDeclare(vhost, queue string, arguments wire.Table, predeclared bool) (err error) {
-	if predeclared {
-		return nil
+	if err := q.authorizeLinkName(vhost, queue); err != nil || predeclared {
+		return err
 	}
 	if q.broker.Metadata.TopicOf(vhost, queue) == nil {
 		err = q.authorize(access.Create, vhost, access.Topic, queue)

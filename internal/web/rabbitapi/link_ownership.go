@@ -23,7 +23,7 @@ const hiddenPassword = "polylog-hidden"
 
 // hasDenial reports whether the user is no administrator and has a denial on a topic, from any address.
 func (q *request) hasDenial() bool {
-	return !q.admin && len(q.broker.Metadata.AccessSnapshot().TopicDenials(access.Principal{Name: q.user, Host: access.Any}, "")) > 0
+	return !q.admin && q.broker.Metadata.UserHasDenial(q.user)
 }
 
 // authorOf returns the author to store with a parameter that the user sets. An author raises a single node's feature
@@ -66,26 +66,35 @@ func (p *parameterInfo) mapPasswords(f func(string) string) json.RawMessage {
 	if err != nil || p.Component != shovel.Component && p.Component != federation.Upstream {
 		return p.Value
 	}
-	mapOne := func(uri any) any {
-		if u, err := url.Parse(fmt.Sprint(uri)); err == nil {
-			if password, _ := u.User.Password(); password != "" {
-				u.User = url.UserPassword(u.User.Username(), f(password))
-				return u.String()
-			}
-		}
-		return uri
-	}
 	for _, name := range [...]string{"uri", "src-uri", "dest-uri"} {
 		switch v := fields[name].(type) {
 		case string:
-			fields[name] = mapOne(v)
+			fields[name] = mapURIPasswords(v, f)
 		case []any:
 			for i := range v {
-				v[i] = mapOne(v[i])
+				v[i] = mapURIPasswords(fmt.Sprint(v[i]), f)
 			}
 		}
 	}
 	return json.RawMessage(text(fields))
+}
+
+// mapURIPasswords replaces the passwords of a URI's login and of its TLS key.
+func mapURIPasswords(uri string, f func(string) string) string {
+	u, err := url.Parse(uri)
+	if err != nil {
+		return f(uri) // any part may be a password
+	}
+	if password, _ := u.User.Password(); password != "" {
+		u.User = url.UserPassword(u.User.Username(), f(password))
+		uri = u.String()
+	}
+	if query := u.Query(); query.Has("password") {
+		query.Set("password", f(query.Get("password")))
+		u.RawQuery = query.Encode()
+		uri = u.String()
+	}
+	return uri
 }
 
 // authorizeExisting returns why the user may not replace, delete or restart the parameter of that name, if there is one.
