@@ -14,8 +14,13 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/broker/sqsmessage"
 	"github.com/polylog-mq/polylog/internal/lib/awskey"
+	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
+
+// HeaderSNSMessageID holds the id of an SNS message without a group, which Kinesis shows as the partition
+// key. SQS would show a record's key as a group, but omits this header: no attribute's name has a colon.
+const HeaderSNSMessageID = "sqs.sns:message-id"
 
 // Notification is a message for an SNS topic.
 type Notification struct {
@@ -142,7 +147,7 @@ func (x *Queues) Notify(topic *route.Exchange, n *Notification, done func(Notifi
 		envelopes[i].wrap(e, &m)
 	}
 	if len(raw) > 0 {
-		envelopes = append(envelopes, Envelope{Record: m.Record(e.Time), Queues: raw})
+		envelopes = append(envelopes, Envelope{Record: notificationRecord(&m, &e), Queues: raw})
 	}
 	key := m.Group
 	if key == nil {
@@ -155,6 +160,15 @@ func (x *Queues) Notify(topic *route.Exchange, n *Notification, done func(Notifi
 	}
 	done = x.NotifyCounts.counting(len(routes.Queues), done)
 	x.publishParts(parts, dedupKey, n.Client, Notified{MessageID: id, SequenceNumber: e.SequenceNumber}, done)
+}
+
+// notificationRecord returns the record of a raw or wrapped message, with the id and time of e.
+func notificationRecord(m *sqsmessage.Message, e *sqsmessage.Envelope) record.Record {
+	r := m.Record(e.Time)
+	if r.Key == nil {
+		r.Headers.Add(HeaderSNSMessageID, []byte(e.MessageID))
+	}
+	return r
 }
 
 // routeNotification checks a notification and returns its candidate queues. In a target of several

@@ -173,7 +173,7 @@ func (w *Envelope) wrap(e sqsmessage.Envelope, m *sqsmessage.Message) {
 	e.Tenant, e.Topic = w.topic.Tenant, w.topic.Name
 	e.Region = cmp.Or(e.Region, w.topic.Arguments.SNSAttribute(route.Region), sqsmessage.DefaultRegion)
 	wrapped := e.Wrap(m)
-	w.Record = wrapped.Record(e.Time)
+	w.Record = notificationRecord(&wrapped, &e)
 }
 
 // typedMessage returns a record as SQS shows it, except that AMQP's numbers and arrays keep their

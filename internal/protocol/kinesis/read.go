@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/protocol/aws"
 	"github.com/polylog-mq/polylog/internal/record"
@@ -61,7 +62,11 @@ type page struct {
 const recordRoom = 256
 
 func (p *page) add(id record.EntryID, r *record.Record) error {
-	arrival, size := r.Timestamp, len(r.Key)+len(r.Value)
+	key := r.Key
+	if key == nil {
+		key, _ = r.Headers.Get(queues.HeaderSNSMessageID)
+	}
+	arrival, size := r.Timestamp, len(key)+len(r.Value)
 	if arrival < 0 {
 		arrival = int64(id.Time)
 	}
@@ -80,8 +85,8 @@ func (p *page) add(id record.EntryID, r *record.Record) error {
 	p.w.Word("SequenceNumber", sequenceAt(p.shard, r.Offset+1, id.Time).wide().appendTo(room[:0]))
 	p.w.Timestamp("ApproximateArrivalTimestamp", aws.Timestamp(arrival))
 	p.w.Blob("Data", r.Value)
-	if r.Key != nil {
-		p.w.Text("PartitionKey", r.Key)
+	if key != nil {
+		p.w.Text("PartitionKey", key)
 	}
 	if p.encryption != nil {
 		p.w.Word("EncryptionType", p.encryption)
