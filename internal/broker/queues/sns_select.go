@@ -17,8 +17,8 @@ import (
 )
 
 // Selection decides by a message's content which queues of SNS topics receive it, and in which
-// form. A queue receives a message once: as it is if a binding without filter policy or envelope
-// leads there, and otherwise as the first matching subscription says. A Selection is immutable.
+// form. A queue receives a message once: as it is if any matching binding is raw, and otherwise
+// wrapped. A Selection is immutable.
 type Selection struct {
 	queues *Queues
 	// plain are the queues that receive every message as it is. No subscription leads to one.
@@ -67,7 +67,22 @@ func (routes *Routes) addSelection(x *Queues, snapshot *route.Snapshot, f *route
 		}
 		s.subscriptions = append(s.subscriptions, subscription{b, snapshot.ExchangeByID(b.Source), q})
 	}
+	if s.repeats {
+		slices.SortStableFunc(s.subscriptions, byPrecedence)
+	}
 	routes.Selection = s
+}
+
+// byPrecedence orders subscriptions so that a queue's first match decides: raw ones first, then by
+// their topics' names. Age must not count, because imports and mirrors create bindings in any order.
+func byPrecedence(a, b subscription) int {
+	switch {
+	case a.Wrapped == b.Wrapped:
+		return cmp.Compare(a.topic.Name, b.topic.Name)
+	case a.Wrapped:
+		return 1
+	}
+	return -1
 }
 
 // match returns the queues that receive a message as it is, and the envelopes without their
@@ -103,7 +118,7 @@ func (s *Selection) match(attributes []sqsmessage.Attribute, body []byte, client
 		switch n := len(envelopes); {
 		case !sub.Wrapped:
 			raw = append(raw, sub.queue)
-		case n > 0 && envelopes[n-1].topic == sub.topic: // a topic's subscriptions are adjacent
+		case n > 0 && envelopes[n-1].topic == sub.topic: // a topic's wrapped subscriptions are adjacent
 			envelopes[n-1].Queues = append(envelopes[n-1].Queues, sub.queue)
 		default:
 			envelopes = append(envelopes, Envelope{Queues: []*Queue{sub.queue}, topic: sub.topic})
