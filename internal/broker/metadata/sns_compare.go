@@ -25,12 +25,10 @@ func (x *Metadata) CompareSNSExchange(s *ExchangeSpec) (exists bool, err error) 
 	return true, x.sameTopic(asked, old)
 }
 
-// CompareSubscription reports whether a queue is subscribed to a topic.
+// CompareSubscription reports whether a queue is subscribed to a topic. It does not check that
+// the queue suits the topic, since either may exist only in a file: see CheckFIFOPartitions and CheckEndpoint.
 func (x *Metadata) CompareSubscription(tenant, topic, queue string, attributes map[string]string) (exists bool, err error) {
 	asked, err := parseSubscription(attributes)
-	if to := x.TopicOf(tenant, queue); err == nil && to != nil {
-		err = CheckEndpoint(queue, to.Definition, len(to.Partitions))
-	}
 	if err != nil {
 		return false, err
 	}
@@ -55,7 +53,7 @@ func (x *Metadata) CompareSNSBinding(b *Binding) (exists bool, err error) {
 	bindings := x.node.Routes.Snapshot().BindingsFrom(t.ID)
 	old := route.FindSubscription(bindings.All(), &route.Binding{Source: t.ID, Dest: route.Dest{Topic: to.ID}, Key: b.Key, Arguments: b.Arguments})
 	if old == nil {
-		return false, checkFIFOTarget(t.Exchange, to.Name, len(to.Partitions))
+		return false, nil
 	}
 	return true, sameSubscription(subscriptionRules.complete(asked), old)
 }

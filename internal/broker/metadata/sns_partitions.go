@@ -13,11 +13,20 @@ import (
 
 // checkFIFOTarget refuses to bind a topic of several partitions to a FIFO topic. source may be nil.
 func checkFIFOTarget(source *Exchange, name string, partitions int) error {
-	if source == nil || !source.FIFO || partitions == 1 {
+	if source == nil || !source.FIFO {
+		return nil
+	}
+	return CheckFIFOPartitions(source.Name, name, partitions)
+}
+
+// CheckFIFOPartitions returns nil if the FIFO topic source can deliver to a target with the given number
+// of partitions, and otherwise an error that wraps ErrInvalidArgument. Neither has to exist.
+func CheckFIFOPartitions(source, target string, partitions int) error {
+	if partitions <= 1 {
 		return nil
 	}
 	return refusedParameter("Endpoint", route.ErrInvalidArgument,
-		"%q has several partitions, across which the FIFO topic %q cannot deduplicate; use one partition or a standard topic", name, source.Name)
+		"%q has several partitions, across which the FIFO topic %q cannot deduplicate; use one partition or a standard topic", target, source)
 }
 
 // checkFIFOSources refuses to add partitions to a subscriber of a FIFO topic. t may be nil.

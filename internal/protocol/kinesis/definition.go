@@ -72,6 +72,13 @@ func DefinitionOf(t *shard.Topic) (d *Definition, whole bool) {
 	return d, whole
 }
 
+// InitialShards returns the number of shards that the stream is created with, or 0 if the definition
+// is invalid.
+func (d *Definition) InitialShards() int {
+	_, shards, _ := d.plan(0)
+	return int(shards)
+}
+
 // plan checks the definition, and returns its attributes and shard count. The given time, in s
 // since the Unix epoch, becomes the consumers' registration time.
 func (d *Definition) plan(now int64) (n attributes, shards int64, err error) {

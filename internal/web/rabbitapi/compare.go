@@ -63,7 +63,9 @@ func (im *importing) compareOne(k *kind, text json.RawMessage, listed listedObje
 	if x, ok := entry.(comparableDefinition); ok {
 		exists, err = x.compare(im.broker)
 	}
-	if !exists && (err == nil || errors.Is(err, errNotCompared)) {
+	if s, ok := entry.(*subscriptionInfo); ok && (exists || err == nil) { // Subscribe checks an existing one too
+		err = cmp.Or(listed.checkSubscription(im.broker, s), err)
+	} else if !exists && (err == nil || errors.Is(err, errNotCompared)) {
 		err = cmp.Or(listed.add(im.broker, entry), err)
 	}
 	switch {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
 // The namespaces in which an entry of a file refers to other objects.
@@ -23,15 +24,15 @@ type reference struct{ namespace, vhost, name string }
 type listedObjects map[reference]any
 
 // add notes the object of an entry that the server lacks. It fails if the entry needs another object
-// that neither the server nor the file has.
+// that neither the server nor the file has, or binds a target that does not suit its topic.
 func (l listedObjects) add(b *broker.Broker, entry any) error {
 	var own reference
 	switch x := entry.(type) {
 	case *vhostInfo:
 		l[reference{inVhosts, x.Name, ""}] = entry
 		return nil
-	case *subscriptionInfo:
-		return l.checkSubscription(b, x)
+	case *bindingInfo:
+		return l.checkBinding(b, x)
 	case *exchangeInfo:
 		own = reference{inExchanges, x.Vhost, x.Name}
 	case *snsTopicInfo:
@@ -49,7 +50,9 @@ func (l listedObjects) add(b *broker.Broker, entry any) error {
 	default:
 		return nil
 	}
-	l[own] = entry
+	if l[own] == nil { // the first entry creates the object; later ones add another protocol's settings
+		l[own] = entry
+	}
 	return l.need(reference{inVhosts, own.vhost, ""}, b.Metadata.Tenant(own.vhost))
 }
 
@@ -61,6 +64,7 @@ func (l listedObjects) need(r reference, onServer bool) error {
 	return fmt.Errorf("neither the server nor the file has the %s '%s'", r.namespace, cmp.Or(r.name, r.vhost))
 }
 
+// checkSubscription checks the ends of a subscription in the same order as Metadata.Subscribe.
 func (l listedObjects) checkSubscription(b *broker.Broker, x *subscriptionInfo) error {
 	if b.Metadata.SNSTopic(x.Vhost, x.Topic) == nil && l[reference{inExchanges, x.Vhost, x.Topic}] == nil {
 		return errNoSNSTopic(x.Topic)
@@ -68,15 +72,58 @@ func (l listedObjects) checkSubscription(b *broker.Broker, x *subscriptionInfo) 
 	if err := l.need(reference{inQueues, x.Vhost, x.Queue}, b.Metadata.TopicOf(x.Vhost, x.Queue) != nil); err != nil {
 		return err
 	}
-	if t, ok := l[reference{inQueues, x.Vhost, x.Queue}].(*topicInfo); ok && t.Partitions != nil {
-		return metadata.CheckEndpoint(x.Queue, nil, int(*t.Partitions))
-	}
-	grouped := strings.HasSuffix(x.Queue, ".fifo")
+	_, isTopic := l[reference{inQueues, x.Vhost, x.Queue}].(*topicInfo)
+	grouped := !isTopic && strings.HasSuffix(x.Queue, ".fifo")
 	if q := b.Queue(x.Vhost, x.Queue); q != nil {
 		grouped = q.Settings() != nil && q.Settings().Grouped
 	}
-	if grouped && !strings.HasSuffix(x.Topic, ".fifo") {
-		return metadata.ErrFIFOQueue
+	var definition *route.Queue
+	if t := b.Metadata.TopicOf(x.Vhost, x.Queue); t != nil {
+		definition = t.Definition
 	}
-	return nil
+	var err error
+	partitions := l.partitions(b, x.Vhost, x.Queue)
+	if l.isFIFOTopic(b, x.Vhost, x.Topic) {
+		err = metadata.CheckFIFOPartitions(x.Topic, x.Queue, partitions)
+	} else if grouped {
+		err = metadata.ErrFIFOQueue
+	}
+	return cmp.Or(err, metadata.CheckEndpoint(x.Queue, definition, partitions))
+}
+
+func (l listedObjects) checkBinding(b *broker.Broker, x *bindingInfo) error {
+	if x.Kind != "queue" || !l.isFIFOTopic(b, x.Vhost, x.Source) {
+		return nil
+	}
+	return metadata.CheckFIFOPartitions(x.Source, x.Destination, l.partitions(b, x.Vhost, x.Destination))
+}
+
+// isFIFOTopic reports whether an exchange would be an SNS FIFO topic after the import.
+func (l listedObjects) isFIFOTopic(b *broker.Broker, vhost, name string) bool {
+	switch x := l[reference{inExchanges, vhost, name}].(type) {
+	case *snsTopicInfo:
+		return strings.HasSuffix(name, ".fifo")
+	case *exchangeInfo:
+		spec, err := x.spec()
+		return err == nil && strings.EqualFold(spec.Arguments.SNSAttribute(route.FIFOTopic), "true")
+	}
+	t := b.Metadata.SNSTopic(vhost, name)
+	return t != nil && t.FIFO
+}
+
+// partitions returns the number of partitions that a topic, queue or stream would have after the import.
+func (l listedObjects) partitions(b *broker.Broker, vhost, name string) int {
+	if t := b.Metadata.TopicOf(vhost, name); t != nil {
+		return len(t.Partitions)
+	}
+	switch x := l[reference{inQueues, vhost, name}].(type) {
+	case *topicInfo:
+		if x.Partitions == nil || *x.Partitions == -1 {
+			return int(b.DefaultPartitions())
+		}
+		return int(*x.Partitions)
+	case *kinesisInfo:
+		return x.InitialShards()
+	}
+	return 1
 }
