@@ -39,7 +39,7 @@ type Notified struct {
 	// SequenceNumber is set for a FIFO topic. Its 20 digits come from this node's clock, and grow
 	// with each of the topic's messages that this node publishes.
 	SequenceNumber string
-	// Queues is the number of queues that the message was for.
+	// Queues is the number of queues that the message was for. It is also set if a queue is full.
 	Queues int
 }
 

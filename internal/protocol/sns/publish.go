@@ -3,6 +3,7 @@ package sns
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 	"sync"
 
 	"github.com/polylog-mq/polylog/internal/broker"
@@ -25,7 +26,17 @@ func (r *request) publish(in *publishInput) (*publishOutput, error) {
 	}
 	r.Broker.AwaitAccepting(r.Context)
 	result, err := broker.AwaitValue(func(done func(queues.Notified, error)) { r.Broker.Queues.Notify(r.topic.Exchange, n, done) })
-	return &publishOutput{result.MessageID, result.SequenceNumber}, err
+	return &publishOutput{result.MessageID, result.SequenceNumber}, r.publishError(result, err)
+}
+
+// publishError keeps SDKs from retrying when one of a standard topic's several queues is full. That
+// queue is likely to stay full, and each attempt would add a copy to the others.
+func (r *request) publishError(result queues.Notified, err error) error {
+	if !errors.Is(err, broker.ErrRejected) || r.topic.FIFO || result.Queues < 2 {
+		return err
+	}
+	return errState.Say("%s. Other queues may have the message, and a retry repeats it there. "+
+		"First let the full queue's consumers catch up, or raise its maximum length.", err)
 }
 
 // notification converts a request's message, which it aliases. The broker checks the result.
@@ -127,7 +138,7 @@ func (r *request) submit(e *pendingEntry) {
 	}
 	e.answered.Add(1)
 	r.Broker.Queues.Notify(r.topic.Exchange, e.message, func(result queues.Notified, err error) {
-		e.result, e.err = result, err
+		e.result, e.err = result, r.publishError(result, err)
 		e.answered.Done()
 	})
 }

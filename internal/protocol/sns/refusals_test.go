@@ -48,6 +48,23 @@ func TestErrorNamesTheRefusingQueue(t *testing.T) {
 	}
 }
 
+func TestFullQueueAsksForARetryOnlyIfThatRepeatsNothing(t *testing.T) {
+	c := newClient(t)
+	topic := c.topic("t")
+	c.queue("full", func(s *queues.QueueSettings) { s.MaxLength, s.Overflow = 1, queues.RejectPublish })
+	c.subscribe(topic, "full", raw)
+	c.subscribe(topic, "filtered", `FilterPolicy={"a":[1]}`)
+	c.ok("Publish", topic, "Message=first")
+	c.want("<Code>Throttled<", "Publish", topic, "Message=m")
+	c.want("<Code>Throttled<", "PublishBatch", batch(topic, "", "m")...)
+
+	c.subscribe(topic, "healthy", raw)
+	c.want("<Code>InvalidState<", "Publish", topic, "Message=single")
+	c.want("<SenderFault>true<", "PublishBatch", batch(topic, "", "entry")...)
+	c.holds("healthy", "single", "entry")
+	c.holds("full", "first")
+}
+
 func TestCostlyMessageReachesNoQueue(t *testing.T) {
 	c := newClient(t)
 	topic := c.topic("t")
