@@ -20,8 +20,7 @@ func del(s *session, args [][]byte) {
 			continue
 		case is.isValue():
 			deleted, err := s.delValue(key)
-			if err != nil {
-				s.Error(errorText(err))
+			if s.failed(err) {
 				return
 			}
 			if deleted {

@@ -34,12 +34,22 @@ func spansCommits(queue []queued) bool {
 // last command.
 func (s *session) admitTransaction(queue []queued) (release func(), err error) {
 	writes, appends := map[item.Key][]item.Operation{}, false
+	deleted := map[item.Key]bool{} // since the key's latest write
 	for _, q := range queue {
+		if q.command.name == "del" || q.command.name == "unlink" {
+			for _, key := range q.args[1:] {
+				deleted[s.itemKey(key)] = true
+			}
+		}
 		if appends = appends || q.command.name == "xadd"; q.command.onSet == nil {
 			continue
 		}
 		if c := q.command.onSet(q.args); c.refused == "" && writesSet(c.Operation) {
 			key := s.itemKey(q.args[1])
+			if deleted[key] {
+				writes[key] = append(writes[key], item.Operation{Kind: item.RemoveRange, Range: allMembers})
+				delete(deleted, key)
+			}
 			writes[key] = append(writes[key], c.Operation)
 		}
 	}

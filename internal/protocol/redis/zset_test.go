@@ -223,3 +223,17 @@ func TestNegativeZeroIsStoredAsZero(t *testing.T) {
 	address, _ := serve(t)
 	dial(t, address).transact("*3 :1 $2 -0 *2 $1 0 $1 0", "ZADD z -0 a", "ZINCRBY z -0 b", "ZMSCORE z a b")
 }
+
+func TestTransactionReplacesAFullSet(t *testing.T) {
+	address, _ := serveAlone(t)
+	c := dial(t, address)
+	for _, deletion := range []string{"DEL z", "UNLINK other z"} {
+		for i := range item.MaxSetBytes / item.MaxValue {
+			c.expect(":1", "ZADD", "z", "1", fmt.Sprintf("%0*d", item.MaxValue-item.Overhead, i))
+		}
+		c.transact("-EXECABORT", "DEL other", "ZADD z 1 a")
+		c.transact("-EXECABORT", "ZADD z 1 a", deletion)
+		c.transact("*4 :1 :1 :1 :2", deletion, "ZADD z 1 a", "ZADD z 1 b", "ZCARD z")
+		c.expect(":1", "DEL", "z")
+	}
+}
