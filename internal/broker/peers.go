@@ -21,6 +21,9 @@ func (b *Broker) Connect(l Links, incarnation uint64) {
 	b.node.Connect(l, incarnation)
 }
 
+// MarkFirstStart declares that this node has just joined; see pubsub.Hub.MarkFirstStart.
+func (b *Broker) MarkFirstStart() { b.PubSub.MarkFirstStart() }
+
 // IncarnationTimeout is how long a node may be silent before the controller should call
 // EndIncarnation for it.
 const IncarnationTimeout = metadata.IncarnationTimeout

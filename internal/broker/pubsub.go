@@ -2,6 +2,7 @@ package broker
 
 import (
 	"github.com/polylog-mq/polylog/internal/broker/pubsub"
+	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/member"
 )
@@ -14,5 +15,9 @@ func (b *Broker) openPubSub() {
 		// Not RequireLevel: nothing is stored, so a single node need not raise its data format.
 		PeersReady: func() bool { return b.FeatureLevel() >= member.Level2 },
 		Alone:      func() bool { return len(b.Nodes()) <= 1 },
+		IsRetired: func(id record.NodeID) bool {
+			n := b.Metadata.Members().Node(id)
+			return n != nil && n.Retired
+		},
 	})
 }

@@ -3,6 +3,7 @@ package cli
 import (
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -33,9 +34,10 @@ func writeChannels(w io.Writer, all *apitypes.Channels) error {
 	for _, c := range all.Channels {
 		t.row(c.Name, c.Kind, c.Subscribers)
 	}
-	if err := t.flush(); err != nil || all.TooSlow() == 0 {
+	lines := all.Disconnects()
+	if err := t.flush(); err != nil || len(lines) == 0 {
 		return err
 	}
-	_, err := fmt.Fprintf(w, "\nSubscribers that node %d has disconnected because they fell behind: %d\n", all.Node, all.TooSlow())
+	_, err := fmt.Fprintf(w, "\nSubscribers that node %d has disconnected:\n  %s\n", all.Node, strings.Join(lines, "\n  "))
 	return err
 }

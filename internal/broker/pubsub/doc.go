@@ -14,7 +14,7 @@
 //   - After Subscribe and Sync, a subscriber receives every message that is published through this
 //     node or a node connected to it, or else it is dropped. After a connection has failed, it is dropped
 //     when the publishing node reconnects, even after a restart, or has stayed away for absenceTimeout.
-//   - A node that stops after Leave has reached a peer costs that peer no subscriber.
+//   - A node that stops after Leave has reached a peer costs that peer no subscriber, nor does a node's first start.
 //   - Messages that are published through one node arrive in that order.
 //   - Publish never waits for a subscriber or a peer, and queues a bounded number of bytes.
 //   - A subscriber receives a message only if its user may consume the channel at that moment.

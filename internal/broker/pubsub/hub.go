@@ -71,6 +71,8 @@ type Options struct {
 	// PeersReady reports whether the cluster's feature level allows this package's messages, and
 	// Alone whether there is no other node.
 	PeersReady, Alone func() bool
+	// IsRetired reports whether a node has been removed permanently.
+	IsRetired func(record.NodeID) bool
 }
 
 // Hub is one node's part of publish and subscribe. It is safe for concurrent use.
@@ -91,10 +93,10 @@ type Hub struct {
 	shares     map[user]*share // of the users that have subscriptions
 	stats      Stats
 
-	// incarnation counts this node's starts, and started is the monotonic time of the latest.
-	incarnation  uint64
-	started      time.Duration
-	incarnations map[record.NodeID]*incarnation // of the other nodes
+	// incarnation numbers this process, and previous the node's process before it, 0 for none.
+	incarnation, previous uint64
+	started               time.Duration                  // monotonic
+	incarnations          map[record.NodeID]*incarnation // of the other nodes
 
 	links Links
 	peers []*peer // the connected nodes
@@ -219,9 +221,9 @@ func (h *Hub) Publish(m *Message) (subscriptions int, err error) {
 			h.forward(p, m)
 		}
 	}
-	h.sinceStart.add(m.key())
+	h.sinceStart.add(m.key(), NodeDisconnected)
 	for _, lost := range h.disconnected {
-		lost.add(m.key())
+		lost.add(m.key(), NodeDisconnected)
 	}
 	return subscriptions, nil
 }
@@ -249,10 +251,10 @@ func (h *Hub) deliver(e *entry, m *Message) {
 		case s.dropped:
 		case x.mayReceive(m.Channel, version):
 			if !s.sink.Deliver(m, e.kind, e.name) {
-				s.drop(TooSlow)
+				s.drop(TooSlow, 0)
 			}
 		case e.kind != Pattern:
-			s.drop(Revoked)
+			s.drop(Revoked, 0)
 		}
 	}
 }

@@ -55,6 +55,7 @@ func newNetwork(t *testing.T, nodes record.NodeID) *network {
 			Authorize:     func(access.Principal, access.Action, access.Resource) error { return nil },
 			AccessVersion: func() uint64 { return 0 }, IsCurrent: func(access.Principal) bool { return true },
 			PeersReady: func() bool { return n.level2 }, Alone: func() bool { return nodes == 1 },
+			IsRetired: func(record.NodeID) bool { return false },
 		})
 		t.Cleanup(h.Close)
 		h.Connect(port{n, id}, 1)
@@ -92,7 +93,9 @@ func (c *client) Deliver(m *Message, _ Kind, _ string) bool {
 	return true
 }
 
-func (c *client) Drop(why Reason) { c.got = append(c.got, why.String()) }
+func (c *client) Drop(why Reason, node record.NodeID) {
+	c.got = append(c.got, fmt.Sprint(why, ":", uint64(node)))
+}
 
 func (n *network) subscribe(node record.NodeID, tenant string, kind Kind, name string) *client {
 	n.t.Helper()
@@ -221,7 +224,7 @@ func TestSubscribersThatMissedAMessageAreDroppedOnReconnection(t *testing.T) {
 			n.publish(1, "a", "later")
 			n.publish(1, "b", "later")
 			n.settle()
-			n.expect(missed, "slow_node")
+			n.expect(missed, "node_disconnected:1")
 			n.expect(idle, "later")
 		})
 	}
@@ -231,7 +234,7 @@ func TestARestartedNodeReportsWhatItPublishedBeforeItConnected(t *testing.T) {
 	n := newNetwork(t, 2)
 	missed, idle := n.subscribe(2, "", Channel, "a"), n.subscribe(2, "", Channel, "b")
 	n.play("settle leave settle restart publish up settle")
-	n.expect(missed, "slow_node")
+	n.expect(missed, "node_disconnected:1")
 	n.expect(idle)
 }
 
@@ -267,7 +270,7 @@ func TestSubscribersOfASlowNodeAreDropped(t *testing.T) {
 		}
 		n.frozen = 0
 		n.settle()
-		if slow.got[len(slow.got)-1] != "slow_node" || (len(idle.got) > 0) != (channels > maxLost) {
+		if slow.got[len(slow.got)-1] != "slow_node:1" || (len(idle.got) > 0) != (channels > maxLost) {
 			t.Errorf("with %d channels, the subscribers last got %q and %q", channels, slow.got[len(slow.got)-1], idle.got)
 		}
 		if _, used = n.hubs[1].o.Budget.Usage(); used.Reserved != 0 {
@@ -400,7 +403,7 @@ func TestWireFormat(t *testing.T) {
 	for _, p := range n.packets {
 		got = append(got, fmt.Sprintf("%x", p.body))
 	}
-	want := []string{"300100000000000000" + "0407010003", "300200000000000000" + "0201017402612a01", "300300000000000000" + "010000026368026869"}
+	want := []string{"300100000000000000" + "040701000003", "300200000000000000" + "0201017402612a01", "300300000000000000" + "010000026368026869"}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}

@@ -149,13 +149,17 @@ func (h *Hub) applyBatch(from record.NodeID, p *peer, batch []byte) error {
 			m = Message{x.key.tenant, x.key.kind, x.key.name, x.payload}
 			h.match(x.key, func(e *entry) { h.deliver(e, &m) })
 		case x.op == opLost:
-			h.dropReceivers(x.key)
+			h.dropReceivers(x.key, x.why, from)
 		case x.op == opLostAny:
-			h.dropSubscribedBy(h.o.Clock.Mono())
+			h.dropSubscribedBy(h.o.Clock.Mono(), x.why, from)
 		case x.op == opHello:
-			h.handleHello(from, x.incarnation, x.uptime)
+			h.handleHello(from, x.incarnation, x.previous, x.age)
+		case x.op == opStopped:
+			h.incarnationOf(x.node).noteStop(x.incarnation, h.o.Clock.Mono()-x.age)
 		case x.op == opLeave:
-			if h.incarnationOf(from).running = false; p != nil {
+			last := h.incarnationOf(from)
+			last.noteStop(last.number, h.o.Clock.Mono())
+			if last.running = false; p != nil {
 				p.left = true
 			}
 		case p == nil:
@@ -173,23 +177,23 @@ func (h *Hub) applyBatch(from record.NodeID, p *peer, batch []byte) error {
 }
 
 // dropReceivers drops the subscribers that would have received a message of a channel.
-func (h *Hub) dropReceivers(k key) {
+func (h *Hub) dropReceivers(k key, why Reason, node record.NodeID) {
 	version := h.o.AccessVersion()
 	h.match(k, func(e *entry) {
 		for _, x := range e.local {
 			if x.mayReceive(k.name, version) {
-				x.subscriber.drop(NodeSlow)
+				x.subscriber.drop(why, node)
 			}
 		}
 	})
 }
 
 // dropSubscribedBy drops the subscribers that have had subscriptions since a monotonic time, or longer.
-func (h *Hub) dropSubscribedBy(t time.Duration) {
+func (h *Hub) dropSubscribedBy(t time.Duration, why Reason, node record.NodeID) {
 	for _, e := range h.entries {
 		for _, x := range e.local {
 			if x.subscriber.since <= t {
-				x.subscriber.drop(NodeSlow)
+				x.subscriber.drop(why, node)
 			}
 		}
 	}

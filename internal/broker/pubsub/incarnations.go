@@ -1,6 +1,8 @@
 package pubsub
 
 import (
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/lib/clock"
@@ -10,6 +12,9 @@ import (
 // A node's losses are in its memory, so it cannot report them after it has stopped. It therefore sends opLeave once
 // it has nothing left to deliver or report. An incarnation that ends without opLeave may have lost messages of any
 // channel, and the other nodes drop their subscribers.
+//
+// A node that starts later has missed that opLeave, so its peers tell it when the incarnation stopped. A subscriber
+// that is younger than the stop has missed nothing.
 
 // incarnation is the latest process of another node that this hub has heard from. Hub.mu guards it.
 type incarnation struct {
@@ -18,6 +23,10 @@ type incarnation struct {
 	running bool
 	// absence runs from the loss of the connection until the node's table arrives on a new one.
 	absence clock.Timer
+	// stopped is the node's latest incarnation that is known to have sent opLeave to any node, 0 for none. It has
+	// published nothing after the monotonic time stoppedAt.
+	stopped   uint64
+	stoppedAt time.Duration
 }
 
 func (h *Hub) incarnationOf(node record.NodeID) *incarnation {
@@ -28,12 +37,34 @@ func (h *Hub) incarnationOf(node record.NodeID) *incarnation {
 }
 
 // handleHello drops the subscribers that may have missed messages of a node's earlier incarnations.
-func (h *Hub) handleHello(node record.NodeID, number uint64, uptime time.Duration) {
+func (h *Hub) handleHello(node record.NodeID, number, previous uint64, uptime time.Duration) {
 	last := h.incarnationOf(node)
-	if number != last.number && (last.running || number != last.number+1) {
-		h.dropSubscribedBy(h.o.Clock.Mono() - uptime)
+	if number != last.number && (last.running || previous != last.number) {
+		ended := h.o.Clock.Mono() - uptime
+		if previous != 0 && previous == last.stopped {
+			ended = min(ended, last.stoppedAt)
+		}
+		h.dropSubscribedBy(ended, NodeRestarted, node)
 	}
 	last.number, last.running = number, true
+}
+
+// noteStop records that an incarnation had stopped by a monotonic time. Delays between nodes only make that time
+// later, so the earliest report is the most exact.
+func (i *incarnation) noteStop(number uint64, at time.Duration) {
+	if number > i.stopped || number == i.stopped && at < i.stoppedAt {
+		i.stopped, i.stoppedAt = number, at
+	}
+}
+
+// appendStops appends an opStopped for each third node that has stopped, and may start again.
+func (h *Hub) appendStops(batch []byte, to record.NodeID) []byte {
+	for _, node := range slices.Sorted(maps.Keys(h.incarnations)) {
+		if i := h.incarnations[node]; i.stopped != 0 && node != to && !h.o.IsRetired(node) {
+			batch = appendStopped(batch, node, i.stopped, h.o.Clock.Mono()-i.stoppedAt)
+		}
+	}
+	return batch
 }
 
 // startAbsence drops all subscribers unless a node has left, or reconnects within absenceTimeout.
@@ -50,7 +81,7 @@ func (h *Hub) startAbsence(node record.NodeID) {
 			return
 		}
 		if last.absence = nil; last.running || last.number == 0 {
-			h.dropSubscribedBy(h.o.Clock.Mono())
+			h.dropSubscribedBy(h.o.Clock.Mono(), NodeAbsent, node)
 		}
 	})
 	last.absence = timer

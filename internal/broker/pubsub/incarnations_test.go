@@ -7,8 +7,24 @@ import (
 	"testing"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
 )
+
+// restart replaces a node's hub with its next incarnation, and connects that to the given peers.
+func (n *network) restart(id record.NodeID, peers ...record.NodeID) {
+	old := n.hubs[id]
+	old.Close()
+	n.clock.Advance(time.Second)
+	h := New(old.o)
+	n.hubs[id] = h
+	n.t.Cleanup(h.Close)
+	h.Connect(port{n, id}, old.incarnation+1)
+	for _, other := range peers {
+		h.Linked(other, true)
+		n.hubs[other].Linked(id, true)
+	}
+}
 
 // play runs steps in which node 1 publishes, stops and starts, while node 2 keeps running.
 func (n *network) play(steps string) {
@@ -21,11 +37,9 @@ func (n *network) play(steps string) {
 			close(now)
 			h.Leave(now)
 		case "restart":
-			h.Close()
-			n.clock.Advance(time.Second)
-			n.hubs[1] = New(h.o)
-			n.t.Cleanup(n.hubs[1].Close)
-			n.hubs[1].Connect(port{n, 1}, h.incarnation+1)
+			n.restart(1)
+		case "first":
+			h.MarkFirstStart()
 		case "settle":
 			n.settle()
 		case "wait":
@@ -41,17 +55,20 @@ func (n *network) play(steps string) {
 }
 
 func TestSubscribersAreDroppedIfANodeStopsWithoutLeaving(t *testing.T) {
-	const dropped, restart = "slow_node", " leave settle down restart up settle "
+	const dropped, restart = "node_restarted:1", " leave settle down restart up settle "
 	for name, c := range map[string]struct{ before, after, want string }{
 		"stopped while disconnected":  {"", "down publish leave restart up", dropped},
 		"killed":                      {"", "publish down restart up", dropped},
 		"only the new link is seen":   {"", "publish restart up", dropped},
-		"never returns":               {"", "down publish wait wait", dropped},
-		"returns too briefly":         {"", "down publish wait up down wait", dropped},
+		"never returns":               {"", "down publish wait wait", "node_absent:1"},
+		"returns too briefly":         {"", "down publish wait up down wait", "node_absent:1"},
 		"an incarnation is missed":    {"", "leave settle down restart publish leave restart up", dropped},
 		"never heard from":            {"down", "publish restart up", dropped},
-		"reconnects while leaving":    {"", "publish leave up settle down", dropped},
+		"reconnects while leaving":    {"", "publish leave up settle down", "node_disconnected:1"},
 		"killed after a restart":      {"", restart + "publish down restart up", dropped},
+		"joins":                       {"down", "restart first up", ""},
+		"publishes while joining":     {"down", "restart first publish up", "node_disconnected:1"},
+		"killed while joining":        {"down", "restart first publish restart up", dropped},
 		"restarts":                    {"", restart + restart + "wait wait publish", "x"},
 		"leaves permanently":          {"", "leave settle down wait wait", ""},
 		"leaves again on a new link":  {"", "leave up settle down restart up", ""},
@@ -79,4 +96,29 @@ func TestALeavingNodeDeliversItsBacklogFirst(t *testing.T) {
 	}
 	n.play("down restart up settle")
 	n.expect(c, slices.Repeat([]string{"x"}, 2*windowBatches)...)
+}
+
+func TestARestartedNodeLearnsOfEarlierStops(t *testing.T) {
+	for meanwhile, want := range map[string]string{"": "", "restart publish": "node_restarted:1"} {
+		n := newNetwork(t, 3)
+		n.play("publish settle leave settle")
+		n.restart(3, 2)
+		n.settle()
+		n.restart(2, 3) // no process that received the leave is left
+		c := n.subscribe(2, "", Channel, "a")
+		n.play("settle " + meanwhile + " restart up settle")
+		n.expect(c, strings.Fields(want)...)
+	}
+}
+
+func TestAReportedStopSparesOnlyLaterSubscribers(t *testing.T) {
+	n := newNetwork(t, 3)
+	earlier := n.subscribe(2, "", Channel, "a")
+	n.play("settle down publish leave settle wait")
+	later := n.subscribe(2, "", Channel, "a")
+	n.hubs[2].Linked(3, true)
+	n.hubs[3].Linked(2, true)
+	n.play("settle restart up settle")
+	n.expect(earlier, "node_restarted:1")
+	n.expect(later)
 }

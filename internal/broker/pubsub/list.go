@@ -3,6 +3,8 @@ package pubsub
 import (
 	"cmp"
 	"slices"
+
+	"github.com/polylog-mq/polylog/internal/record"
 )
 
 // Stats describes the hub of one node. Counters start at 0 with the process.
@@ -15,6 +17,8 @@ type Stats struct {
 	Published int64
 	// Dropped counts the subscribers that this node has dropped, by Reason.
 	Dropped [NumReasons]int64
+	// LatestNode is the other node that the latest drop for each Reason concerned, or 0.
+	LatestNode [NumReasons]record.NodeID
 }
 
 // Stats returns the present numbers.

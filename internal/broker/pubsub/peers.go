@@ -53,11 +53,20 @@ type sentBatch struct {
 	version  uint64 // the Hub.version that a control batch brings the peer to, otherwise 0
 }
 
-// Connect sets the transport. It must be called before Linked. incarnation counts this node's starts, from 1.
+// Connect sets the transport. It must be called before Linked. incarnation is positive, and rises by 1 with
+// each start.
 func (h *Hub) Connect(l Links, incarnation uint64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.links, h.incarnation = l, incarnation
+	h.links, h.incarnation, h.previous = l, incarnation, incarnation-1
+}
+
+// MarkFirstStart declares that this node has never run before, whatever its incarnation. It must be called between
+// Connect and Linked.
+func (h *Hub) MarkFirstStart() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.previous = 0
 }
 
 // Linked reports a new connection to a node, or its loss. Either way, earlier messages in both
@@ -85,7 +94,7 @@ func (h *Hub) Linked(node record.NodeID, up bool) {
 			p.lost = *lost
 			delete(h.disconnected, node)
 		} else {
-			p.lost = losses{maps.Clone(h.sinceStart.channels), h.sinceStart.all}
+			p.lost = losses{maps.Clone(h.sinceStart.channels), h.sinceStart.all, h.sinceStart.why}
 		}
 	}
 	h.forgetTable(p)
@@ -135,7 +144,7 @@ func (h *Hub) forward(p *peer, m *Message) {
 	size := headerSize + len(m.Tenant) + len(m.Channel) + len(m.Payload)
 	limit := min(maxBacklog, h.o.Budget.Limit()/backlogDivisor)
 	if p.backlogBytes > 0 && int64(p.backlogBytes+size) > limit || !p.memory.Overdraw(p.memory.Size()+size) {
-		p.lost.add(m.key())
+		p.lost.add(m.key(), NodeSlow)
 		return
 	}
 	if n := len(p.backlog); n == 0 || len(p.backlog[n-1])+size > batchBytes {
@@ -203,7 +212,8 @@ func (h *Hub) controlBatch(p *peer) []byte {
 	}
 	b = p.lost.appendTo(b)
 	if p.sendTable {
-		b = append(appendHello(b, h.incarnation, h.o.Clock.Mono()-h.started), opTable)
+		b = appendHello(b, h.incarnation, h.previous, h.o.Clock.Mono()-h.started)
+		b = append(h.appendStops(b, p.id), opTable)
 		for k, e := range h.entries {
 			if len(e.local) > 0 {
 				b = appendCount(b, k, len(e.local))

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
@@ -16,23 +17,28 @@ type Sink interface {
 	// name. It returns false if there is no room, and the subscriber is then dropped.
 	Deliver(m *Message, kind Kind, name string) bool
 	// Drop disconnects the client, which learns in this way that it has missed messages. No call
-	// follows.
-	Drop(why Reason)
+	// follows. node is the other node whose messages are missing, or 0.
+	Drop(why Reason, node record.NodeID)
 }
 
 // Reason is why a subscriber is dropped.
 type Reason uint8
 
-// The reasons.
+// The reasons. The values of NodeSlow and NodeDisconnected are sent to other nodes.
 const (
-	TooSlow  Reason = iota // its Sink was full
-	Revoked                // its user was deleted, or may no longer consume one of its channels
-	NodeSlow               // another node had no room or no connection for a message to this node, or has failed
+	TooSlow          Reason = iota // its Sink was full
+	Revoked                        // its user was deleted, or may no longer consume one of its channels
+	NodeSlow                       // another node had no room for a message to this node
+	NodeDisconnected               // another node had no connection for a message to this node
+	NodeAbsent                     // another node has had no connection for absenceTimeout, and has not left
+	NodeRestarted                  // another node has started again without having left
 	NumReasons
 )
 
 // String returns the reason as a metric's label.
-func (r Reason) String() string { return [...]string{"slow_client", "revoked", "slow_node"}[r] }
+func (r Reason) String() string {
+	return [...]string{"slow_client", "revoked", "slow_node", "node_disconnected", "node_absent", "node_restarted"}[r]
+}
 
 // Counts holds a number for each Kind.
 type Counts [numKinds]int
@@ -266,17 +272,18 @@ func (s *Subscriber) Recheck() {
 		h.mu.Lock()
 		defer h.mu.Unlock()
 		if s.who == who {
-			s.drop(Revoked)
+			s.drop(Revoked, 0)
 		}
 	}
 }
 
 // drop stops all deliveries. The subscriptions stay until the client's connection closes them, so
 // that the caller may be iterating over an entry.
-func (s *Subscriber) drop(why Reason) {
+func (s *Subscriber) drop(why Reason, node record.NodeID) {
 	if !s.dropped {
 		s.dropped = true
 		s.hub.stats.Dropped[why]++
-		s.sink.Drop(why)
+		s.hub.stats.LatestNode[why] = node
+		s.sink.Drop(why, node)
 	}
 }

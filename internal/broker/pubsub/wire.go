@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/lib/codec"
+	"github.com/polylog-mq/polylog/internal/record"
 )
 
 // This file encodes the messages between nodes; see docs/format/pubsub.md.
@@ -31,8 +32,9 @@ const (
 	opAskTable                 // asks for an opTable
 	opLost                     // the sender has dropped a message of a channel
 	opLostAny                  // the sender has dropped messages of channels that it does not name
-	opHello                    // the sender's incarnation and uptime
+	opHello                    // the sender's incarnation, its previous one, and its uptime
 	opLeave                    // the sender is stopping, and has delivered or reported every message
+	opStopped                  // an incarnation of a third node has stopped publishing, and how long ago
 )
 
 // IsPeerMessage reports whether a message from another node is for Hub.Received.
@@ -59,8 +61,14 @@ func appendCount(dst []byte, k key, n int) []byte {
 	return codec.AppendUvarint(appendKey(dst, opCount, k), uint(n))
 }
 
-func appendHello(dst []byte, incarnation uint64, uptime time.Duration) []byte {
-	return codec.AppendUvarint(codec.AppendUvarint(append(dst, opHello), incarnation), uint64(uptime))
+func appendHello(dst []byte, incarnation, previous uint64, uptime time.Duration) []byte {
+	dst = codec.AppendUvarint(append(dst, opHello), incarnation)
+	return codec.AppendUvarint(codec.AppendUvarint(dst, previous), uint64(uptime))
+}
+
+func appendStopped(dst []byte, node record.NodeID, incarnation uint64, age time.Duration) []byte {
+	dst = codec.AppendUvarint(append(dst, opStopped), uint64(node))
+	return codec.AppendUvarint(codec.AppendUvarint(dst, incarnation), uint64(age))
 }
 
 func appendMessage(dst []byte, m *Message) []byte {
@@ -73,17 +81,27 @@ type operation struct {
 	key     key
 	count   int
 	payload []byte
+	why     Reason
 
-	incarnation uint64
-	uptime      time.Duration
+	node                  record.NodeID
+	incarnation, previous uint64
+	age                   time.Duration // of the start in opHello, and of the stop in opStopped
 }
 
 func readOperation(r *codec.Reader) (x operation) {
 	switch x.op = r.Byte(); x.op {
-	case opTable, opAskTable, opLostAny, opLeave:
+	case opTable, opAskTable, opLeave:
+		return x
+	case opLostAny:
+		x.why = readReason(r)
 		return x
 	case opHello:
-		x.incarnation, x.uptime = r.Uvarint(math.MaxUint64), time.Duration(r.Uvarint(math.MaxInt64))
+		x.incarnation, x.previous = r.Uvarint(math.MaxUint64), r.Uvarint(math.MaxUint64)
+		x.age = time.Duration(r.Uvarint(math.MaxInt64))
+		return x
+	case opStopped:
+		x.node, x.incarnation = record.NodeID(r.Uvarint(math.MaxUint64)), r.Uvarint(math.MaxUint64)
+		x.age = time.Duration(r.Uvarint(math.MaxInt64))
 		return x
 	case opMessage, opCount, opLost:
 	default:
@@ -97,8 +115,18 @@ func readOperation(r *codec.Reader) (x operation) {
 	switch x.op {
 	case opMessage:
 		x.payload = r.Bytes(math.MaxInt32)
+	case opLost:
+		x.why = readReason(r)
 	case opCount:
 		x.count = int(r.Uvarint(math.MaxInt32))
 	}
 	return x
+}
+
+func readReason(r *codec.Reader) Reason {
+	why := Reason(r.Byte())
+	if why != NodeSlow && why != NodeDisconnected {
+		r.Fail("a loss for reason %d", why)
+	}
+	return why
 }

@@ -1,5 +1,7 @@
 package apitypes
 
+import "fmt"
+
 // Channels describes Redis' publish and subscribe.
 type Channels struct {
 	// Channels lists the channels and patterns that have subscribers, sorted by name.
@@ -7,8 +9,9 @@ type Channels struct {
 	// Node is the id of the node that has answered.
 	Node uint64 `json:"node" yaml:"node"`
 	// Dropped counts the subscribers that this node has disconnected since its start, by reason:
-	// slow_client, slow_node or revoked.
-	Dropped map[string]int64 `json:"dropped_subscribers" yaml:"dropped_subscribers"`
+	// slow_client, revoked, slow_node, node_disconnected, node_absent or node_restarted.
+	Dropped    map[string]int64  `json:"dropped_subscribers" yaml:"dropped_subscribers"`
+	LatestNode map[string]uint64 `json:"latest_node,omitempty" yaml:"latest_node,omitempty" doc:"By reason, the other node whose messages the latest disconnected subscriber may have missed."`
 }
 
 // Channel is a Redis channel or pattern.
@@ -21,5 +24,27 @@ type Channel struct {
 	Subscribers int `json:"subscribers" yaml:"subscribers"`
 }
 
-// TooSlow returns how many subscribers were disconnected because they or their node fell behind.
-func (c *Channels) TooSlow() int64 { return c.Dropped["slow_client"] + c.Dropped["slow_node"] }
+// dropCauses explains the keys of Channels.Dropped.
+var dropCauses = []struct{ reason, text string }{
+	{"slow_client", "they fell behind"},
+	{"revoked", "their user or permission was removed"},
+	{"slow_node", "this node fell behind another node's messages"},
+	{"node_disconnected", "messages were lost while another node had no connection"},
+	{"node_absent", "another node stayed unreachable"},
+	{"node_restarted", "another node restarted without confirming its last messages"},
+}
+
+// Disconnects returns a line for each reason for which subscribers were disconnected, starting with their number.
+func (c *Channels) Disconnects() (lines []string) {
+	for _, cause := range dropCauses {
+		if c.Dropped[cause.reason] == 0 {
+			continue
+		}
+		line := fmt.Sprintf("%d because %s", c.Dropped[cause.reason], cause.text)
+		if node := c.LatestNode[cause.reason]; node != 0 {
+			line += fmt.Sprintf(" (most recently node %d)", node)
+		}
+		lines = append(lines, line)
+	}
+	return lines
+}

@@ -7,6 +7,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/budget"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
 	"github.com/polylog-mq/polylog/internal/protocol/redis/resp"
+	"github.com/polylog-mq/polylog/internal/record"
 )
 
 // pushes is a subscriber's output buffer: the messages of channels that are not written yet. It
@@ -85,10 +86,14 @@ func (p *pushes) Deliver(m *pubsub.Message, kind pubsub.Kind, name string) bool 
 }
 
 // Drop implements pubsub.Sink.
-func (p *pushes) Drop(why pubsub.Reason) {
+func (p *pushes) Drop(why pubsub.Reason, node record.NodeID) {
 	go func() { // logging, and closing a TLS connection, can block
 		s := p.conn.session
-		s.server.log.Info("disconnecting a subscriber", "client", s.about.address, "reason", why.String())
+		attributes := []any{"client", s.about.address, "reason", why.String()}
+		if node != 0 {
+			attributes = append(attributes, "node", uint64(node))
+		}
+		s.server.log.Info("disconnecting a subscriber", attributes...)
 		p.disconnect()
 	}()
 }
