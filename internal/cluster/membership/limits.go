@@ -11,6 +11,8 @@ const (
 	stepEvery   = 250 * time.Millisecond
 	reportEvery = time.Second
 	aliveFor    = 4 * time.Second
+	// lingerTime is how long a retired node may keep its connections while it stops.
+	lingerTime = 2 * time.Second
 	// A node with more than promptPeers peers rests between steps, restPerPeer for each further one.
 	promptPeers = 8
 	restPerPeer = 3 * time.Millisecond

@@ -42,6 +42,8 @@ type Broker interface {
 	Linked(node record.NodeID, session uint64)
 	Stalled(node record.NodeID)
 	Received(from record.NodeID, body []byte) error
+	// MarkFirstStart follows Connect in the first process of a node that has joined.
+	MarkFirstStart()
 	// Survey describes this node's replica of a group, and RecoverGroup makes it the only one.
 	Survey(id record.ShardID, done func(broker.Survivor, error))
 	RecoverGroup(cmd *member.Recover, done func(error))
@@ -151,6 +153,8 @@ type Manager struct {
 	// greet is set when a connection opens or closes, so that the next report is sent at once.
 	greet  atomic.Bool
 	absent map[record.NodeID]*absence
+	// lingering has the retired nodes whose connections are still open, and since when.
+	lingering map[record.NodeID]time.Time
 	// sizes describes this node's replicas, as of measured.
 	sizes    []broker.ReplicaInfo
 	measured time.Time
@@ -176,6 +180,7 @@ func New(o Options) *Manager {
 	m := &Manager{o: o, env: o.Folder.env, wake: make(chan struct{}, 1), mayFound: make(chan struct{}, 1), peerAddresses: map[record.NodeID]string{}}
 	m.mayFound <- struct{}{}
 	m.absent, m.missing, m.began = map[record.NodeID]*absence{}, gaps{}, m.env.Now()
+	m.lingering = map[record.NodeID]time.Time{}
 	m.asks.waiting = map[uint64]*future[answer]{}
 	m.reports.env, m.reports.of, m.reports.inSync = m.env, map[record.NodeID]*report{}, inSync{}
 	m.reports.ledAt = map[record.ShardID]time.Time{}
@@ -264,6 +269,9 @@ func (m *Manager) Attach(h *replica.Host, b Broker, meta Metadata, l net.Listene
 		return err
 	}
 	b.Connect(m, f.Starts+1)
+	if f.Starts == 1 && len(f.Shards) > 0 { // a founder has run before its first counted start
+		b.MarkFirstStart()
+	}
 	m.Know(f.Nodes)
 	if len(f.Abandoned) > 0 {
 		m.WatchAbandoned(f.Abandoned)
@@ -329,6 +337,7 @@ func (m *Manager) isMember() bool {
 // step runs one round of the periodic tasks.
 func (m *Manager) step(ctx context.Context, s *member.Snapshot) {
 	m.follow(s)
+	m.disconnectRetired(s)
 	m.start(ctx)
 	m.foundAgain(ctx)
 	if !s.Founded() {
@@ -384,7 +393,7 @@ func (m *Manager) follow(s *member.Snapshot) {
 	maps.DeleteFunc(known, func(id record.NodeID, address string) bool { return m.peerAddresses[id] == address })
 	for id := range m.peerAddresses {
 		if now[id] == "" {
-			known[id] = "" // the node has left the cluster
+			m.lingering[id] = m.env.Now()
 		}
 	}
 	m.Know(known)
@@ -395,6 +404,17 @@ func (m *Manager) follow(s *member.Snapshot) {
 		m.o.Folder.Nodes = now
 		if err := m.o.Folder.save(); err != nil {
 			m.o.Logger.Warn("cannot save the addresses of the other nodes", "error", err)
+		}
+	}
+}
+
+// disconnectRetired closes the connections of the nodes that have left the cluster. From feature level 2 on, a live
+// node stops when it applies its retirement, and first gets lingerTime to deliver its last messages of Redis channels.
+func (m *Manager) disconnectRetired(s *member.Snapshot) {
+	for _, id := range slices.Sorted(maps.Keys(m.lingering)) {
+		if s.FeatureLevel() < member.Level2 || m.reports.get(id) == nil || m.env.since(m.lingering[id]) >= lingerTime {
+			m.Know(map[record.NodeID]string{id: ""})
+			delete(m.lingering, id)
 		}
 	}
 }
