@@ -45,7 +45,8 @@ func (all authors) refusal(m *metadata.Metadata, k *key, uris []*client.URI) str
 			if a.former {
 				why = ", and was deleted or is no longer a policymaker"
 			}
-			return fmt.Sprintf("user '%s' has defined the link's %s%s. To accept the link, define the %[2]s again as an administrator", part.user, part.kind, why)
+			return fmt.Sprintf("user '%s' has defined the link's %s%s. That user may have access to '%s': review its bindings and permissions "+
+				"before you accept the link by defining the %[2]s again as an administrator", part.user, part.kind, why, k.name)
 		}
 	}
 	return ""

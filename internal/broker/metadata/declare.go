@@ -91,6 +91,10 @@ func (m *machine) applyRoute(now record.LogTime, payload []byte) error {
 		if r.Queues != nil {
 			m.startPolicyPass(r.Queues)
 		}
+		_, altered := cmd.(*route.AlterExchange)
+		if _, declared := declaredSNSTopic(cmd); declared || altered {
+			m.recheckLinkPolicies()
+		}
 	}
 	if local != nil {
 		local.Result, local.Err = r, err

@@ -189,6 +189,9 @@ func (x *Metadata) checkDenials(d *definition, on *dependencies) error {
 	if i < 0 || !x.HasDenial(DefaultTenant, name) {
 		return nil
 	}
+	if r := on.referrers[i]; r.Kind != ByPolicy && LinkedExchange(r.Name) == name {
+		return invalidSNS("a federation link would use '%s' for the messages of '%s', which has a denial: delete '%[1]s' first", r.Name, name)
+	}
 	return invalidSNS("the %s '%s' routes messages through '%s', which has a denial. "+
 		"Remove that route first, or declare a durable fanout exchange and tag it with `polylog sns alter`",
 		on.referrers[i].Kind, on.referrers[i].Name, name)

@@ -20,6 +20,9 @@ const (
 	linkArrow  = " -> "
 )
 
+// linkQueues selects the queues of links for a policy pass.
+var linkQueues = route.PrefixScope(linkPrefix)
+
 // LinkName returns the name of a federation link's queue at its upstream. Its exchanges add a suffix to it.
 func LinkName(exchange, downstream string) string {
 	return linkPrefix + exchange + linkArrow + downstream
@@ -97,7 +100,7 @@ func (m *machine) linkRefusal(cmd route.Command) error {
 	}
 	for t := range m.meta.TopicsOf(DefaultTenant) {
 		if LinkedExchange(t.Name) == c.Name {
-			return invalidSNS("remove the federation link and its queue '%s' first: without the topic, its denial would not protect them", t.Name)
+			return invalidSNS("remove the federation link, or delete its queue '%s' on this cluster, first: without the topic, the denial would not protect it", t.Name)
 		}
 	}
 	return nil
@@ -118,11 +121,22 @@ func (m *machine) hasDeniedAuthor(r Referrer, topic string) bool {
 	})
 }
 
-// queuePolicies returns the policy and the operator policy of a queue, nil for none. A restricted link's queue gets
-// only the latter, since a denied user's pattern can match its name. Only the group's loop calls it.
+// queuePolicies returns the policy and the operator policy of a queue, nil for none. A restricted link's queue ignores a
+// policy whose author is denied the topic, or was deleted. Only the group's loop calls it.
 func (m *machine) queuePolicies(tenant, name string, q *route.Queue) (user, operator *Policy) {
-	if user, operator = m.routes.QueuePolicies(tenant, name, q); m.meta.IsRestrictedLink(tenant, name) {
-		user = nil
+	user, operator = m.routes.QueuePolicies(tenant, name, q)
+	if user == nil || user.Author == "" || !m.meta.IsRestrictedLink(tenant, name) {
+		return user, operator
 	}
-	return user, operator
+	return m.routes.QueuePolicyExcept(tenant, name, q, func(p *Policy) bool {
+		return p.Author != "" && (m.meta.User(p.Author) == nil || m.meta.DeniesLink(AuthorPrincipal(p.Author), tenant, name))
+	}), operator
+}
+
+// recheckLinkPolicies follows a change of denials, or of the exchanges that they cover, since queuePolicies depends on
+// both. Only the group's loop calls it.
+func (m *machine) recheckLinkPolicies() {
+	if !slices.Contains(m.policyPass.next, linkQueues) && m.routes.HasAuthoredPolicy() {
+		m.startPolicyPass(linkQueues)
+	}
 }

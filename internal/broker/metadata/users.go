@@ -354,6 +354,7 @@ func (m *machine) applyAccess(_ record.LogTime, payload []byte) error {
 		m.jobs.UserGone(gone.Name)
 		m.relations.UserGone(gone.Name)
 	}
+	m.recheckLinkPolicies()
 	if local != nil {
 		local.Result, local.Err = created, err
 	}

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -146,9 +147,7 @@ func (x *Queues) Notify(topic *route.Exchange, n *Notification, done func(Notifi
 	for i := range envelopes {
 		envelopes[i].wrap(e, &m)
 	}
-	if len(raw) > 0 {
-		envelopes = append(envelopes, Envelope{Record: notificationRecord(&m, &e), Queues: raw})
-	}
+	envelopes = appendRawForms(envelopes, raw, &m, &e)
 	key := m.Group
 	if key == nil {
 		key = []byte(id) // random, so that messages without a group spread
@@ -162,11 +161,28 @@ func (x *Queues) Notify(topic *route.Exchange, n *Notification, done func(Notifi
 	x.publishParts(parts, dedupKey, n.Client, Notified{MessageID: id, SequenceNumber: e.SequenceNumber}, done)
 }
 
-// notificationRecord returns the record of a raw or wrapped message, with the id and time of e.
-func notificationRecord(m *sqsmessage.Message, e *sqsmessage.Envelope) record.Record {
-	r := m.Record(e.Time)
+// appendRawForms appends the records for the queues that receive a message without its envelope e.
+func appendRawForms(forms []Envelope, raw []*Queue, m *sqsmessage.Message, e *sqsmessage.Envelope) []Envelope {
+	if slices.ContainsFunc(raw, isFederationQueue) {
+		links := slices.DeleteFunc(slices.Clone(raw), func(q *Queue) bool { return !isFederationQueue(q) })
+		forms = append(forms, Envelope{Record: withMessageID(m.FederatedRecord(e.Time, e.Subject), e.MessageID), Queues: links})
+		raw = slices.DeleteFunc(slices.Clone(raw), isFederationQueue)
+	}
+	if len(raw) > 0 {
+		forms = append(forms, Envelope{Record: withMessageID(m.Record(e.Time), e.MessageID), Queues: raw})
+	}
+	return forms
+}
+
+func isFederationQueue(q *Queue) bool {
+	d := q.Definition()
+	return d != nil && d.Arguments.Text("x-internal-purpose") == "federation"
+}
+
+// withMessageID adds HeaderSNSMessageID to a record without a key.
+func withMessageID(r record.Record, id string) record.Record {
 	if r.Key == nil {
-		r.Headers.Add(HeaderSNSMessageID, []byte(e.MessageID))
+		r.Headers.Add(HeaderSNSMessageID, []byte(id))
 	}
 	return r
 }

@@ -158,12 +158,12 @@ func (s *Selection) Select(r *record.Record) (raw []*Queue, envelopes []Envelope
 			size, envelopes[0].topic.Name, MaxNotification)
 	}
 	m := typedMessage(r)
-	e := sqsmessage.Envelope{Time: s.queues.node.Clock.Now().UnixMilli()}
+	e := sqsmessage.Envelope{Subject: m.Subject, Time: s.queues.node.Clock.Now().UnixMilli()}
 	if e.MessageID, err = s.queues.newMessageID(); err != nil {
 		return nil, nil, err
 	}
 	for i := range envelopes {
-		envelopes[i].wrap(e, &m)
+		envelopes[i].wrap(e, &m.Message)
 	}
 	return raw, envelopes, nil
 }
@@ -188,13 +188,13 @@ func (w *Envelope) wrap(e sqsmessage.Envelope, m *sqsmessage.Message) {
 	e.Tenant, e.Topic = w.topic.Tenant, w.topic.Name
 	e.Region = cmp.Or(e.Region, w.topic.Arguments.SNSAttribute(route.Region), sqsmessage.DefaultRegion)
 	wrapped := e.Wrap(m)
-	w.Record = notificationRecord(&wrapped, &e)
+	w.Record = withMessageID(wrapped.Record(e.Time), e.MessageID)
 }
 
 // typedMessage returns a record as SQS shows it, except that AMQP's numbers and arrays keep their
 // types, so that filter policies can compare them.
-func typedMessage(r *record.Record) sqsmessage.Message {
-	m := sqsmessage.FromRecord(r, 0).Message
+func typedMessage(r *record.Record) sqsmessage.Received {
+	m := sqsmessage.FromRecord(r, 0)
 	headers := deadletter.AddressOf(r, nil, "").Headers
 	for i := range m.Attributes {
 		a := &m.Attributes[i]

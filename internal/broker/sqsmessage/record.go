@@ -102,6 +102,8 @@ func typeKey(name, value []byte) string {
 // Received is a message as it was read. It aliases the record.
 type Received struct {
 	Message
+	// Subject is that of a federated SNS message, or "".
+	Subject string
 	// Source is the queue that last dead-lettered the message, or "".
 	Source string
 	// FirstReceive is when it was first received before being dead-lettered, in ms; 0 if
@@ -173,6 +175,7 @@ func FromRecord(r *record.Record, partition record.PartitionID) Received {
 			}
 		}
 	}
+	m.restoreFederated(r)
 	return m
 }
 
@@ -181,11 +184,15 @@ func FromRecord(r *record.Record, partition record.PartitionID) Received {
 // happens if a program that forwarded the record changed the header.
 func (m *Received) addNamed(named map[string]string, name, value []byte) bool {
 	dataType, ok := named[typeKey(name, value)]
-	if !ok || !canBeAttribute(string(name), dataType, value) || m.has(string(name)) ||
-		strings.HasPrefix(dataType, "Number") && checkNumber("", value) != nil {
+	return ok && m.addTyped(string(name), dataType, value)
+}
+
+// addTyped adds an attribute if it is valid and its name is new, and reports whether it did.
+func (m *Received) addTyped(name, dataType string, value []byte) bool {
+	if !canBeAttribute(name, dataType, value) || m.has(name) || strings.HasPrefix(dataType, "Number") && checkNumber("", value) != nil {
 		return false
 	}
-	m.add(string(name), dataType, value)
+	m.add(name, dataType, value)
 	return true
 }
 

@@ -46,9 +46,11 @@ func (g generator) pick(from ...string) string { return from[g.IntN(len(from))] 
 func (g generator) name() string {
 	return g.pick("a", "a", "a", "b", "b", "b", "a.b", "b.a", "a-", "a.")
 }
+
 func (g generator) number() string {
 	return g.pick("-2", "-0.00001", "-0", "0", "0.00001", "1", "1.0", "7")
 }
+
 func (g generator) word() string {
 	return g.pick("", "k", "K", `\u212a`, "é") + g.pick("", "", "k", "l", "É", `\u0000`)
 }

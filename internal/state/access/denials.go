@@ -41,6 +41,12 @@ func (s *Snapshot) PermitsAll(name string, a Action, tenant string) bool {
 // MayOverlap reports whether some name could match both the rule and a pattern. Where two
 // expressions would have to be compared, the answer is true.
 func (r Rule) MayOverlap(p Pattern) bool {
+	if r.Matching == ByRegex {
+		own, _ := NewPattern(r.Name) // an invalid one matches every name
+		if matching, name := own.asName(); matching == Literal || matching == Prefixed {
+			r.Matching, r.Name = matching, name
+		}
+	}
 	matching, name := p.asName()
 	switch {
 	case r.Matching == Literal:

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 )
 
 // Policy matching. A cluster may have a thousand policies and hundreds of thousands of
@@ -98,17 +99,31 @@ func (s *State) QueuePolicies(tenant, name string, q *Queue) (user, operator *Po
 	return firstThat(users, name, kind), firstThat(operators, name, kind)
 }
 
+// QueuePolicyExcept returns the policy that would apply to a queue without the ignored ones, nil for none.
+func (s *State) QueuePolicyExcept(tenant, name string, q *Queue, ignored func(*Policy) bool) *Policy {
+	return firstThat(slices.DeleteFunc(slices.Clone(s.ranked[policyList{false, tenant}]), ignored), name, s.queueKind(tenant, q))
+}
+
+// HasAuthoredPolicy reports whether a policy of the default tenant has an author.
+func (s *State) HasAuthoredPolicy() bool {
+	return slices.ContainsFunc(s.ranked[policyList{}], func(p *Policy) bool { return p.Author != "" })
+}
+
 // QueueScope selects a tenant's queues whose policy a command may have changed.
 type QueueScope struct {
 	tenant string
+	prefix string // of the names
 	// changed holds the old and the new version of the policy. If the list is empty, all of the
 	// tenant's queues are selected.
 	changed []*Policy
 }
 
+// PrefixScope selects the default tenant's queues whose names have a prefix.
+func PrefixScope(prefix string) *QueueScope { return &QueueScope{prefix: prefix} }
+
 // InScope reports whether a queue is in a scope, with at most two pattern matches.
 func (s *State) InScope(scope *QueueScope, tenant, name string, q *Queue) bool {
-	if scope.tenant != tenant {
+	if scope.tenant != tenant || !strings.HasPrefix(name, scope.prefix) {
 		return false
 	}
 	return len(scope.changed) == 0 || firstThat(scope.changed, name, s.queueKind(tenant, q)) != nil

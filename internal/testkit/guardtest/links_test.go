@@ -143,6 +143,58 @@ func TestADenialCoversTheObjectsOfALink(t *testing.T) {
 	}
 }
 
+func TestALinksQueueFollowsTheDenialsOfPolicyAuthors(t *testing.T) {
+	n, name := startWithDeniedNames(t), metadata.LinkName("denied", "west")
+	n.addPolicymaker("bob", ".*")
+	n.wantHTTP(true, root, "PUT /api/queues/%2F/"+url.PathEscape(name), `{"durable":true}`)
+	n.wantHTTP(true, root, "PUT /api/policies/%2F/cap", `{"pattern":"^federation","definition":{"max-length":9}}`)
+	n.wantHTTP(false, "ann", "DELETE /api/policies/%2F/cap", "")
+	n.wantHTTP(true, "bob", putPolicy, `{"pattern":"^federation","priority":1,"definition":{"max-length":7}}`)
+	awaitLimit := func(want int64) {
+		n.eventually(fmt.Sprint("the limit is ", want), func() bool { return n.Broker().Queue("/", name).Settings().MaxLength == want })
+	}
+	rules := []access.Rule{topicRule("bob", "denied", true)}
+	awaitLimit(7)
+	n.await(func(done func(error)) { n.Broker().Metadata.PutRules(nil, rules, done) })
+	awaitLimit(9)
+	n.await(func(done func(error)) { n.Broker().Metadata.DeleteRules(nil, rules, done) })
+	awaitLimit(7)
+}
+
+func TestHealthReportsALinkThatItsUpstreamRefuses(t *testing.T) {
+	n := startWithDeniedNames(t)
+	n.wantHTTP(true, root, putUpstream, upstreamOf("amqp://ann:"+password+"@", "denied"))
+	n.wantHTTP(true, root, putPolicy, federate("own", "all"))
+	n.eventually("health warns", func() bool {
+		return strings.Contains(n.askHTTP("GET /v1/health?checks=federation", ""), "ACCESS_REFUSED")
+	})
+}
+
+func TestASimpleRegexDenialLeavesOtherPrefixesOpen(t *testing.T) {
+	n, rule := start(t), topicRule("ann", "^orders$", true)
+	rule.Matching = access.ByRegex
+	n.addPolicymaker("ann", ".*", rule)
+	for pattern, accepted := range map[string]bool{"^team-": true, "^ord": false} {
+		n.wantHTTP(accepted, "ann", putPolicy, `{"pattern":"`+pattern+`","definition":{"max-length":7}}`)
+	}
+}
+
+// AMQP gives the attributes' names a meaning of its own.
+func TestALinkKeepsTheAttributesOfAnSNSMessage(t *testing.T) {
+	n := startWithDeniedNames(t)
+	n.wantHTTP(true, root, "POST /api/bindings/%2F/e/own/q/own",
+		`{"arguments":{"x-sns-RawMessageDelivery":"false","x-sns-FilterPolicy":"{\"timestamp\":[5],\"CC\":[\"x\"],\"key\":[\"5\"]}"}}`)
+	n.wantHTTP(true, root, putUpstream, upstreamOf(rootURI, "denied"))
+	n.wantHTTP(true, root, putPolicy, federate("own", "all"))
+	n.awaitLinks(2, running)
+	n.askAWS("sns:Publish", `{"TopicArn":%q,"Message":"m","Subject":"greeting","MessageAttributes":{"timestamp":{"DataType":"Number","StringValue":"5"},
+		"CC":{"DataType":"String.Array","StringValue":"[\"x\"]"},"key":{"DataType":"String","StringValue":"5"}}}`, strings.TrimSuffix(topicARN, topic)+"denied")
+	n.eventually("the message passes the filter", func() bool { return n.recordsIn("own") == 1 })
+	if got := n.askHTTP("POST /api/queues/%2F/own/get", `{"count":1}`); !strings.Contains(got, "greeting") || strings.Count(got, `\"Value\"`) != 3 {
+		t.Errorf("the envelope is %s", got)
+	}
+}
+
 func TestADeniedPolicymakerCannotTakeOverLinks(t *testing.T) {
 	const path, status = "/api/parameters/shovel/%2F/s", "/api/shovels/vhost/%2F/s"
 	n := startWithDeniedNames(t)

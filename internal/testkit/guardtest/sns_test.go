@@ -108,7 +108,7 @@ func TestRoutesCannotBePreparedForADeniedSNSTopic(t *testing.T) {
 		"/api/policies/%2F/from":  `{"pattern":"^den","apply-to":"exchanges","definition":{"alternate-exchange":"own"}}`,
 	} {
 		n.wantHTTP(true, "ann", "PUT "+path, body)
-		if answer := n.askAWS("sns:CreateTopic", `{"Name":"denied"}`); !strings.Contains(answer, "routes messages through") {
+		if answer := n.askAWS("sns:CreateTopic", `{"Name":"denied"}`); !strings.Contains(answer, "which has a denial") {
 			t.Fatalf("after %s: %s", path, answer)
 		}
 		n.wantHTTP(true, root, "DELETE "+path, "")

@@ -306,14 +306,15 @@ func (q *request) authorizeScope(p *policyInfo) error {
 		return nil
 	}
 	for _, r := range denials {
-		if r.MayOverlap(pattern) {
+		switch {
+		case !r.MayOverlap(pattern):
+		case r.Matching == access.ByRegex:
+			return fmt.Errorf("policy '%s' may overlap with the rule \"%s\": use a pattern of the form ^name$, or ask an administrator", p.Name, r)
+		default:
 			return refusal("names of the rule \"" + r.String() + "\"")
 		}
 	}
 	for t := range q.broker.Metadata.TopicsOf(p.Vhost) { // a deny rule may use another name of the same object
-		if q.broker.Metadata.IsRestrictedLink(p.Vhost, t.Name) {
-			continue // policies do not apply to it
-		}
 		if pattern.Match(t.Name) && slices.ContainsFunc(actions, func(a access.Action) bool { return q.denies(a, p.Vhost, t.Name) }) {
 			return refusal("'" + t.Name + "', on which user '" + q.user + "' has a denial")
 		}

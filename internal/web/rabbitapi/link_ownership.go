@@ -19,7 +19,7 @@ import (
 // policymaker with a denial, who must not take over another user's login or interfere with a denied object (ADR 67).
 
 // hiddenPassword stands for a password in a URI that the user may not read.
-const hiddenPassword = "polylog-hidden"
+const hiddenPassword = "polylog-hidden" //nolint:gosec // a placeholder
 
 // hasDenial reports whether the user is no administrator and has a denial on a topic, from any address.
 func (q *request) hasDenial() bool {
@@ -106,8 +106,9 @@ func (q *request) authorizeExisting(component, vhost, name string) error {
 	if p == nil || p.Author == q.user {
 		return nil
 	}
+	who := metadata.AuthorPrincipal(q.user) // a forwarded request has no address
 	for _, r := range p.objects() {
-		if slices.ContainsFunc(metadata.PolicyActions(), func(a access.Action) bool { return q.broker.Metadata.Denies(q.principal(), a, r) }) {
+		if slices.ContainsFunc(metadata.PolicyActions(), func(a access.Action) bool { return q.broker.Metadata.Denies(who, a, r) }) {
 			return fmt.Errorf("%s '%s' uses '%s', on which user '%s' has a denial: ask an administrator", component, name, r.Name, q.user)
 		}
 	}

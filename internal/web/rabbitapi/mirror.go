@@ -146,7 +146,7 @@ func follow(n ops.Node, source *sharedDocument, local []sharedDefinition, owned 
 	}
 	for _, x := range slices.Backward(removed) {
 		if err := broker.Await(func(done func(error)) { removeShared(b, x.value, done) }); err != nil {
-			failed, kept[x.key] = cmp.Or(failed, fmt.Errorf("deleting one of the %s: %w", x.part, err)), true
+			failed, kept[x.key] = cmp.Or(failed, fmt.Errorf("deleting %s: %w", describeShared(x.value), err)), true
 			keepLogins([]sharedDefinition{x}, jobs, kept)
 		}
 	}
