@@ -6,10 +6,11 @@ import (
 	"strings"
 
 	"github.com/polylog-mq/polylog/internal/bridge/federation"
+	"github.com/polylog-mq/polylog/internal/bridge/link"
 )
 
-// checkFederation reports the links that may not run. Unlike a link that has lost its upstream, they do not recover
-// without an operator. Only the node that runs the links knows of an upstream's refusal.
+// checkFederation reports the links that may not run, or that a server or a full queue refuses. Only the node that runs
+// the links knows of the latter.
 func checkFederation(ctx context.Context, c *checkup) (status, message string) {
 	refused := federation.Refused(ctx, c.node.Broker())
 	if err := ctx.Err(); err != nil {
@@ -17,7 +18,7 @@ func checkFederation(ctx context.Context, c *checkup) (status, message string) {
 	}
 	if links := c.node.Federation(); links != nil {
 		for _, s := range links.Status() {
-			if strings.Contains(s.Reason, "ACCESS_REFUSED") {
+			if strings.Contains(s.Reason, "ACCESS_REFUSED") || strings.Contains(s.Reason, "PRECONDITION_FAILED") || s.State == link.Blocked && s.Reason != "" {
 				refused = append(refused, s)
 			}
 		}

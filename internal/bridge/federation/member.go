@@ -57,14 +57,15 @@ type end interface {
 // member is one link.
 type member struct {
 	*link.Runner
-	opts  *Options
-	log   *slog.Logger
-	key   key
-	terms terms
-	up    *upstream
-	wrong error         // why the link cannot run: a refusal, or settings that a newer version has written
-	moved atomic.Uint64 // number of messages moved
-	end   end
+	opts     *Options
+	log      *slog.Logger
+	key      key
+	terms    terms
+	up       *upstream
+	wrong    error         // why the link cannot run: a refusal, or settings that a newer version has written
+	moved    atomic.Uint64 // number of messages moved
+	end      end
+	throttle link.Throttle
 
 	mu    sync.Mutex
 	uri   string // address of the current or last upstream connection; initially the first configured URI
@@ -117,7 +118,13 @@ func (m *member) session(ctx context.Context) error {
 	}
 	m.Report(link.Running, "")
 	m.log.Info("the link runs", "from", s.Source.URI.String())
+	if m.throttles() {
+		m.throttle.HasRoom, s.Throttle = m.subscribersHaveRoom, &m.throttle
+	}
 	_, _, err = s.Run(ctx)
+	if closed, ok := errors.AsType[*client.ClosedError](err); ok && closed.Channel {
+		m.throttle.Start()
+	}
 	return err
 }
 

@@ -15,6 +15,10 @@ const (
 	// refusedPause is the back-off after the destination nacks a message, which the
 	// source redelivers immediately.
 	refusedPause = time.Second
+	// throttledMessages is how many messages a Throttle sends one at a time after its last refusal or wait, and
+	// roomInterval how often it looks for room.
+	throttledMessages = DefaultPrefetch
+	roomInterval      = 100 * time.Millisecond
 	// batchBytes bounds the publishes buffered for one write.
 	batchBytes = 256 << 10
 )

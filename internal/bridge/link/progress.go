@@ -52,6 +52,16 @@ func (p *progress) wait() bool {
 	return !p.over
 }
 
+// awaitSettled blocks until every publish has an outcome. It returns false if the session is over.
+func (p *progress) awaitSettled() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for !p.over && p.settled < p.sent {
+		p.changed.Wait()
+	}
+	return !p.over
+}
+
 // settle counts acks (moved) and nacks (refused). Nacked messages return to the source.
 // It reports whether the session is now finished.
 func (p *progress) settle(moved, refused uint64) (last bool) {
@@ -60,11 +70,11 @@ func (p *progress) settle(moved, refused uint64) (last bool) {
 	p.settled += moved + refused
 	p.moved += moved
 	p.total.Add(moved)
+	p.changed.Broadcast()
 	if refused > 0 {
 		p.refused = true
 		if p.limit != Unlimited && !p.stopped {
 			p.limit += refused
-			p.changed.Broadcast()
 		}
 	}
 	return p.look()

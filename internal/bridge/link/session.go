@@ -116,6 +116,8 @@ type Session struct {
 	Moved *atomic.Uint64
 	// Blocked is called when the destination blocks or unblocks the connection.
 	Blocked func(bool)
+	// Throttle may be nil.
+	Throttle *Throttle
 
 	*progress
 	prepared func() bool
@@ -234,10 +236,7 @@ next:
 		if err != nil {
 			return fmt.Errorf("consuming: %w", err)
 		}
-		if s.pause() {
-			flush()
-			sleep(ctx, refusedPause)
-		}
+		s.holdBack(ctx, flush)
 		for !s.take() {
 			flush()
 			if !s.wait() {

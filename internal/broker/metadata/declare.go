@@ -36,7 +36,7 @@ func (m *machine) proposeRoute(client shard.Client, cmd route.Command, done func
 			err = m.routeRefusal(client, cmd)
 		}
 		if err == nil {
-			err = m.linkRefusal(cmd)
+			err = m.linkRefusal(client, cmd)
 		}
 		if err != nil {
 			done(routeResult{}, err)

@@ -54,7 +54,7 @@ func (x *Metadata) DeclareExchange(client shard.Client, s *ExchangeSpec, done fu
 
 // DeleteExchange deletes an exchange and the bindings from and to it. A missing exchange is not
 // an error. Errors: ErrReserved, and ErrInUse if ifUnused is set and the exchange is the source
-// of a binding, ErrMirrored, and ErrInvalidArgument for a federated SNS topic with a denial.
+// of a binding, ErrMirrored, and ErrInvalidArgument for a federated SNS topic.
 func (x *Metadata) DeleteExchange(client shard.Client, tenant, name string, ifUnused bool, done func(err error)) {
 	cmd := &route.DeleteExchange{Tenant: shard.TenantKey(tenant), Name: name, IfUnused: ifUnused}
 	x.machine.proposeRoute(client, cmd, func(_ routeResult, err error) { done(err) })

@@ -91,16 +91,24 @@ func (x *Metadata) DeniesLink(who access.Principal, tenant, name string) bool {
 // topicBehind returns the exchange in a LinkName, and any other name as it is.
 func topicBehind(name string) string { return cmp.Or(LinkedExchange(name), name) }
 
-// linkRefusal refuses to delete a restricted SNS topic while a link's queue depends on it for protection. Only the
-// group's loop calls it.
-func (m *machine) linkRefusal(cmd route.Command) error {
+// linkRefusal refuses to delete an SNS topic while a federation link depends on it. A running link would miss the first
+// messages of a new topic of that name, and a restricted link's queue would lose its protection. Only the group's loop calls it.
+func (m *machine) linkRefusal(client shard.Client, cmd route.Command) error {
 	c, ok := cmd.(*route.DeleteExchange)
-	if !ok || !m.meta.IsRestrictedSNSTopic(c.Tenant, c.Name) {
+	if !ok {
 		return nil
 	}
-	for t := range m.meta.TopicsOf(DefaultTenant) {
-		if LinkedExchange(t.Name) == c.Name {
-			return invalidSNS("remove the federation link, or delete its queue '%s' on this cluster, first: without the topic, the denial would not protect it", t.Name)
+	x := m.meta.Exchange(c.Tenant, c.Name)
+	if !coveredByDenials(x) {
+		return nil
+	}
+	isLink := func(name string) bool { return LinkedExchange(name) == c.Name }
+	if !m.meta.HasDenial(c.Tenant, c.Name) && (client == shard.NoClient || !slices.ContainsFunc(m.meta.BoundExchanges(x), isLink)) {
+		return nil
+	}
+	for t := range m.meta.TopicsOf(c.Tenant) {
+		if isLink(t.Name) {
+			return invalidSNS("the topic is federated: first remove the federation link, or delete its queue '%s' on this cluster", t.Name)
 		}
 	}
 	return nil

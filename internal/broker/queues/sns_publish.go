@@ -165,7 +165,9 @@ func (x *Queues) Notify(topic *route.Exchange, n *Notification, done func(Notifi
 func appendRawForms(forms []Envelope, raw []*Queue, m *sqsmessage.Message, e *sqsmessage.Envelope) []Envelope {
 	if slices.ContainsFunc(raw, isFederationQueue) {
 		links := slices.DeleteFunc(slices.Clone(raw), func(q *Queue) bool { return !isFederationQueue(q) })
-		forms = append(forms, Envelope{Record: withMessageID(m.FederatedRecord(e.Time, e.Subject), e.MessageID), Queues: links})
+		r := m.FederatedRecord(e)
+		r.Headers.Add(HeaderSNSMessageID, []byte(e.MessageID)) // also with a group, since the key does not cross the link
+		forms = append(forms, Envelope{Record: r, Queues: links})
 		raw = slices.DeleteFunc(slices.Clone(raw), isFederationQueue)
 	}
 	if len(raw) > 0 {

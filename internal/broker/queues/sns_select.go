@@ -162,6 +162,9 @@ func (s *Selection) Select(r *record.Record) (raw []*Queue, envelopes []Envelope
 	if e.MessageID, err = s.queues.newMessageID(); err != nil {
 		return nil, nil, err
 	}
+	if uuid.Validate(m.FederatedID) == nil {
+		e.MessageID = m.FederatedID
+	}
 	for i := range envelopes {
 		envelopes[i].wrap(e, &m.Message)
 	}
@@ -195,7 +198,13 @@ func (w *Envelope) wrap(e sqsmessage.Envelope, m *sqsmessage.Message) {
 // types, so that filter policies can compare them.
 func typedMessage(r *record.Record) sqsmessage.Received {
 	m := sqsmessage.FromRecord(r, 0)
+	if m.FederatedID != "" {
+		return m
+	}
 	headers := deadletter.AddressOf(r, nil, "").Headers
+	if hops, _ := headers.Lookup(route.ReceivedFrom); hops.Type == route.TypeArray { // a federation link has added it
+		m.Attributes = slices.DeleteFunc(m.Attributes, func(a sqsmessage.Attribute) bool { return a.Name == route.ReceivedFrom })
+	}
 	for i := range m.Attributes {
 		a := &m.Attributes[i]
 		v, _ := headers.Lookup(a.Name)

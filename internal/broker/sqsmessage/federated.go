@@ -4,6 +4,8 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
+	"math"
+	"strconv"
 
 	"github.com/polylog-mq/polylog/internal/broker/deadletter"
 	"github.com/polylog-mq/polylog/internal/lib/awskey"
@@ -16,6 +18,7 @@ const headerManifest = "sqs.sns:manifest"
 
 // manifest is the JSON value of headerManifest.
 type manifest struct {
+	ID         string            `json:"id"`
 	Subject    string            `json:"subject,omitempty"`
 	Group      string            `json:"group,omitempty"`
 	Attributes []listedAttribute `json:"attributes,omitempty"`
@@ -33,15 +36,15 @@ func digest(value []byte) string {
 	return hex.EncodeToString(sum[:8])
 }
 
-// FederatedRecord is Record for the queue of a federation link.
-func (m *Message) FederatedRecord(now int64, subject string) record.Record {
-	bare, list := *m, manifest{Subject: subject, Group: string(m.Group)}
+// FederatedRecord is Record for the queue of a federation link, with the id, subject and time of e.
+func (m *Message) FederatedRecord(e *Envelope) record.Record {
+	bare, list := *m, manifest{ID: e.MessageID, Subject: e.Subject, Group: string(m.Group)}
 	bare.Attributes = nil
-	r := bare.Record(now)
-	for _, a := range m.Attributes {
+	r := bare.Record(e.Time)
+	for i, a := range m.Attributes {
 		list.Attributes = append(list.Attributes, listedAttribute{a.Name, a.Type, digest(a.Value)})
 		if isInterpreted(a.Name) {
-			a.Name = headerManifest + ":" + a.Name
+			a.Name = headerManifest + ":" + strconv.Itoa(i)
 		}
 		r.Headers.Add(a.Name, a.Value)
 	}
@@ -56,7 +59,7 @@ func isInterpreted(name string) bool {
 	case "CC", "BCC", "x-received-from", headerDeduplication, headerTrace, headerSender, deadletter.HeaderDeaths:
 		return true
 	}
-	return record.InternalHeader([]byte(name))
+	return len(name) > math.MaxUint8 || record.InternalHeader([]byte(name))
 }
 
 // restoreFederated replaces the attributes with those of the record's manifest, if it has one. Any client can write a
@@ -70,7 +73,7 @@ func (m *Received) restoreFederated(r *record.Record) {
 	if json.Unmarshal(encoded, &list) != nil || !IsText(r.Value) {
 		return
 	}
-	if m.Subject, m.Attributes = list.Subject, nil; awskey.IsGroupID([]byte(list.Group)) {
+	if m.FederatedID, m.Subject, m.Attributes = list.ID, list.Subject, nil; awskey.IsGroupID([]byte(list.Group)) {
 		m.Group = []byte(list.Group)
 	}
 	values := map[string][][]byte{}

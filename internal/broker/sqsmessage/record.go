@@ -102,8 +102,8 @@ func typeKey(name, value []byte) string {
 // Received is a message as it was read. It aliases the record.
 type Received struct {
 	Message
-	// Subject is that of a federated SNS message, or "".
-	Subject string
+	// FederatedID and Subject are those of an SNS message that a federation link has delivered, or "".
+	FederatedID, Subject string
 	// Source is the queue that last dead-lettered the message, or "".
 	Source string
 	// FirstReceive is when it was first received before being dead-lettered, in ms; 0 if

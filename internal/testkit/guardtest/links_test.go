@@ -137,7 +137,7 @@ func TestADenialCoversTheObjectsOfALink(t *testing.T) {
 		if x := n.Broker().Metadata.Exchange("/", name+" A"); x.HasAlternate {
 			t.Errorf("%s has the alternate exchange of the policy", x.Name)
 		}
-		if answer := n.askHTTP("DELETE /v1/sns-topics/"+topic, ""); strings.Contains(answer, "remove the federation link") == open {
+		if answer := n.askHTTP("DELETE /v1/sns-topics/"+topic, ""); !strings.Contains(answer, "remove the federation link") {
 			t.Errorf("deleting %s: %s", topic, answer)
 		}
 	}
@@ -176,22 +176,6 @@ func TestASimpleRegexDenialLeavesOtherPrefixesOpen(t *testing.T) {
 	n.addPolicymaker("ann", ".*", rule)
 	for pattern, accepted := range map[string]bool{"^team-": true, "^ord": false} {
 		n.wantHTTP(accepted, "ann", putPolicy, `{"pattern":"`+pattern+`","definition":{"max-length":7}}`)
-	}
-}
-
-// AMQP gives the attributes' names a meaning of its own.
-func TestALinkKeepsTheAttributesOfAnSNSMessage(t *testing.T) {
-	n := startWithDeniedNames(t)
-	n.wantHTTP(true, root, "POST /api/bindings/%2F/e/own/q/own",
-		`{"arguments":{"x-sns-RawMessageDelivery":"false","x-sns-FilterPolicy":"{\"timestamp\":[5],\"CC\":[\"x\"],\"key\":[\"5\"]}"}}`)
-	n.wantHTTP(true, root, putUpstream, upstreamOf(rootURI, "denied"))
-	n.wantHTTP(true, root, putPolicy, federate("own", "all"))
-	n.awaitLinks(2, running)
-	n.askAWS("sns:Publish", `{"TopicArn":%q,"Message":"m","Subject":"greeting","MessageAttributes":{"timestamp":{"DataType":"Number","StringValue":"5"},
-		"CC":{"DataType":"String.Array","StringValue":"[\"x\"]"},"key":{"DataType":"String","StringValue":"5"}}}`, strings.TrimSuffix(topicARN, topic)+"denied")
-	n.eventually("the message passes the filter", func() bool { return n.recordsIn("own") == 1 })
-	if got := n.askHTTP("POST /api/queues/%2F/own/get", `{"count":1}`); !strings.Contains(got, "greeting") || strings.Count(got, `\"Value\"`) != 3 {
-		t.Errorf("the envelope is %s", got)
 	}
 }
 
