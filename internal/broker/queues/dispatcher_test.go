@@ -129,7 +129,7 @@ func lead(tb testing.TB, change func(*QueueSettings)) (*fakeShard, *Queue) {
 		LeaderChanged: func(record.ShardID, bool, record.NodeID) {},
 		Opens:         func(record.ShardID) (bool, bool) { return true, true },
 	})
-	f.queues, _ = New(n, nil, 0, nil)
+	f.queues, _ = New(n, noLinks{}, 0, nil)
 	n.Components = func(s *shard.Shard) []shard.Component {
 		if s.ID() != 1 {
 			return []shard.Component{newShardQueues(f.queues, s, f.clock, n.Log)}
@@ -378,3 +378,8 @@ func TestDeadLettersAreSentAgain(t *testing.T) {
 		t.Errorf("%d are being dead-lettered, the first unsettled offset is %d", s.DeadLettering, q.set.FirstUnsettled())
 	}
 }
+
+// noLinks is the one part of Definitions that the fixture's routing needs.
+type noLinks struct{ Definitions }
+
+func (noLinks) IsRestrictedLink(string, string) bool { return false }
