@@ -68,3 +68,19 @@ func TestALinkWaitsForAFullSubscriber(t *testing.T) {
 		t.Errorf("the other subscriber has %d messages, want 5 and one duplicate", got)
 	}
 }
+
+func TestALinkResumesWhenASubscriberAcceptsTheMessage(t *testing.T) {
+	n := startFederated(t, "")
+	n.askAWS("sqs:CreateQueue", `{"QueueName":"small","Attributes":{"MaximumMessageSize":"1024"}}`)
+	n.wantHTTP(true, root, "POST /api/bindings/%2F/e/own/q/small", `{}`)
+	n.publishUpstream(`"Message":"` + strings.Repeat("x", 2000) + `"`)
+	n.eventually("health names the queue", func() bool { return strings.Contains(n.askHTTP("GET /v1/health?checks=federation", ""), "small") })
+	n.publishUpstream(`"Message":"waits"`)
+	n.askAWS("sqs:SetQueueAttributes", `{"QueueUrl":"small","Attributes":{"MaximumMessageSize":"4096"}}`)
+	n.awaitLinks(1, `"forwarded":2`)
+	for _, queue := range []string{"own", "small"} {
+		if got := n.recordsIn(queue); got != 2 {
+			t.Errorf("%s has %d messages, want 2", queue, got)
+		}
+	}
+}
