@@ -14,7 +14,7 @@ import (
 )
 
 // Conn is a connection with one open channel. One goroutine at a time reads from
-// it (Next, Content, Call, Reopen, Within); Write, Send, Finish and Abort may be
+// it (Next, Buffered, Content, Call, Reopen, Within); Write, Send, Finish and Abort may be
 // called from any.
 type Conn struct {
 	nc       net.Conn

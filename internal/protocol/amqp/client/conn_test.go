@@ -178,3 +178,15 @@ func TestHeartbeats(t *testing.T) {
 		}
 	})
 }
+
+// A link delays its writes while Buffered is true.
+func TestBufferedIgnoresHeartbeats(t *testing.T) {
+	c, p := meet(t)
+	ack := wire.AppendHeartbeat(wire.AppendMethod(nil, Channel, &wire.BasicAck{DeliveryTag: 1}))
+	go p.write(bytes.Repeat(ack, 2))
+	for _, want := range []bool{true, false} {
+		if _, _, err := c.Next(); err != nil || c.Buffered() != want {
+			t.Fatalf("Buffered is %v, want %v; error: %v", c.Buffered(), want, err)
+		}
+	}
+}

@@ -54,10 +54,15 @@ func (c *Conn) expect(answer wire.Method) error {
 	return wire.Parse(answer, args)
 }
 
-// Buffered reports whether a complete frame can be read without blocking.
+// Buffered reports whether Next would return without blocking. It discards the frames that Next skips, such as heartbeats.
 func (c *Conn) Buffered() bool {
-	_, _, ok, err := wire.ParseFrame(c.buf[c.start:c.end], 0)
-	return ok || err != nil
+	for {
+		f, n, ok, err := wire.ParseFrame(c.buf[c.start:c.end], c.frameMax)
+		if !ok || f.Type == wire.FrameMethod {
+			return ok || err != nil
+		}
+		c.start += n
+	}
 }
 
 // Next returns the next method with its arguments, which are valid until the next call. If the
