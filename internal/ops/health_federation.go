@@ -3,11 +3,14 @@ package ops
 import (
 	"context"
 	"fmt"
-	"strings"
+	"regexp"
 
 	"github.com/polylog-mq/polylog/internal/bridge/federation"
 	"github.com/polylog-mq/polylog/internal/bridge/link"
 )
+
+// linkRefusal matches the errors of a link that reconnecting does not resolve.
+var linkRefusal = regexp.MustCompile("ACCESS_REFUSED|PRECONDITION_FAILED|FRAME_ERROR|frame too large")
 
 // checkFederation reports the links that may not run, or that a server or a full queue refuses. Only the node that runs
 // the links knows of the latter.
@@ -18,7 +21,7 @@ func checkFederation(ctx context.Context, c *checkup) (status, message string) {
 	}
 	if links := c.node.Federation(); links != nil {
 		for _, s := range links.Status() {
-			if strings.Contains(s.Reason, "ACCESS_REFUSED") || strings.Contains(s.Reason, "PRECONDITION_FAILED") || s.State == link.Blocked && s.Reason != "" {
+			if linkRefusal.MatchString(s.Reason) || s.State == link.Blocked && s.Reason != "" {
 				refused = append(refused, s)
 			}
 		}

@@ -120,6 +120,9 @@ func (m *member) session(ctx context.Context) error {
 	m.log.Info("the link runs", "from", s.Source.URI.String())
 	if m.throttles() {
 		m.throttle.HasRoom, s.Throttle = m.subscribersHaveRoom, &m.throttle
+		if m.fullSubscriber(ctx) != "" { // the link may have been waiting before a restart or at another node
+			m.throttle.Start()
+		}
 	}
 	_, _, err = s.Run(ctx)
 	if closed, ok := errors.AsType[*client.ClosedError](err); ok && closed.Channel {

@@ -12,7 +12,7 @@ type Throttle struct {
 	left int
 }
 
-// Start records a refusal. The owner calls it between sessions, if the destination has closed the channel.
+// Start records a refusal. The owner calls it between sessions, if the destination is full or has closed the channel.
 func (t *Throttle) Start() { t.left = throttledMessages }
 
 // holdBack delays the next publish after a refusal. flush writes the earlier ones.

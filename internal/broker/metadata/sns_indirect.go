@@ -108,7 +108,7 @@ func (m *machine) linkRefusal(client shard.Client, cmd route.Command) error {
 	}
 	for t := range m.meta.TopicsOf(c.Tenant) {
 		if isLink(t.Name) {
-			return invalidSNS("the topic is federated: first remove the federation link, or delete its queue '%s' on this cluster", t.Name)
+			return invalidSNS("the topic is federated: first remove the federation link, which would create it again; if the link is gone, delete its queue '%s' on this cluster", t.Name)
 		}
 	}
 	return nil

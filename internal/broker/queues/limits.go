@@ -98,6 +98,9 @@ const (
 	maxSubject = 100
 	// maxNotificationAttributes bounds a message's attributes, which readers compare pairwise.
 	maxNotificationAttributes = 256
+	// maxFederatedHeaders bounds the headers of a message for a federation link, in bytes. They must fit in one AMQP frame
+	// of 128 KiB, together with those that each link adds.
+	maxFederatedHeaders = 120 << 10
 	// topicSequencers is how many FIFO topics can submit messages at the same time.
 	topicSequencers = 16
 )

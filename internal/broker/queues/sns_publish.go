@@ -147,7 +147,10 @@ func (x *Queues) Notify(topic *route.Exchange, n *Notification, done func(Notifi
 	for i := range envelopes {
 		envelopes[i].wrap(e, &m)
 	}
-	envelopes = appendRawForms(envelopes, raw, &m, &e)
+	if envelopes, err = appendRawForms(envelopes, raw, &m, &e); err != nil {
+		done(Notified{}, err)
+		return
+	}
 	key := m.Group
 	if key == nil {
 		key = []byte(id) // random, so that messages without a group spread
@@ -158,22 +161,50 @@ func (x *Queues) Notify(topic *route.Exchange, n *Notification, done func(Notifi
 		return
 	}
 	done = x.NotifyCounts.counting(len(routes.Queues), done)
+	if err := CheckForms(envelopes, shard.CurrentSchemas); err != nil {
+		done(Notified{}, err)
+		return
+	}
 	x.publishParts(parts, dedupKey, n.Client, Notified{MessageID: id, SequenceNumber: e.SequenceNumber}, done)
 }
 
 // appendRawForms appends the records for the queues that receive a message without its envelope e.
-func appendRawForms(forms []Envelope, raw []*Queue, m *sqsmessage.Message, e *sqsmessage.Envelope) []Envelope {
+func appendRawForms(forms []Envelope, raw []*Queue, m *sqsmessage.Message, e *sqsmessage.Envelope) ([]Envelope, error) {
 	if slices.ContainsFunc(raw, isFederationQueue) {
 		links := slices.DeleteFunc(slices.Clone(raw), func(q *Queue) bool { return !isFederationQueue(q) })
 		r := m.FederatedRecord(e)
 		r.Headers.Add(HeaderSNSMessageID, []byte(e.MessageID)) // also with a group, since the key does not cross the link
+		if size := r.MaxSize() - len(r.Value); size > maxFederatedHeaders {
+			return nil, invalidNotification("MessageAttributes: they take %d bytes, and the topic's federation link carries at most %d: move large values to the message",
+				size, maxFederatedHeaders)
+		}
 		forms = append(forms, Envelope{Record: r, Queues: links})
 		raw = slices.DeleteFunc(slices.Clone(raw), isFederationQueue)
 	}
 	if len(raw) > 0 {
 		forms = append(forms, Envelope{Record: withMessageID(m.Record(e.Time), e.MessageID), Queues: raw})
 	}
-	return forms
+	return forms, nil
+}
+
+// CheckForms returns why a queue's settings refuse its form of a message, as Publish.Err would, or nil. The forms are
+// published separately, so without this check each retry of a refused message would add a copy of the other forms.
+// It blocks only with shard.CurrentSchemas, and retains nothing.
+func CheckForms(forms []Envelope, schemas shard.SchemaCheck) error {
+	if len(forms) < 2 {
+		return nil // Publish checks all of its targets first
+	}
+	for i := range forms {
+		batch, err := batchOf(forms[i].Record)
+		if err != nil {
+			return err
+		}
+		p := Publish{Batch: batch, Targets: forms[i].Queues, Schemas: schemas}
+		if _, _, err := p.addTargets(); err != nil && !errors.Is(err, shard.ErrSchemaUnconfirmed) {
+			return err
+		}
+	}
+	return nil
 }
 
 func isFederationQueue(q *Queue) bool {

@@ -205,9 +205,7 @@ func (ch *channel) send(b *batch) bool {
 		ch.server.recycle(b)
 		return true
 	}
-	if b.Schemas = shard.CurrentSchemas; ch.run.Polled {
-		b.Schemas = shard.LocalSchemas
-	}
+	b.Schemas = ch.schemaCheck()
 	for {
 		ch.submitted = true
 		b.stage.Store(stageSubmitting)
@@ -305,4 +303,12 @@ func (ch *channel) published(spans []uint64, err error) {
 	if len(spans) > 0 && ch.confirms.settle(spans, f) {
 		ch.out.confirm(ch)
 	}
+}
+
+// schemaCheck says whether a publish may wait for the schema registry. The poller must not.
+func (ch *channel) schemaCheck() shard.SchemaCheck {
+	if ch.run.Polled {
+		return shard.LocalSchemas
+	}
+	return shard.CurrentSchemas
 }

@@ -18,6 +18,12 @@ func (ch *channel) selectQueues(s *queues.Selection, body []byte) ([]*queues.Que
 	c := &ch.content
 	r := ch.convert.toRecord(c.exchange, c.key, c.properties, &ch.props, body, ch.now())
 	all, envelopes, err := s.Select(&r)
+	if forms := envelopes; forms != nil {
+		if len(all) > 0 {
+			forms = append(forms, queues.Envelope{Record: r, Queues: all})
+		}
+		err = queues.CheckForms(forms, ch.schemaCheck())
+	}
 	for i := range envelopes {
 		all = append(all, envelopes[i].Queues...)
 	}

@@ -70,7 +70,7 @@ func TestALinkWaitsForAFullSubscriber(t *testing.T) {
 }
 
 func TestALinkResumesWhenASubscriberAcceptsTheMessage(t *testing.T) {
-	n := startFederated(t, "")
+	n := startFederated(t, `"x-sns-RawMessageDelivery":"false"`)
 	n.askAWS("sqs:CreateQueue", `{"QueueName":"small","Attributes":{"MaximumMessageSize":"1024"}}`)
 	n.wantHTTP(true, root, "POST /api/bindings/%2F/e/own/q/small", `{}`)
 	n.publishUpstream(`"Message":"` + strings.Repeat("x", 2000) + `"`)
@@ -83,4 +83,15 @@ func TestALinkResumesWhenASubscriberAcceptsTheMessage(t *testing.T) {
 			t.Errorf("%s has %d messages, want 2", queue, got)
 		}
 	}
+}
+
+func TestPublishRefusesAttributesThatALinkCannotCarry(t *testing.T) {
+	n := startFederated(t, "")
+	for size, want := range map[int]string{135_000: "federation link carries at most", 122_000: "MessageId"} {
+		answer := n.publishUpstream(`"Message":"m","MessageAttributes":{"a":{"DataType":"String","StringValue":"` + strings.Repeat("x", size) + `"}}`)
+		if !strings.Contains(answer, want) {
+			t.Errorf("%d bytes: %s", size, answer)
+		}
+	}
+	n.awaitLinks(1, `"forwarded":1`)
 }
