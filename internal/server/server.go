@@ -174,7 +174,7 @@ func prepare(opts Options) *Server {
 		opts.FS = osfs.New()
 	}
 	if opts.Clock == nil {
-		opts.Clock = clock.System()
+		opts.Clock = machineClock()
 	}
 	if opts.Logger == nil {
 		opts.Logger = slog.New(slog.DiscardHandler)
