@@ -75,57 +75,63 @@ func (n *Node) RequireLevel(level uint32, done func(error)) {
 	}
 }
 
-// raiseLevel raises a single node to the program's feature level, and answers the waiters. It begins
-// with a read barrier: a member that is still replaying its metadata also looks like a single node,
-// and would log a command that older members cannot read.
+// highestNeeded returns the highest level that any of the waiters needs, or 0 without waiters.
+func highestNeeded(waiters []levelWaiter) (level uint32) {
+	for _, w := range waiters {
+		level = max(level, w.level)
+	}
+	return level
+}
+
+// raiseLevel raises a single node to the level that the present waiters need, and answers them.
+// Going higher would needlessly end the way back to the previous release.
+//
+// It begins with a read barrier: a member that is still replaying its metadata also looks like a
+// single node, and would log a command that older members cannot read.
 func (n *Node) raiseLevel() {
+	l := &n.level
+	l.mu.Lock()
+	waiters := l.waiters
+	l.waiters = nil
+	l.mu.Unlock()
+	level := highestNeeded(waiters)
+	answer := func(refusal error) { n.answerLevelWaiters(waiters, refusal) }
 	n.ReadBarrier(record.MetadataShard, func(err error) {
-		switch s := n.level.members.Load(); {
+		switch s := l.members.Load(); {
 		case err != nil:
-			n.answerLevelWaiters(err)
-		case s.Founded() || s.FeatureLevel() >= member.HighestLevel:
-			n.answerLevelWaiters(ErrUpgradeUnfinished)
+			answer(err)
+		case s.Founded() || s.FeatureLevel() >= level:
+			answer(ErrUpgradeUnfinished)
 		default:
-			n.logLevelAlone()
+			n.logLevelAlone(level, answer)
 		}
 	})
 }
 
-// logLevelAlone raises the data format, logs the feature level, and answers the waiters.
-func (n *Node) logLevelAlone() {
+// logLevelAlone raises the data format and logs the feature level. It then calls answer with
+// the error for waiters whose level is still not logged.
+func (n *Node) logLevelAlone(level uint32, answer func(refusal error)) {
 	n.RunInBackground(func() {
-		if err := n.Store.RaiseFormat(member.HighestLevel); err != nil {
-			n.answerLevelWaiters(fmt.Errorf("%w (%w)", ErrUpgradeUnfinished, err))
+		if err := n.Store.RaiseFormat(level); err != nil {
+			answer(fmt.Errorf("%w (%w)", ErrUpgradeUnfinished, err))
 			return
 		}
-		cmd := &member.SetLevelAlone{Level: member.HighestLevel}
+		cmd := &member.SetLevelAlone{Level: level}
 		n.Proposer(record.MetadataShard).Propose(NoClient, KindMember, cmd.AppendTo(nil), func(_ any, err error) {
-			if err == nil || errors.Is(err, member.ErrFounded) { // returned only to waiters whose level is still not logged
+			if err == nil || errors.Is(err, member.ErrFounded) {
 				err = ErrUpgradeUnfinished
 			}
-			n.answerLevelWaiters(err)
+			answer(err)
 		})
 	})
 }
 
-// answerLevelWaiters answers all waiters: with nil if the level that they need is logged, and
-// otherwise with the given error.
-func (n *Node) answerLevelWaiters(refusal error) {
+// answerLevelWaiters answers the given waiters: with nil if the level that they need is logged,
+// and otherwise with refusal. Waiters that have arrived meanwhile get an attempt of their own
+// if they need one.
+func (n *Node) answerLevelWaiters(waiters []levelWaiter, refusal error) {
 	l := &n.level
-	for first := true; ; first = false {
-		l.mu.Lock()
-		waiters := l.waiters
-		if !first && len(waiters) > 0 && n.FeatureLevel() < member.HighestLevel {
-			l.mu.Unlock()
-			n.raiseLevel() // these waiters arrived after the failure, whose cause may be gone
-			return
-		}
-		l.waiters = nil
-		l.raising.Store(len(waiters) > 0)
-		l.mu.Unlock()
-		if len(waiters) == 0 {
-			return
-		}
+	for len(waiters) > 0 {
 		for _, w := range waiters {
 			if n.FeatureLevel() >= w.level {
 				w.done(nil)
@@ -133,5 +139,14 @@ func (n *Node) answerLevelWaiters(refusal error) {
 				w.done(refusal)
 			}
 		}
+		l.mu.Lock()
+		if n.FeatureLevel() < highestNeeded(l.waiters) {
+			l.mu.Unlock()
+			n.raiseLevel()
+			return
+		}
+		waiters, l.waiters = l.waiters, nil
+		l.raising.Store(len(waiters) > 0)
+		l.mu.Unlock()
 	}
 }

@@ -6,10 +6,12 @@ import "fmt"
 // in the metadata group and never decreases. A data folder that may contain commands or pages
 // of feature level n is marked with data format n.
 const (
-	// Level2 is the second feature level. Level 1 is that of the release at commit 2fcfbc7.
+	// Level2 is the level of the release at commit 11a9b49f. Level 1 is that of commit 2fcfbc7.
 	Level2 = 2
+	// Level3 is the level of everything added since.
+	Level3 = 3
 	// HighestLevel is the highest level that this program supports.
-	HighestLevel = Level2
+	HighestLevel = Level3
 )
 
 // setLevel raises the feature level, or leaves it as it is.
