@@ -144,7 +144,7 @@ func checkDisk(h shard.Health) (status, message string) {
 	case h.State == store.DiskFull:
 		return critical, free + ": messages are refused"
 	case h.Unreadable:
-		return critical, fmt.Sprintf("data in %s is damaged and cannot be read (damaged files: %d); see docs/guide/damage.md", h.FirstDamaged, h.Damaged)
+		return critical, fmt.Sprintf("data in %s is damaged and cannot be read (damaged files: %d); see docs/operate/damage.md", h.FirstDamaged, h.Damaged)
 	case h.Damaged > 0:
 		return warning, fmt.Sprintf("%s is damaged and is being repaired (damaged files: %d); check the disk", h.FirstDamaged, h.Damaged)
 	case h.State == store.DiskWarn:

@@ -3,7 +3,7 @@ package record
 import "bytes"
 
 // Internal headers, in which a protocol or the broker stores data that only its own readers
-// need (docs/protocol/mapping.md).
+// need (docs/reference/mapping.md).
 const (
 	HeaderAMQPProperties  = "amqp.properties"
 	HeaderAMQPBlindCopies = "amqp.bcc"

@@ -142,13 +142,13 @@ func TestDashboardsNameRealMetrics(t *testing.T) {
 	}
 }
 
-// TestMetricsDocumented compares docs/guide/metrics.md with the served metrics.
+// TestMetricsDocumented compares docs/reference/metrics.md with the served metrics.
 func TestMetricsDocumented(t *testing.T) {
 	s := busy(t)
 	addMirror(t, s)
 	var want strings.Builder
-	want.WriteString("# Metrics\n\nThe families of each page; [Monitoring](monitoring.md) says how to use them. " +
-		"Those with RabbitMQ's names are [listed with its API](../protocol/management.md#metrics).\n")
+	want.WriteString("# Metrics\n\nThe families of each page; [Monitoring](../operate/monitoring.md) says how to use them. " +
+		"Those with RabbitMQ's names are [listed with its API](management.md#metrics).\n")
 	for _, path := range []string{"/metrics", "/metrics/per-object", "/metrics/kafka", "/metrics/redpanda"} {
 		page, parser := scrape(t, s, path), expfmt.NewTextParser(model.LegacyValidation)
 		families, err := parser.TextToMetricFamilies(strings.NewReader(page))
@@ -166,7 +166,7 @@ func TestMetricsDocumented(t *testing.T) {
 			fmt.Fprintf(&want, "| `%s` | %s | %s |\n", m[1], strings.Join(slices.Sorted(maps.Keys(labels)), ", "), m[2])
 		}
 	}
-	const path = "../../docs/guide/metrics.md"
+	const path = "../../docs/reference/metrics.md"
 	if *rewrite {
 		if err := os.WriteFile(path, []byte(want.String()), 0o600); err != nil {
 			t.Fatal(err)

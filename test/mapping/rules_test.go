@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// This file restates the rules of docs/protocol/mapping.md, without the server's code.
+// This file restates the rules of docs/reference/mapping.md, without the server's code.
 
 type header = kgo.RecordHeader
 

@@ -18,7 +18,7 @@ import (
 func TestGuide(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	example := regexp.MustCompile("(?s)```sh\n(.*?# prints: (.*?))\n```").FindStringSubmatch(w.file("../../docs/guide/postgres.md"))
+	example := regexp.MustCompile("(?s)```sh\n(.*?# prints: (.*?))\n```").FindStringSubmatch(w.file("../../docs/reference/postgres.md"))
 	binary, err := filepath.Abs(harness.Binary(t))
 	w.check(err)
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
@@ -31,7 +31,7 @@ func TestGuide(t *testing.T) {
 		t.Fatalf("%v\n%s", err, out)
 	}
 
-	sink := regexp.MustCompile("(?s)```\n(connector.class=io.debezium.connector.jdbc.*?)\n```").FindStringSubmatch(w.file("../../docs/guide/postgres.md"))
+	sink := regexp.MustCompile("(?s)```\n(connector.class=io.debezium.connector.jdbc.*?)\n```").FindStringSubmatch(w.file("../../docs/reference/postgres.md"))
 	login := settings{"connection.url": w.sink("", nil)["connection.url"], "connection.username": pgtest.User, "connection.password": pgtest.Password}
 	w.connector(slices.Concat([]string{"create", "copy"}, strings.Fields(sink[1]), pairs(login))...)
 	w.awaitRows("copy", "SELECT id, city FROM shop_public_customers", "1|Oslo")

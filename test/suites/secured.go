@@ -16,7 +16,7 @@ var springKafkaApp string
 
 // securityGuide is the source of the users' rights, so the suite fails if the guide lists too
 // few.
-const securityGuide = "../docs/guide/security.md"
+const securityGuide = "../docs/operate/security.md"
 
 // rightsHeading begins the section of securityGuide that has those rights.
 const rightsHeading = "## Least privilege"

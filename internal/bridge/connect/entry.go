@@ -15,7 +15,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// How a Redis entry is stored depends on its fields (docs/protocol/mapping.md). A sink gets every entry in one
+// How a Redis entry is stored depends on its fields (docs/reference/mapping.md). A sink gets every entry in one
 // form instead, which has all that XRANGE returns.
 
 // The setting that chooses the form, and its values.

@@ -20,7 +20,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/bridge/connect/webhook"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write the tables of settings in docs/guide")
+var rewrite = flag.Bool("rewrite", false, "write the tables of settings in docs/reference")
 
 var generated = regexp.MustCompile(`(?s)<!-- settings: (\S+) -->.*?<!-- end of settings -->`)
 
@@ -43,7 +43,7 @@ func TestGuide(t *testing.T) {
 			tables[p.Type] += fmt.Sprintf("**`%s`** %s\n\n%s", p.Class, p.Description, tables[p.Class])
 		}
 	}
-	pages, _ := filepath.Glob("../../../docs/guide/*.md")
+	pages, _ := filepath.Glob("../../../docs/reference/*.md")
 	for _, page := range pages {
 		old, err := os.ReadFile(page)
 		want := generated.ReplaceAllStringFunc(string(old), func(section string) string {

@@ -9,7 +9,7 @@ import (
 )
 
 // The headers of a record that the broker itself reads and writes
-// (docs/protocol/mapping.md).
+// (docs/reference/mapping.md).
 const (
 	// HeaderDeaths holds the record's dead-lettering history, as JSON. It is the first header.
 	HeaderDeaths = "polylog.deaths"

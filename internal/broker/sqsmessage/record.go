@@ -16,7 +16,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// A message is stored as a record (docs/protocol/mapping.md): the body becomes the value, and
+// A message is stored as a record (docs/reference/mapping.md): the body becomes the value, and
 // the message group id the key. The record starts with internal headers that only SQS reads,
 // followed by one header per message attribute, with the attribute's name.
 //

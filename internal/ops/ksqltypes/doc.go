@@ -1,5 +1,5 @@
 // Package ksqltypes holds the request and response bodies of the SQL API, which is ksqlDB's REST
-// API. The server (web/ksql) and the command line share them. docs/protocol/ksql.md describes the
+// API. The server (web/ksql) and the command line share them. docs/reference/ksql.md describes the
 // endpoints.
 //
 //	POST /ksql            Request       -> []Entity

@@ -13,7 +13,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
-var rewrite = flag.Bool("rewrite", false, "rewrite the generated parts of docs/protocol/amqp.md")
+var rewrite = flag.Bool("rewrite", false, "rewrite the generated parts of docs/reference/amqp.md")
 
 func TestTableIsSound(t *testing.T) {
 	if !slices.IsSortedFunc(methods, func(a, b methodRow) int { return int(a.id) - int(b.id) }) {
@@ -100,7 +100,7 @@ func contentOf(m wire.Method) []byte {
 	return wire.AppendContentHeader(nil, 1, 0, &wire.Properties{})
 }
 
-const matrixFile = "../../../docs/protocol/amqp.md"
+const matrixFile = "../../../docs/reference/amqp.md"
 
 // TestSupportMatrix compares the tables in the documentation with those in the code. Run with
 // -rewrite to update them.

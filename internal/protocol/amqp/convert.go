@@ -13,7 +13,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// A message as a record (docs/protocol/mapping.md): the body is the value and the key
+// A message as a record (docs/reference/mapping.md): the body is the value and the key
 // is null. The first three headers preserve the message exactly for AMQP consumers; the
 // others are for other protocols.
 const (

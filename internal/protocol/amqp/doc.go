@@ -4,7 +4,7 @@
 // # Where things are
 //
 // The table in api.go lists every method that clients send, with its permissions and
-// handler; docs/protocol/amqp.md is generated from it. Each method has a file named
+// handler; docs/reference/amqp.md is generated from it. Each method has a file named
 // after it. Package wire does the encoding, and conn.go owns the socket.
 //
 // # The path of a message

@@ -14,7 +14,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/kafka/wire"
 )
 
-var rewrite = flag.Bool("rewrite", false, "rewrite the generated part of docs/protocol/kafka.md")
+var rewrite = flag.Bool("rewrite", false, "rewrite the generated part of docs/reference/kafka.md")
 
 func TestTableIsSound(t *testing.T) {
 	if !slices.IsSortedFunc(apis, func(a, b api) int { return int(a.key) - int(b.key) }) {
@@ -81,7 +81,7 @@ func TestReleasedClientsFindWhatTheyLookFor(t *testing.T) {
 }
 
 const (
-	matrixFile  = "../../../docs/protocol/kafka.md"
+	matrixFile  = "../../../docs/reference/kafka.md"
 	matrixBegin = "<!-- generated from internal/protocol/kafka/api.go: begin -->\n"
 	matrixEnd   = "<!-- generated from internal/protocol/kafka/api.go: end -->\n"
 )

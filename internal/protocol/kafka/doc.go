@@ -4,7 +4,7 @@
 // # Where things are
 //
 // The table in api.go lists every operation with its versions, permissions and handler;
-// docs/protocol/kafka.md is generated from it. Each operation has a file named after it, which
+// docs/reference/kafka.md is generated from it. Each operation has a file named after it, which
 // documents its behaviour and gaps. Package wire does the encoding, and conn.go owns the
 // socket.
 //

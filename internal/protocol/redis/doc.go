@@ -4,7 +4,7 @@
 // # Where things are
 //
 // The table in commands.go lists every command with its arity, permission and handler;
-// docs/protocol/redis.md is generated from it. Each command or family has a file named after
+// docs/reference/redis.md is generated from it. Each command or family has a file named after
 // it. Package resp does the encoding, and only conn.go, polled.go and pushes.go use the socket.
 //
 // # The path of a command

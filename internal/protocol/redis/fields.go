@@ -13,7 +13,7 @@ import (
 )
 
 // This file converts an entry's fields to a record that other protocols can read, and back
-// (docs/protocol/mapping.md).
+// (docs/reference/mapping.md).
 
 // headerFields is the header that describes how an entry's fields are laid out in its record.
 // Without it the fields are the key, the value and the headers, in this order.

@@ -11,7 +11,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/testkit/compat"
 )
 
-const matrixFile = "../../../docs/protocol/redis.md"
+const matrixFile = "../../../docs/reference/redis.md"
 
 // TestSupportMatrix compares the table in the documentation with the one in the code. Run with
 // -rewrite to update it.

@@ -2,7 +2,7 @@
 // format for every protocol. Because it sees every failed login of the node, it also decides
 // how long the answer to one is delayed.
 //
-// Callers pass names, never passwords, tokens or message bodies. docs/guide/security.md
+// Callers pass names, never passwords, tokens or message bodies. docs/operate/security.md
 // describes the lines, and docs/adr/0031-audit-and-tokens.md gives the reasons.
 package audit
 

@@ -12,7 +12,7 @@ var rewrite = flag.Bool("rewrite", false, "write the table of settings into the 
 
 // TestGuide compares the guide's table of settings with this package's.
 func TestGuide(t *testing.T) {
-	const path = "../../../docs/guide/configuration.md"
+	const path = "../../../docs/reference/configuration.md"
 	const begin, end = "<!-- settings -->\n", "<!-- end of settings -->\n"
 	old, err := os.ReadFile(path)
 	if err != nil {

@@ -31,7 +31,7 @@ func (c *Catalog) KafkaNameTaken(name string) bool {
 }
 
 // aliasFor returns the Alias of a new topic. The rule is part of the log's format, and is
-// documented in docs/protocol/mapping.md.
+// documented in docs/reference/mapping.md.
 func (c *Catalog) aliasFor(cmd *CreateTopic) string {
 	usual := cmd.KafkaName()
 	if !cmd.Distinct || usual == "" || !c.KafkaNameTaken(usual) {

@@ -56,7 +56,7 @@ func amqpRemoval(harms objectClass, methods func(name []byte) []wire.Method, cov
 	return removal{covers, harms, func(n *node, name string) string { return n.askAMQP(amqpMethods(methods([]byte(name))...)) }}
 }
 
-// removals lists the destructive operations. The rule (docs/protocol/objects.md) is that a
+// removals lists the destructive operations. The rule (docs/reference/objects.md) is that a
 // queue operation removes no record from a topic or stream, and a stream operation removes none
 // from a queue. Kafka operations treat every object as a topic.
 var removals = []removal{

@@ -18,7 +18,7 @@ import (
 	"time"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write docs/guide/limits.md")
+var rewrite = flag.Bool("rewrite", false, "write docs/reference/limits.md")
 
 // limitName matches the constants that testdata/limits.txt has to classify.
 var limitName = regexp.MustCompile(`^[mM]ax[A-Z]|Timeout$`)
@@ -27,7 +27,7 @@ var limitName = regexp.MustCompile(`^[mM]ax[A-Z]|Timeout$`)
 // and the values from the code. A new limit fails the test until that file describes it or
 // lists it as internal.
 func TestLimitsPage(t *testing.T) {
-	const page, source = "../../../docs/guide/limits.md", "testdata/limits.txt"
+	const page, source = "../../../docs/reference/limits.md", "testdata/limits.txt"
 	all := loadConstants(t)
 	text, err := os.ReadFile(source)
 	if err != nil {
@@ -43,7 +43,7 @@ func TestLimitsPage(t *testing.T) {
 	if *rewrite {
 		err = os.WriteFile(page, []byte(want), 0o600)
 	} else if got, _ := os.ReadFile(page); string(got) != want {
-		t.Error("docs/guide/limits.md differs from the code: run go test ./internal/testkit/tidy -rewrite")
+		t.Error("docs/reference/limits.md differs from the code: run go test ./internal/testkit/tidy -rewrite")
 	}
 	if err != nil {
 		t.Fatal(err)

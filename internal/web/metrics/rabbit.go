@@ -17,7 +17,7 @@ import (
 
 // This file exports metrics with the names and meanings of rabbitmq_prometheus, for existing
 // dashboards and alerts. /metrics has the totals that the RabbitMQ-Overview dashboard uses, and
-// /metrics/per-object has each queue. docs/protocol/management.md lists them.
+// /metrics/per-object has each queue. docs/reference/management.md lists them.
 
 // rabbitFamily is a metric family with a single value from the AMQP server or the broker.
 type rabbitFamily struct {

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-var rewrite = flag.Bool("rewrite", false, "rewrite the list of families in docs/protocol/management.md")
+var rewrite = flag.Bool("rewrite", false, "rewrite the list of families in docs/reference/management.md")
 
 // TestFamiliesDocumented compares the list of families with the documentation.
 func TestFamiliesDocumented(t *testing.T) {
@@ -24,7 +24,7 @@ func TestFamiliesDocumented(t *testing.T) {
 	for _, f := range queueFamilies {
 		b.WriteString("| `rabbitmq_" + f.name + "` | " + f.help + " |\n")
 	}
-	const path = "../../../docs/protocol/management.md"
+	const path = "../../../docs/reference/management.md"
 	text, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)

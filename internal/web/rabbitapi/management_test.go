@@ -316,11 +316,11 @@ func TestOverview(t *testing.T) {
 	}
 }
 
-var rewrite = flag.Bool("rewrite", false, "rewrite the generated part of docs/protocol/management.md")
+var rewrite = flag.Bool("rewrite", false, "rewrite the generated part of docs/reference/management.md")
 
 // TestDocumented compares the documentation's table with the routes.
 func TestDocumented(t *testing.T) {
-	const file = "../../../docs/protocol/management.md"
+	const file = "../../../docs/reference/management.md"
 	doc, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
