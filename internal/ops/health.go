@@ -78,6 +78,7 @@ var checks = []struct {
 	{"placement", func(_ context.Context, c *checkup) (string, string) {
 		return checkPlacement(new(c.node.Members().Status()))
 	}},
+	{"clock", checkClock},
 	{"tier", func(_ context.Context, c *checkup) (string, string) { return checkTier(new(DescribeTier(c.node))) }},
 	{"backup", func(_ context.Context, c *checkup) (string, string) { return checkBackup(new(DescribeBackup(c.node))) }},
 	{"certificates", func(_ context.Context, c *checkup) (string, string) {

@@ -30,6 +30,8 @@ type Group struct {
 	peers   atomic.Pointer[[]Peer]
 	dropped atomic.Bool
 	copied  atomic.Int64 // see Copied
+	// latestTime is the log time of the last applied entry, or of the leader's latest reading.
+	latestTime atomic.Int64
 
 	// Only the group's loop uses the remaining fields.
 	self    MemberID
@@ -129,6 +131,7 @@ func (g *Group) start() error {
 		}
 	}
 	g.applied.Store(uint64(applied))
+	g.latestTime.Store(int64(g.now))
 	g.cut.durable, g.cut.compacted = applied, log.log.FirstIndex()-1
 	g.saved = hard{record.Term(log.hard.GetTerm()), log.hard.GetVote()}
 	g.commit, g.startIndex, g.unsaved = record.Index(log.hard.GetCommit()), record.Index(log.hard.GetCommit()), false

@@ -15,6 +15,9 @@ const (
 	// A forward jump of more than bigStep suspends expiry for holdTime.
 	bigStep  = time.Hour
 	holdTime = 10 * time.Minute
+	// Expiry is also suspended while log time is more than aheadTolerance ahead of wall time. New
+	// records carry wall time, so retention would take them for old ones.
+	aheadTolerance = time.Minute
 )
 
 // LogClock is the leader's source of log time (ADR 4). It advances with the monotonic clock,
@@ -29,6 +32,7 @@ type LogClock struct {
 	gapAt   time.Duration // monotonic time at which c.gap was set
 	held    bool          // expiry is suspended
 	heldTil time.Duration
+	ahead   bool // log time was too far ahead at the latest reading
 }
 
 // Start begins a leadership term. Log time continues from the given value, which is the latest
@@ -55,6 +59,7 @@ func (c *LogClock) Now(wall time.Time, mono time.Duration) (now record.LogTime, 
 	most := int64(elapsed) / slewShare
 	slew := min(max(ahead, -most), most)
 	c.at += int64(elapsed) + slew
+	c.ahead = slew-ahead > int64(aheadTolerance)
 	switch ahead -= slew; {
 	case ahead <= 0:
 		c.gap = false
@@ -71,7 +76,7 @@ func (c *LogClock) Holding() bool {
 	if c.held && c.mono >= c.heldTil {
 		c.held = false
 	}
-	return c.held
+	return c.held || c.ahead
 }
 
 // Hold starts or restarts the period in which expiry is suspended.

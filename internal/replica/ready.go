@@ -195,6 +195,7 @@ func (g *Group) applyProposals(i record.Index, t record.Term, data []byte) error
 		return err
 	}
 	g.now, g.hold = max(now, g.now), hold
+	g.latestTime.Store(int64(g.now))
 	g.history.note(mark{i, t, now})
 	var b *batch
 	if g.isReady && t == g.term {

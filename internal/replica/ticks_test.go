@@ -89,7 +89,7 @@ func TestLogTimeNeverGoesBackAndBigStepsHold(t *testing.T) {
 	c := newCluster(t, 34, 3)
 	l := c.leader()
 	c.must(l.propose(1, 5, 10))
-	c.clock.Jump(-time.Hour)
+	c.clock.Jump(-30 * time.Second)
 	l.crash()
 	c.until("another leader", func() bool { return c.leader() != l })
 	n := c.leader()
@@ -134,5 +134,17 @@ func TestLogTimeNeverGoesBackAndBigStepsHold(t *testing.T) {
 			}
 			last = at
 		}
+	}
+}
+
+func TestNothingExpiresWhileLogTimeIsAhead(t *testing.T) {
+	c := newCluster(t, 35, 1)
+	n := c.leader()
+	c.must(n.propose(1, 1, 10))
+	c.clock.Jump(-365 * 24 * time.Hour)
+	c.run(time.Hour)
+	c.must(n.propose(2, 1, 10))
+	if n.machine().holds != 1 || len(n.host.GroupsAhead()) == 0 {
+		t.Fatalf("%d entries hold; ahead: %v", n.machine().holds, n.host.GroupsAhead())
 	}
 }
