@@ -9,7 +9,7 @@ ROUNDS   ?= 200
 PAUSES   ?= 50
 SEED     ?=
 # The previous release, which upgrades are tested from.
-RELEASED := 2fcfbc7
+RELEASED ?= 11a9b49f
 LINTVERSION := v2.15.0
 LINTER   := $(CURDIR)/bin/golangci-lint-$(LINTVERSION)
 # The compiler and the linter take a third less time if they collect garbage less often.
@@ -195,13 +195,14 @@ debezium: build ## Debezium beside the PostgreSQL source, compared field by fiel
 chaos: build ## three nodes in network namespaces under faults, for FOR=10m from SEED=1: needs root, iproute2, nftables, e2fsprogs
 	cd test && POLYLOG_BINARY=$(CURDIR)/bin/polylog $(GO) test -count=1 -timeout 0 -v ./cluster -run TestChaos -chaos $(or $(FOR),10m) -seed $(or $(SEED),1)
 
-rolling-upgrade: build bin/polylog-$(RELEASED) ## a node and a cluster of the previous release go to this build under load, and back
+rolling-upgrade: build bin/polylog-$(RELEASED) ## a node and a cluster of the previous release go to this build under load, and back; RELEASED=2fcfbc7 chooses another
 	cd test && POLYLOG_BINARY=$(CURDIR)/bin/polylog $(GO) test -count=1 -v ./cluster -run TestUpgrade -released $(CURDIR)/bin/polylog-$(RELEASED)
 
-bin/polylog-$(RELEASED):
-	@git cat-file -e $(RELEASED) || { echo "this needs the repository's history: git fetch --unshallow"; exit 1; }
-	source=$$(mktemp -d) && trap 'rm -rf "$$source"' EXIT && git archive $(RELEASED) | tar -x -C "$$source" && \
-	  $(GO) -C "$$source" build -ldflags '-s -w -X main.version=$(RELEASED)' -o $(CURDIR)/$@ ./cmd/polylog
+# The binary of a commit.
+bin/polylog-%:
+	@git cat-file -e $* || { echo "this needs the repository's history: git fetch --unshallow"; exit 1; }
+	source=$$(mktemp -d) && trap 'rm -rf "$$source"' EXIT && git archive $* | tar -x -C "$$source" && \
+	  $(GO) -C "$$source" build -ldflags '-s -w -X main.version=$*' -o $(CURDIR)/$@ ./cmd/polylog
 
 bench-cluster: ## compare three nodes with three Kafka brokers; measure losing and adding nodes; ARGS="-only REGEXP ..."
 	cd bench && $(GO) run ./cmd/bench-cluster $(ARGS)

@@ -192,9 +192,9 @@ func TestOpenRefuses(t *testing.T) {
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
-	writeFile(t, fs, "data/FORMAT", "polylog data format 3\n")
+	writeFile(t, fs, "data/FORMAT", "polylog data format 99\n")
 	var newer *NewerFormatError
-	if _, err := Open(o); !errors.Is(err, ErrNewerFormat) || !errors.As(err, &newer) || newer.Found != 3 || newer.Known != 2 {
+	if _, err := Open(o); !errors.Is(err, ErrNewerFormat) || !errors.As(err, &newer) || newer.Found != 99 || newer.Known != newestFormat {
 		t.Errorf("a newer format: %v", err)
 	}
 	if err := Check(fs, "data"); !errors.Is(err, ErrNewerFormat) {

@@ -307,6 +307,10 @@ func TestUpgradeWithDamage(t *testing.T) {
 	s := servers[uint64(answer.Topics[0].Partitions[0].Leader)]
 	damageRecord(t, s, 100)
 	readArchive(t, s.Kafka())
+	if releasedLevel(t) >= 2 { // the old nodes can send their records
+		awaitRepair(t, s)
+		return
+	}
 	if storeMetric(t, s, "polylog_damaged_files") != 1 || storeMetric(t, s, "polylog_repair_fetched_bytes_total") != 0 {
 		t.Error("the former leader does not show its damage, or has fetched records")
 	}

@@ -331,13 +331,12 @@ func TestUpgradeThenFourthNode(t *testing.T) {
 		records.progress(20)
 	}
 	token := invite(t, servers[2])
-	if said := harness.Refuses(t, "--cluster-join", token, "--cluster-listen", harness.Reserve(t)); !strings.Contains(said, "finish-upgrade") {
-		t.Errorf("before the upgrade is final, a fourth node says %s", said)
+	if releasedLevel(t) < 2 {
+		if said := harness.Refuses(t, "--cluster-join", token, "--cluster-listen", harness.Reserve(t)); !strings.Contains(said, "finish-upgrade") {
+			t.Errorf("before the upgrade is final, a fourth node says %s", said)
+		}
+		finishUpgrade(t, servers[1])
 	}
-	eventually(t, "the upgrade is final", func() bool {
-		_, _, code := servers[1].CLI("", "cluster", "finish-upgrade")
-		return code == 0
-	})
 	servers[4] = join(t, token)
 	messages := startQueues(t, map[uint64]*harness.Server{1: servers[4], 2: servers[2], 3: servers[3]}, false)
 	until(t, servers[4], "spread over four nodes", evenly(4))

@@ -148,9 +148,46 @@ func wantOnce(t *testing.T, sink string, got, want []string) {
 	}
 }
 
-// TestUpgradeMustBeFinalForSQL: a node of the previous release could not apply the definition of a stream.
-func TestUpgradeMustBeFinalForSQL(t *testing.T) {
-	servers := threeReleased(t, fewShards...)
+func TestUpgradeWithSQL(t *testing.T) {
+	if servers := threeReleased(t, fewShards...); releasedLevel(t) < 2 {
+		upgradeBeforeSQL(t, servers)
+	} else {
+		upgradeUnderQuery(t, servers)
+	}
+}
+
+// upgradeUnderQuery checks that an aggregate counts each row once while its tasks move between
+// the releases, in both directions.
+func upgradeUnderQuery(t *testing.T, servers map[uint64]*harness.Server) {
+	t.Helper()
+	execute(t, servers[1], "CREATE STREAM s (k STRING, n INT) WITH (KAFKA_TOPIC='numbers', VALUE_FORMAT='JSON', PARTITIONS=3);"+
+		"CREATE TABLE totals AS SELECT k, SUM(n) AS total FROM s GROUP BY k;")
+	total := 0
+	add := func() {
+		for _, s := range servers {
+			execute(t, s, "INSERT INTO s VALUES ('a', 1); FLUSH;")
+			total++
+			if rows, err := s.SQL().Rows("SELECT total FROM totals WHERE k = 'a';"); err != nil || len(rows) != 1 || rows[0] != fmt.Sprintf("[%d]", total) {
+				t.Fatalf("the total of %d rows is %v, %v", total, rows, err)
+			}
+		}
+	}
+	for _, step := range []struct {
+		id     uint64
+		binary string
+	}{{1, ""}, {2, ""}, {1, *released}, {3, ""}, {1, ""}} {
+		add()
+		safe(t, servers[step.id%3+1], step.id)
+		restartWith(servers[step.id], step.binary)
+		until(t, servers[step.id], "healthy", healthy)
+	}
+	finishUpgrade(t, servers[1])
+	add()
+}
+
+// upgradeBeforeSQL checks that SQL waits for the upgrade: a node of level 1 could not apply the definition of a stream.
+func upgradeBeforeSQL(t *testing.T, servers map[uint64]*harness.Server) {
+	t.Helper()
 	const create = "CREATE STREAM s (n INT) WITH (KAFKA_TOPIC='numbers', VALUE_FORMAT='JSON', PARTITIONS=1);"
 	for id := uint64(1); id <= 3; id++ {
 		safe(t, servers[id%3+1], id)
@@ -163,10 +200,7 @@ func TestUpgradeMustBeFinalForSQL(t *testing.T) {
 	if out, _, _ := servers[1].CLI("", "topic", "list"); strings.Contains(out, "numbers") {
 		t.Errorf("a refused statement has created its topic:\n%s", out)
 	}
-	eventually(t, "the upgrade is final", func() bool {
-		_, _, code := servers[1].CLI("", "cluster", "finish-upgrade")
-		return code == 0
-	})
+	finishUpgrade(t, servers[1])
 	execute(t, servers[2], create+"CREATE STREAM twice AS SELECT 2 * n AS n FROM s; INSERT INTO s VALUES (21); FLUSH;")
 	if rows, err := servers[3].SQL().Rows("SELECT n FROM twice;"); err != nil || len(rows) != 1 || rows[0] != "[42]" {
 		t.Errorf("after the upgrade, the query wrote %v, %v", rows, err)

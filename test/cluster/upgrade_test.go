@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"flag"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -12,6 +13,9 @@ import (
 
 var released = flag.String("released", "", "the binary of the previous release, for the tests of upgrades")
 
+// newLevel is the highest feature level of the binary under test.
+const newLevel = 3
+
 // previousRelease returns a machine that runs the previous release.
 func previousRelease(t *testing.T) harness.Machine {
 	t.Helper()
@@ -19,6 +23,17 @@ func previousRelease(t *testing.T) harness.Machine {
 		t.Skip("run by make rolling-upgrade, which .ci/run calls")
 	}
 	return harness.Machine{Binary: *released}
+}
+
+// releasedLevel returns the highest feature level of the previous release.
+func releasedLevel(t *testing.T) int {
+	t.Helper()
+	previousRelease(t)
+	level, known := map[string]int{"polylog-2fcfbc7": 1, "polylog-11a9b49f": 2}[filepath.Base(*released)]
+	if !known {
+		t.Fatalf("%s is not named after a release that has clusters", *released)
+	}
+	return level
 }
 
 // threeReleased starts a cluster of the previous release.
@@ -38,11 +53,11 @@ func threeReleased(t *testing.T, flags ...string) map[uint64]*harness.Server {
 }
 
 // wantFormat checks the data format of a node's folder.
-func wantFormat(t *testing.T, s *harness.Server, format string) {
+func wantFormat(t *testing.T, s *harness.Server, format int) {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join(s.Data(), "FORMAT"))
-	if err != nil || string(text) != "polylog data format "+format+"\n" {
-		t.Errorf("FORMAT is %q, %v; want format %s", text, err, format)
+	if err != nil || string(text) != fmt.Sprintln("polylog data format", format) {
+		t.Errorf("FORMAT is %q, %v; want format %d", text, err, format)
 	}
 }
 
@@ -53,6 +68,15 @@ func restartWith(s *harness.Server, binary string) {
 	s.Restart()
 }
 
+// finishUpgrade makes the upgrade final as soon as the cluster allows it.
+func finishUpgrade(t *testing.T, s *harness.Server) {
+	t.Helper()
+	eventually(t, "the upgrade is final", func() bool {
+		_, _, code := s.CLI("", "cluster", "finish-upgrade")
+		return code == 0
+	})
+}
+
 const newerFormat = "start the version that wrote it"
 
 // TestUpgradeRolling upgrades a cluster under load, downgrades it, upgrades it again and
@@ -60,11 +84,12 @@ const newerFormat = "start the version that wrote it"
 // nothing.
 func TestUpgradeRolling(t *testing.T) {
 	servers := threeReleased(t)
+	oldLevel := releasedLevel(t)
 	if n := roll(t, servers, "", *released, ""); n > 0 {
 		t.Errorf("%d redeliveries or cancellations at nodes that were not restarted", n)
 	}
 	for _, s := range servers {
-		wantFormat(t, s, "1")
+		wantFormat(t, s, oldLevel)
 	}
 	if out, errs, code := servers[1].CLI("", "topic", "delete", topic); code != 0 {
 		t.Fatal(out, errs)
@@ -72,12 +97,12 @@ func TestUpgradeRolling(t *testing.T) {
 	records := produce(t, servers[1].Kafka(), servers[2].Kafka(), servers[3].Kafka())
 	records.progress(20)
 	id, _ := leader(t, servers, servers[1])
-	if out, errs, code := servers[id%3+1].CLI("", "cluster", "finish-upgrade"); code != 0 || !strings.Contains(out, "feature level 2") {
+	if out, errs, code := servers[id%3+1].CLI("", "cluster", "finish-upgrade"); code != 0 || !strings.Contains(out, fmt.Sprint("feature level ", newLevel)) {
 		t.Fatalf("finish-upgrade at a follower: exit %d, %s%s", code, out, errs)
 	}
 	for _, s := range servers {
-		wantFormat(t, s, "2")
-		if level := statusOf(t, s).Level; level != 2 {
+		wantFormat(t, s, newLevel)
+		if level := statusOf(t, s).Level; level != newLevel {
 			t.Errorf("a node is at level %d", level)
 		}
 	}
@@ -94,6 +119,7 @@ func TestUpgradeRolling(t *testing.T) {
 // release, and nodes of the old release can then no longer join.
 func TestUpgradeWaitsForAllNodes(t *testing.T) {
 	servers := threeReleased(t, "--cluster-upgrade-after", "1s")
+	oldLevel := releasedLevel(t)
 	for id := uint64(1); id <= 2; id++ {
 		safe(t, servers[3], id)
 		restartWith(servers[id], "")
@@ -107,7 +133,7 @@ func TestUpgradeWaitsForAllNodes(t *testing.T) {
 			}
 			return strings.Contains(errs, reason)
 		})
-		wantFormat(t, servers[1], "1")
+		wantFormat(t, servers[1], oldLevel)
 	}
 	refused("node 3 runs version")
 	safe(t, servers[1], 3)
@@ -116,8 +142,8 @@ func TestUpgradeWaitsForAllNodes(t *testing.T) {
 	servers[3].Machine.Binary = ""
 	servers[3].Restart()
 	for _, s := range servers {
-		until(t, s, "upgraded", func(s *status) bool { return s.Level == 2 })
-		wantFormat(t, s, "2")
+		until(t, s, "upgraded", func(s *status) bool { return s.Level == newLevel })
+		wantFormat(t, s, newLevel)
 	}
 
 	servers[3].Kill()
@@ -131,19 +157,30 @@ func TestUpgradeWaitsForAllNodes(t *testing.T) {
 // the new feature level.
 func TestUpgradeSingleNode(t *testing.T) {
 	s := harness.StartOn(t, previousRelease(t), t.TempDir())
+	oldLevel := releasedLevel(t)
 	for _, binary := range []string{"", *released, ""} {
 		restartWith(s, binary)
 		records := produce(t, s.Kafka())
 		records.progress(20)
 		records.end(s.Kafka())
-		wantFormat(t, s, "1")
+		wantFormat(t, s, 1)
 		if out, errs, code := s.CLI("", "topic", "delete", topic); code != 0 {
 			t.Fatal(out, errs)
 		}
 	}
+	execute(t, s, "CREATE STREAM s (n INT) WITH (KAFKA_TOPIC='numbers', VALUE_FORMAT='JSON', PARTITIONS=1); INSERT INTO s VALUES (1);")
+	wantFormat(t, s, 2)
+	if oldLevel >= 2 {
+		restartWith(s, *released)
+		if rows, err := s.SQL().Rows("SELECT n FROM s;"); err != nil || len(rows) != 1 {
+			t.Errorf("the previous release reads %v, %v", rows, err)
+		}
+		restartWith(s, "")
+	}
 	if out, errs, code := s.CLI("", "cluster", "finish-upgrade"); code != 0 {
 		t.Fatal(out, errs)
 	}
+	wantFormat(t, s, newLevel)
 	s.Kill()
 	s.Machine.Binary = *released
 	refusedWith(t, s, newerFormat)

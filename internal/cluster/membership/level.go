@@ -136,7 +136,7 @@ func (m *Manager) followUpgrade(s *member.Snapshot) {
 // upgrade returns what this node reports about the feature level.
 func (m *Manager) upgrade(s *member.Snapshot) upgrade {
 	u := upgrade{Format: m.o.Data.Format(), Logged: s.FeatureLevel()}
-	if s.Founded() && u.Format > u.Logged && !m.metadata.FlushUnguarded() {
+	if s.Founded() && u.Logged < member.Level2 && u.Format > u.Logged && !m.metadata.FlushUnguarded() {
 		u.Format = u.Logged // so that the new level waits for this node's commands (ADR 66)
 	}
 	if m.finishing.Load() > 0 {

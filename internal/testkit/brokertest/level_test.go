@@ -41,6 +41,33 @@ func TestLevelOfASingleNode(t *testing.T) {
 	}
 }
 
+// A single node rises to the highest level that a caller needs and no further, and answers callers
+// of different levels in order.
+func TestASingleNodeRisesOnlyAsNeeded(t *testing.T) {
+	for _, rounds := range [][][]uint32{{{2}, {2}, {3}, {2}}, {{3}}, {{2, 3, 2}}, {{3, 2}}, {{2, 1, 2}, {3, 2, 3}}} {
+		n, want := Start(t, Options{}), uint32(1)
+		for _, levels := range rounds {
+			var answered []int
+			for i, level := range levels {
+				n.RequireLevel(level, func(err error) {
+					if err != nil || n.FeatureLevel() < level || n.Store.Format() < level {
+						t.Errorf("%v: the call for level %d gets %v at level %d and format %d", rounds, level, err, n.FeatureLevel(), n.Store.Format())
+					}
+					answered = append(answered, i)
+				})
+			}
+			if n.Settle(); len(answered) != len(levels) || !slices.IsSorted(answered) {
+				t.Errorf("%v: the calls for %v are answered as %v", rounds, levels, answered)
+			}
+			n = n.Crash(false)
+			n.Settle()
+			if want = max(want, slices.Max(levels)); n.FeatureLevel() != want || n.Store.Format() != want {
+				t.Errorf("%v: level %d and format %d after the calls for %v", rounds, n.FeatureLevel(), n.Store.Format(), levels)
+			}
+		}
+	}
+}
+
 // A member's checkpoint may be older than its cluster. Until it has replayed its log it looks like a
 // single node, but it must keep the format that the cluster's older programs can read.
 func TestARestartedMemberKeepsItsLevel(t *testing.T) {

@@ -68,6 +68,7 @@ func (t *peers) Work(to record.NodeID, _ uint64, _ uint32, body []byte) bool {
 	if x.session == 0 {
 		return false
 	}
+	t.p.checkOldMessage(body)
 	w.cover.Forwarded++
 	x.latest = max(x.latest+1, w.clock.Mono()+upTo(w.net, w.o.NetDelay))
 	if dst := x.ends[1].n; dst.stalled >= x.latest {

@@ -14,6 +14,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
 	backupstate "github.com/polylog-mq/polylog/internal/state/backup"
+	memberstate "github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/store"
 	"github.com/polylog-mq/polylog/internal/testkit/buckettest"
 )
@@ -129,7 +130,7 @@ func (n *node) restoreDisk(o backup.RestoreOptions) error {
 // startOnly starts the only node of a guest. It returns nil after a failure.
 func (w *world) startOnly(n *node) *node {
 	w.nodes, w.machines = []*node{n}, []*node{n}
-	n.installed, n.listened = w.o.Level, true
+	n.installed, n.listened = memberstate.HighestLevel, true
 	if err := n.start(); err != nil {
 		w.fail("%v", err)
 		return nil

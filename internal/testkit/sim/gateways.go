@@ -6,6 +6,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/cluster/membership"
 	"github.com/polylog-mq/polylog/internal/record"
+	memberstate "github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // Gateways are kept apart from world.nodes, because most checks read each node's own replicas. The
@@ -45,7 +46,7 @@ func (w *world) addGateways() {
 // addGateway lets a new gateway join. replaces may be 0.
 func (w *world) addGateway(replaces record.NodeID) {
 	n := w.add(replaces)
-	n.gateway, n.installed = true, w.roster.latest.FeatureLevel()
+	n.gateway, n.installed = true, memberstate.HighestLevel
 	w.change("adding a gateway", func() { w.cover.Gateways++ })
 }
 

@@ -135,7 +135,7 @@ func (w *world) interruptFounding() {
 func oldPrograms(o *Options) { o.Queues, o.Safety, o.Level = 0, 50*time.Second, 1 }
 
 // upgradeSlowly upgrades two nodes while the third is down with the old program, and a client asks
-// for a feature of the new level. The third node follows much later.
+// for a feature of level 2. The third node follows much later.
 func (w *world) upgradeSlowly() {
 	r := newRegistrar(w)
 	w.actors = append(w.actors, r)

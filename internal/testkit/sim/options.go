@@ -127,7 +127,7 @@ func Derive(seed uint64, nodes int) Options {
 		Level:          memberstate.HighestLevel, Pinned: rng.IntN(4) == 0,
 	}
 	if nodes > 1 && seed%5 == 0 {
-		o.Level, o.Upgrades = 1, true
+		o.Level, o.Upgrades = 1+uint32(seed/5%(memberstate.HighestLevel-1)), true
 	}
 	if nodes > 1 && seed%6 == 4 {
 		o.Gateways = 1 + int(seed/6%2)

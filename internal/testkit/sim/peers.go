@@ -170,8 +170,8 @@ func (t *peers) Send(to record.NodeID, m replica.Message) {
 	if m.Raft != nil {
 		w.elections.sent(n, m.Group, m.Raft)
 		n.promised(&m)
-		t.p.checkOldLevel(&m)
 	}
+	t.p.checkOldLevel(&m)
 	if m.Snapshot != nil && m.Snapshot.Kind == replica.SendPages && m.Snapshot.Last {
 		w.cover.Snapshots++
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/record"
+	memberstate "github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/txn"
 )
 
@@ -44,8 +45,8 @@ var scenarios = []scenario{
 	{"cut-queries", func(o *Options) { o.Queues, o.Nodes, o.Jobs, o.Survival = 0, 1, true, 0 }, (*world).cutQueries},
 	{"lost-majority", withoutQueues, (*world).loseMajority},
 	{"restored-majority", restoring(1), restoreMajority(0)},
-	{"restored-terms", restoring(2), restoreMajority(4)},
-	{"restored-behind-frozen", restoring(2), (*world).restoreBehindFrozen},
+	{"restored-terms", restoring(memberstate.HighestLevel), restoreMajority(4)},
+	{"restored-behind-frozen", restoring(memberstate.HighestLevel), (*world).restoreBehindFrozen},
 	{"bit-rot", smallFiles(30 * time.Second), (*world).rot},
 	{"bit-rot-uncompacted", smallFiles(150 * time.Second), (*world).rotUncompacted},
 	{"busy-leader", busy, func(w *world) { w.after(11*time.Second, w.floodLeader) }},
@@ -61,6 +62,7 @@ var scenarios = []scenario{
 	{"stale-placement", changingMembers, (*world).leadWithStalePlacement},
 	{"interrupted-founding", func(o *Options) { changingMembers(o); o.Nodes = 1 }, (*world).interruptFounding},
 	{"slow-upgrade", oldPrograms, (*world).upgradeSlowly},
+	{"slow-upgrade-from-2", func(o *Options) { oldPrograms(o); o.Level = memberstate.Level2 }, (*world).upgradeSlowly},
 	{"grow-and-shrink", sized(3, 0, 25*time.Second), (*world).growAndShrink},
 	{"repair", sized(6, 4, 15*time.Second), (*world).loseOneOfSix},
 	{"away-and-back", manualMoves, (*world).moveAwayAndBack},

@@ -39,7 +39,7 @@ const (
 func (o Options) WithTiers() Options {
 	rng := rand.New(rand.NewPCG(o.Seed, 0x71e25))
 	o.Tiers, o.BackupRetention = true, 15*time.Second
-	o.Level, o.Upgrades = memberstate.HighestLevel, false // topics with object storage need that level
+	o.Level = max(o.Level, memberstate.Level2) // topics with object storage need that level
 	o.ObjectBytes = []int{4 << 10, 16 << 10, 64 << 10}[rng.IntN(3)]
 	o.LocalBytes = []int64{0, 4 << 10, 4 << 10}[rng.IntN(3)]
 	o.Crowded = rng.IntN(2) == 0

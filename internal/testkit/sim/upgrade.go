@@ -5,16 +5,9 @@ import (
 	"slices"
 	"time"
 
-	"go.etcd.io/raft/v3/raftpb"
-
-	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/cluster/membership"
-	"github.com/polylog-mq/polylog/internal/replica"
 	memberstate "github.com/polylog-mq/polylog/internal/state/member"
 )
-
-// A program of level 1 is today's program with membership.Environment.Level set to 1. It could
-// apply the commands of level 2, so this file checks that none is logged while such a node may run.
 
 // upgradeAfter is how long all nodes run the new program before they finish the upgrade.
 const upgradeAfter = 5 * time.Second
@@ -77,52 +70,5 @@ func (r *roster) checkLevel(old *memberstate.Snapshot) {
 		if n.noteDisk(); n.level < level || n.format < level {
 			w.fail("level %d is logged while node %d supports level %d and has data format %d", level, n.id, n.level, n.format)
 		}
-	}
-}
-
-// checkOldLevel fails the run if a node sends anything of level 2 before that level is logged.
-func (p *process) checkOldLevel(m *replica.Message) {
-	w := p.n.w
-	if w.roster.latest.FeatureLevel() > 1 || p.broker.FeatureLevel() > 1 {
-		return
-	}
-	if len(m.History) > 0 {
-		w.fail("node %d sends a history at level 1", p.n.id)
-	}
-	const entryHeader = 10 // see docs/format/replica.md
-	for _, e := range m.Raft.GetEntries() {
-		if e.GetType() == raftpb.EntryNormal && len(e.GetData()) > entryHeader {
-			p.checkOldCommands(e.GetData()[entryHeader:])
-		}
-	}
-}
-
-// oldKinds has the kinds of commands that level 1 knows. The values are the first bytes of the
-// commands that level 2 has added to a kind.
-var oldKinds = map[shard.Kind][]byte{
-	shard.KindAppend: nil, shard.KindTopic: {6, 23}, shard.KindGroup: nil, shard.KindCatalog: {21, 22, 23, 24}, shard.KindTxn: nil, shard.KindMark: nil,
-	shard.KindLease: nil, shard.KindMove: nil, shard.KindSchedule: nil, shard.KindSequenced: nil, shard.KindRedisStream: nil,
-	shard.KindItem: {2, 3, 4, 5}, shard.KindShare: nil, shard.KindBundle: nil, shard.KindRoute: nil, shard.KindAccess: {19, 20},
-	shard.KindParameter: nil, shard.KindMember: {9, 10, 11, 12, 13, 14, 15, 16}, shard.KindSetting: nil,
-}
-
-func (p *process) checkOldCommands(data []byte) {
-	body, err := shard.OpenBody(data)
-	for err == nil && body.More() {
-		var kind shard.Kind
-		var payload []byte
-		if kind, payload, err = body.Next(); err != nil {
-			break
-		}
-		added, known := oldKinds[kind]
-		switch {
-		case !known || len(payload) > 0 && slices.Contains(added, payload[0]):
-			p.n.w.fail("node %d logs a command of kind %d, %x, at level 1", p.n.id, kind, payload[:min(len(payload), 4)])
-		case kind == shard.KindBundle:
-			p.checkOldCommands(payload)
-		}
-	}
-	if err != nil {
-		p.n.w.fail("node %d sends an entry that cannot be read: %v", p.n.id, err)
 	}
 }

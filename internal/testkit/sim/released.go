@@ -1,0 +1,139 @@
+package sim
+
+import (
+	"encoding/binary"
+	"slices"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/replica"
+	memberstate "github.com/polylog-mq/polylog/internal/state/member"
+)
+
+// An old program is today's program with a lower membership.Environment.Level. It would understand
+// newer commands and messages, so this file checks that none is sent while such a program may run.
+
+// vocabulary is what the release of one feature level understands. Anything that it does not list
+// counts as newer, so a new command or message is checked without a change here.
+type vocabulary struct {
+	// commands has the first bytes of each kind's commands, or nil for a kind without a tag.
+	commands map[shard.Kind][]byte
+	// messages has the first bytes of the messages outside Raft.
+	messages     []byte
+	lastSnapshot replica.SnapshotKind
+	lastQuery    shard.QueryKind
+}
+
+// released has the vocabulary of each level below the highest. An entry never changes.
+var released = [memberstate.HighestLevel]vocabulary{
+	1: {
+		commands: map[shard.Kind][]byte{
+			shard.KindAppend: nil, shard.KindMark: nil, shard.KindMove: nil, shard.KindSchedule: nil, shard.KindSequenced: nil, shard.KindBundle: nil,
+			shard.KindTopic: tagsTo(3, 5, 14), shard.KindGroup: tagsTo(16), shard.KindCatalog: tagsTo(12, 14, 20), shard.KindTxn: tagsTo(4),
+			shard.KindLease: tagsTo(3), shard.KindRedisStream: tagsTo(15), shard.KindItem: tagsTo(1), shard.KindShare: tagsTo(6),
+			shard.KindRoute: tagsTo(10), shard.KindAccess: tagsTo(18), shard.KindParameter: tagsTo(2), shard.KindMember: tagsTo(8),
+			shard.KindSetting: tagsTo(1),
+		},
+		messages:     tagsTo(6, 16, 17, 18, 19, 20, 32),
+		lastSnapshot: replica.Fetching,
+	},
+	memberstate.Level2: {
+		commands: map[shard.Kind][]byte{
+			shard.KindAppend: nil, shard.KindMark: nil, shard.KindMove: nil, shard.KindSchedule: nil, shard.KindSequenced: nil, shard.KindBundle: nil,
+			shard.KindTopic: tagsTo(3, 5, 6, 14, 23, 40), shard.KindGroup: tagsTo(18),
+			shard.KindCatalog: tagsTo(12, 14, 20, 21, 22, 23, 24, 40, 41, 42), shard.KindTxn: tagsTo(6),
+			shard.KindLease: tagsTo(3), shard.KindRedisStream: tagsTo(15), shard.KindItem: tagsTo(5), shard.KindShare: tagsTo(6),
+			shard.KindRoute: tagsTo(15), shard.KindAccess: tagsTo(20), shard.KindParameter: tagsTo(3), shard.KindMember: tagsTo(16, 20),
+			shard.KindSetting: tagsTo(1), shard.KindTask: tagsTo(6), shard.KindTier: tagsTo(4), shard.KindMirror: tagsTo(4),
+			shard.KindSubject: tagsTo(6), shard.KindJob: tagsTo(8), shard.KindRelation: tagsTo(1), shard.KindTierLocation: tagsTo(4),
+			shard.KindBackup: tagsTo(6), shard.KindGuarded: nil,
+		},
+		messages:     tagsTo(7, 16, 17, 18, 19, 20, 24, 25, 26, 32, 40, 41, 42, 43, 44, 45, 46, 48, 49),
+		lastSnapshot: replica.SendRepair,
+		lastQuery:    shard.QueryItemHistory,
+	},
+}
+
+// tagsTo returns the tags from 1 to last, and the others.
+func tagsTo(last byte, others ...byte) []byte {
+	for tag := range last {
+		others = append(others, tag+1)
+	}
+	return others
+}
+
+// oldLevel returns the logged feature level, and whether it is below the highest.
+func (p *process) oldLevel() (level uint32, old bool) {
+	level = p.n.w.roster.latest.FeatureLevel()
+	if p.broker != nil {
+		level = max(level, p.broker.FeatureLevel())
+	}
+	return level, level < memberstate.HighestLevel
+}
+
+// checkOldLevel fails the run if a replica's message has anything of a level that is not logged yet.
+func (p *process) checkOldLevel(m *replica.Message) {
+	level, old := p.oldLevel()
+	if !old {
+		return
+	}
+	w := p.n.w
+	if len(m.History) > 0 && level < memberstate.Level2 {
+		w.fail("node %d sends a history at level %d", p.n.id, level)
+	}
+	if m.Snapshot != nil && m.Snapshot.Kind > released[level].lastSnapshot {
+		w.fail("node %d sends a snapshot message of kind %d at level %d", p.n.id, m.Snapshot.Kind, level)
+	}
+	const headerSize, version, flags = 10, 1, 1 // see docs/format/replica.md
+	for _, e := range m.Raft.GetEntries() {
+		switch data := e.GetData(); {
+		case e.GetType() != raftpb.EntryNormal || len(data) < headerSize:
+		case data[0] != version || data[1]&^flags != 0:
+			w.fail("node %d logs an entry of version %d with flags %#x at level %d", p.n.id, data[0], data[1], level)
+		case len(data) > headerSize:
+			p.checkOldCommands(level, data[headerSize:])
+		}
+	}
+}
+
+func (p *process) checkOldCommands(level uint32, data []byte) {
+	body, err := shard.OpenBody(data)
+	for err == nil && body.More() {
+		var kind shard.Kind
+		var payload []byte
+		if kind, payload, err = body.Next(); err != nil {
+			break
+		}
+		tags, known := released[level].commands[kind]
+		switch {
+		case !known || tags != nil && len(payload) > 0 && !slices.Contains(tags, payload[0]):
+			p.n.w.fail("node %d logs a command of kind %d, %x, at level %d", p.n.id, kind, payload[:min(len(payload), 4)], level)
+		case kind == shard.KindBundle:
+			p.checkOldCommands(level, payload)
+		}
+	}
+	if err != nil {
+		p.n.w.fail("node %d sends an entry that cannot be read: %v", p.n.id, err)
+	}
+}
+
+// checkOldMessage is checkOldLevel for a message outside Raft. A call to a new service passes,
+// because an old program answers it with an empty reply.
+func (p *process) checkOldMessage(message []byte) {
+	const query, numbersToKind = 24, 4 // see docs/format/queries.md
+	switch level, old := p.oldLevel(); {
+	case !old:
+	case !slices.Contains(released[level].messages, message[0]):
+		p.n.w.fail("node %d sends a message of kind %d at level %d", p.n.id, message[0], level)
+	case message[0] == query:
+		kind, size := uint64(0), 1
+		for range numbersToKind {
+			message = message[size:]
+			kind, size = binary.Uvarint(message)
+		}
+		if kind > uint64(released[level].lastQuery) {
+			p.n.w.fail("node %d sends a query of kind %d at level %d", p.n.id, kind, level)
+		}
+	}
+}
