@@ -423,7 +423,7 @@ func (r *rest) kinds() map[string]string {
 
 // TestDamageAtRest damages every kind of file in every way, after a clean stop and after a
 // kill. Acknowledged data must be readable, or an error must name the damaged file. The table
-// of outcomes is in docs/operate/damage.md.
+// of outcomes is in docs/format/damaged-files.md.
 func TestDamageAtRest(t *testing.T) {
 	if testing.Short() {
 		t.Skip("long, and of one goroutine")
@@ -475,7 +475,7 @@ func TestDamageAtRest(t *testing.T) {
 		}
 	}
 	t.Logf("%d cases", cases)
-	script.Section(t, "../../docs/operate/damage.md", "table", damageTable(outcomes))
+	script.Section(t, "../../docs/format/damaged-files.md", "table", damageTable(outcomes))
 }
 
 // damageTable has a row per kind of file and a column per harm.

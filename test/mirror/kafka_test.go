@@ -124,6 +124,7 @@ func guide(t *testing.T, kafka string) func(verb string) string {
 	check(t, err)
 	var commands []string
 	for line := range strings.Lines(string(page)) {
+		line, _, _ = strings.Cut(line, "#")
 		if command, ok := strings.CutPrefix(strings.TrimSpace(line), "polylog "); ok {
 			commands = append(commands, strings.ReplaceAll(command, "kafka1:9092", kafka))
 		}

@@ -1,156 +1,96 @@
-// Package readme runs the examples of README.md and of the SQL guide in order against the real binary.
+// Package readme runs the examples of README.md, docs/start and docs/guide against the real binary.
 //
-// An example is a fenced block marked sh or python. A comment "# prints: TEXT" in it
-// names text that its output must contain.
+// Every code block of those pages must be of one of these kinds, or be listed in notRun:
+//
+//	sh, python   is run, in the page's order, and must succeed. Its output must contain the
+//	             texts of its comments "# prints: TEXT", in their order
+//	text         is the whole output of the block before it; "…" stands for any text
+//	go           is a quotation from goExamples, whose tests run it
 package readme
 
 import (
-	"bytes"
-	"context"
-	"fmt"
+	"io/fs"
 	"os"
-	"os/exec"
-	"path/filepath"
+	"path"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/polylog-mq/polylog/test/harness"
 )
 
-// exampleTimeout stops an example that hangs.
-const exampleTimeout = 3 * time.Minute
+const goExamples = "examples/manual_test.go"
 
-var (
-	examplePattern = regexp.MustCompile("(?ms)^```(sh|python)\n(.*?)^```$")
-	printsPattern  = regexp.MustCompile(`# prints: (.+)`)
-	exportPattern  = regexp.MustCompile(`(?m)^export .*\n`)
-	pipPattern     = regexp.MustCompile("`pip install ([^`]+)`")
-	addressPattern = regexp.MustCompile(`(127\.0\.0\.1|localhost):\d+`)
-	clientPattern  = regexp.MustCompile(`(?m)^(aws|curl|kcat|redis-cli) `)
-)
+var repository = os.DirFS("../..")
 
-// listeners maps the default addresses, which the README uses, to their protocols.
-var listeners = map[string]string{
-	"127.0.0.1:9092": "kafka", "127.0.0.1:5672": "amqp", "127.0.0.1:4566": "aws", "127.0.0.1:6379": "redis",
-	"localhost:15672": "http",
+// notRun has the start of each block that builds Polylog, or needs systemd, Docker or Kubernetes.
+// Each entry excuses one block.
+var notRun = map[string][]string{
+	"README.md":             {"make run"},
+	"docs/start/install.md": {"make build", "systemctl enable", "docker run", "kubectl create secret", "helm upgrade"},
 }
 
-// A reader goes on from the README to the SQL guide with the same server, so their names must not clash.
+// A reader goes from page to page with one server, so the pages share one, and their names must
+// not clash. They run at the same time, so none can depend on another.
 func TestExamples(t *testing.T) {
-	s := harness.Start(t)
-	t.Run("README", func(t *testing.T) { runPage(t, s, "../../README.md", "") })
-	t.Run("SQL", func(t *testing.T) { runPage(t, s, "../../docs/guide/sql.md", "export PATH=\"$PWD/bin:$PATH\"\n") })
-}
-
-// runPage runs a page's examples. exports has the export lines that the page takes for granted.
-func runPage(t *testing.T, s *harness.Server, path, exports string) {
-	page, err := os.ReadFile(path)
-	check(t, err)
-	examples := examplePattern.FindAllStringSubmatch(string(page), -1)
-	packages := pipPattern.FindStringSubmatch(string(page))
-	if len(examples) == 0 || packages == nil && bytes.Contains(page, []byte("```python")) {
-		t.Fatal("the page has no examples, or no pip command for them")
-	}
-	// The examples start where "make run" leaves the reader: a running server, and bin/polylog.
-	dir := t.TempDir()
-	binary, err := filepath.Abs(harness.Binary(t))
-	check(t, err)
-	check(t, os.Mkdir(filepath.Join(dir, "bin"), 0o700))
-	check(t, os.Symlink(binary, filepath.Join(dir, "bin", "polylog")))
-
-	for i, example := range examples {
-		language, code := example[1], example[2]
-		t.Run(fmt.Sprintf("%d-%s", i+1, language), func(t *testing.T) {
-			redirected := redirect(t, s, code)
-			if language == "python" {
-				run(t, s, dir, code, python(t, strings.Fields(packages[1])), "-c", redirected)
-				return
+	shared := harness.Start(t)
+	for _, name := range append(pages(t, "docs/start", "docs/guide"), "README.md") {
+		t.Run(path.Base(name), func(t *testing.T) {
+			t.Parallel()
+			page := read(t, name)
+			examples, err := parse(page, read(t, goExamples), notRun[name])
+			check(t, err)
+			terminal := newTerminal(t, shared, page)
+			for _, e := range examples {
+				out, errs, err := terminal.run(e)
+				if err == nil {
+					err = e.compare(out)
+				}
+				if err != nil {
+					t.Fatalf("%s: %v\n%s\nstdout:\n%s\nstderr:\n%s", name, err, e.code, out, errs)
+				}
+				t.Logf("%s\n%s%s", e.code, out, errs)
 			}
-			for _, client := range clientPattern.FindAllStringSubmatch(code, -1) {
-				skipWithout(t, client[1])
-			}
-			run(t, s, dir, code, "bash", "-e", "-o", "pipefail", "-c", exports+redirected)
 		})
-		exports += strings.Join(exportPattern.FindAllString(code, -1), "") // as a shell would keep them
 	}
 }
 
-// redirect replaces the default addresses in code with those of the test's server. A
-// default port may belong to another program, so a client must name its address.
-func redirect(t *testing.T, s *harness.Server, code string) string {
-	t.Helper()
-	if !addressPattern.MatchString(code) && (clientPattern.MatchString(code) || !strings.Contains(code, "polylog ")) {
-		t.Fatalf("this example does not name the server's address:\n%s", code)
-	}
-	return addressPattern.ReplaceAllStringFunc(code, func(address string) string {
-		protocol, ok := listeners[address]
-		if !ok {
-			t.Fatalf("%s is not the default address of a listener", address)
+func TestEveryPageIsTwoLinksFromTheREADME(t *testing.T) {
+	link := regexp.MustCompile(`\]\(([^):#]+\.md)`)
+	reached := []string{"README.md"}
+	for range 2 {
+		for _, from := range slices.Clone(reached) {
+			for _, m := range link.FindAllStringSubmatch(read(t, from), -1) {
+				reached = append(reached, path.Join(path.Dir(from), m[1]))
+			}
 		}
-		return s.Address(protocol)
-	})
-}
-
-// run runs a command in dir, and compares its output with the comments in code.
-func run(t *testing.T, s *harness.Server, dir, code, name string, args ...string) {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), exampleTimeout)
-	defer cancel()
-	cmd := exec.CommandContext(ctx, name, args...)
-	cmd.Dir, cmd.WaitDelay = dir, time.Second
-	cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool {
-		return strings.HasPrefix(v, "AWS_") || strings.HasPrefix(v, "POLYLOG_")
-	})
-	cmd.Env = append(cmd.Env, "POLYLOG_BROKERS="+s.Kafka(), "POLYLOG_HTTP="+s.HTTP(), "AWS_EC2_METADATA_DISABLED=true")
-	var stderr bytes.Buffer
-	cmd.Stderr = &stderr
-	out, err := cmd.Output()
-	if err != nil {
-		t.Fatalf("%s\nfailed: %v\n%s%s", code, err, out, &stderr)
 	}
-	wants := printsPattern.FindAllStringSubmatch(code, -1)
-	if len(wants) == 0 {
-		t.Errorf("%s\nhas no comment that says what it prints", code)
-	}
-	for _, want := range wants {
-		if !strings.Contains(string(out), want[1]) {
-			t.Errorf("%s\ndid not print %q, but:\n%s", code, want[1], out)
+	for _, name := range pages(t, "docs/start", "docs/guide", "docs/operate", "docs/reference") {
+		if !slices.Contains(reached, name) {
+			t.Errorf("add %s to docs/README.md", name)
 		}
 	}
 }
 
-// python returns an interpreter that has the packages. They are installed once, in the
-// user's cache folder; the test is skipped if they cannot be downloaded.
-func python(t *testing.T, packages []string) string {
+func pages(t *testing.T, folders ...string) (names []string) {
 	t.Helper()
-	skipWithout(t, "python3")
-	cache, err := os.UserCacheDir()
+	for _, folder := range folders {
+		check(t, fs.WalkDir(repository, folder, func(name string, _ fs.DirEntry, err error) error {
+			if strings.HasSuffix(name, ".md") {
+				names = append(names, name)
+			}
+			return err
+		}))
+	}
+	return names
+}
+
+func read(t *testing.T, name string) string {
+	t.Helper()
+	text, err := fs.ReadFile(repository, name)
 	check(t, err)
-	dir := filepath.Join(cache, "polylog-readme", strings.Join(packages, "+"))
-	interpreter, done := filepath.Join(dir, "bin", "python"), filepath.Join(dir, "done")
-	if _, err := os.Stat(done); err == nil {
-		return interpreter
-	}
-	for _, args := range [][]string{
-		{"python3", "-m", "venv", dir},
-		append([]string{interpreter, "-m", "pip", "install", "-q", "--no-compile", "--disable-pip-version-check"}, packages...),
-	} {
-		if out, err := exec.CommandContext(t.Context(), args[0], args[1:]...).CombinedOutput(); err != nil {
-			harness.Missing(t, "%s: %v\n%s", strings.Join(args, " "), err, out)
-		}
-	}
-	check(t, os.WriteFile(done, nil, 0o600))
-	return interpreter
-}
-
-func skipWithout(t *testing.T, program string) {
-	t.Helper()
-	if _, err := exec.LookPath(program); err != nil {
-		harness.Missing(t, "%s is not installed", program)
-	}
+	return string(text)
 }
 
 func check(t *testing.T, err error) {
