@@ -49,15 +49,18 @@ func (w *worker) evict(p *shard.Partition, how topic.Tiering) (more bool) {
 	return how.Evict && n < len(objects)
 }
 
-// tooOld returns how many leading objects have only records older than ms.
+// tooOld returns how many leading objects have only records older than ms. Clients choose timestamps and
+// entry ids, and one that lies in the future must not keep all later objects on the disk.
 func (w *worker) tooOld(objects []tier.Object, ms int64) (n int) {
 	now := w.tiers.node.Clock.Now().UnixMilli()
 	for ; ms >= 0 && n < len(objects); n++ {
 		newest := objects[n].MaxTime
-		if newest < 0 { // the records have no timestamps
-			newest = int64(objects[n].LastID.Time)
+		if appended := int64(objects[n].LastID.Time); newest < 0 { // the records have no timestamps
+			newest = appended
+		} else if newest > now+clockSkew.Milliseconds() && appended >= 0 {
+			newest = min(newest, appended)
 		}
-		if now-newest <= ms {
+		if newest >= now-ms && newest <= now+clockSkew.Milliseconds() {
 			break
 		}
 	}

@@ -19,6 +19,8 @@ const (
 	// busy node. Above shortPercent eviction has not been enough, and small objects are uploaded.
 	evictPercent = 70
 	shortPercent = 80
+	// clockSkew is how far ahead of this node's clock a record's time may be and still count as its age.
+	clockSkew = time.Minute
 	// freeingTime is how long a checkpoint and the next look at the disk take to show an eviction.
 	// Evicting again before that would remove the same excess twice.
 	freeingTime = 5 * time.Second

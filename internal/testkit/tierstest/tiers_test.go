@@ -14,6 +14,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/tier"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 	"github.com/polylog-mq/polylog/internal/store/bucket"
+	"github.com/polylog-mq/polylog/internal/testkit/brokertest"
 	"github.com/polylog-mq/polylog/internal/testkit/buckettest"
 )
 
@@ -320,5 +321,20 @@ func TestAnUnmountedFolderGetsNoRecords(t *testing.T) {
 			t.Errorf("with the folder back, %d records are evicted", p.Replica().LocalStart())
 		}
 		n.wantWhole(p)
+	}
+}
+
+func TestAFutureTimestampDoesNotBlockEviction(t *testing.T) {
+	n := start(t, "a")
+	p := n.create("t", "local.retention.ms=60000", "message.timestamp.after.max.ms=9223372036854775807")
+	n.MustAppend(p, brokertest.At(n.Clock.Now().AddDate(1, 0, 0).UnixMilli(), "from next year"))
+	n.write(p, 100)
+	n.Advance(30 * time.Second)
+	if r := p.Replica(); r.TieredEnd() == 0 || r.LocalStart() != 0 {
+		t.Fatalf("within the local retention: tiered up to %d, local from %d", r.TieredEnd(), r.LocalStart())
+	}
+	n.Advance(2 * time.Minute)
+	if got := p.Replica().LocalStart(); got != 101 {
+		t.Errorf("after the local retention, the records from %d on are local", got)
 	}
 }
