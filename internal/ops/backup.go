@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/cluster/backup"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 )
@@ -196,7 +195,7 @@ func (o *Operator) VerifyBackup(ctx context.Context, asked apitypes.VerifyBackup
 // findGoneObjects adds to a report the tiered objects that were released after its cut, and that
 // the bucket lacks. VerifyTier checks only the live ones.
 func (o *Operator) findGoneObjects(ctx context.Context, r *backup.Report) error {
-	listing, err := broker.AwaitValueContext(ctx, o.broker.Tiers.Verify)
+	listing, err := o.compareWithBucket(ctx)
 	if err != nil {
 		return err
 	}

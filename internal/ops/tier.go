@@ -141,10 +141,19 @@ func ListTier(ctx context.Context, n Node) (apitypes.TierReport, error) {
 	return (&Operator{node: n, broker: n.Broker()}).listTier(ctx, nil)
 }
 
+// compareWithBucket is Tiers.Verify, which is repeated if the bucket fails.
+func (o *Operator) compareWithBucket(ctx context.Context) (r *tiers.Report, err error) {
+	err = o.node.Backup().Retry().Do(ctx, func() (err error) {
+		r, err = broker.AwaitValueContext(ctx, o.broker.Tiers.Verify)
+		return err
+	})
+	return r, err
+}
+
 // listTier compares the tiered objects with a listing, and notes the findings. damaged is the result
 // of findDamagedObjects, or nil if nothing was downloaded.
 func (o *Operator) listTier(ctx context.Context, damaged map[uint64]bool) (apitypes.TierReport, error) {
-	listing, err := broker.AwaitValueContext(ctx, o.broker.Tiers.Verify)
+	listing, err := o.compareWithBucket(ctx)
 	if err != nil {
 		return apitypes.TierReport{}, err
 	}
@@ -169,7 +178,7 @@ func (o *Operator) findDamagedObjects(ctx context.Context, progress *transfer) (
 		return nil, errVerifying
 	}
 	defer verifying.Unlock()
-	listing, err := broker.AwaitValueContext(ctx, o.broker.Tiers.Verify)
+	listing, err := o.compareWithBucket(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -177,6 +186,7 @@ func (o *Operator) findDamagedObjects(ctx context.Context, progress *transfer) (
 	if !opened {
 		return nil, tiers.ErrNoStorage
 	}
+	from = o.node.Backup().Retry().Wrap(bucket.WithTimeout(from, objectReadTime))
 	damaged, done := map[uint64]bool{}, int64(0)
 	for i := range listing.Live {
 		progress.set(done, listing.Bytes)
@@ -195,8 +205,6 @@ func (o *Operator) findDamagedObjects(ctx context.Context, progress *transfer) (
 }
 
 func verifyObject(ctx context.Context, from bucket.Bucket, o *tier.Object) error {
-	ctx, cancel := context.WithTimeout(ctx, objectReadTime)
-	defer cancel()
 	return store.VerifyObject(ctx, from, store.Object{
 		Key: o.Key(), Partition: o.Partition, First: o.First, Last: o.Last, MaxTime: o.MaxTime, LastID: o.LastID, Size: o.Size,
 	})

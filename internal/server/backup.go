@@ -40,7 +40,7 @@ func (s *Server) openBackup(b *broker.Broker, open func(url string) (bucket.Buck
 	s.backup, err = backup.New(backup.Options{
 		Broker: b, Host: s.host, Store: s.store, Clock: s.opts.Clock, Logger: s.log, Open: open,
 		Send:     func(to record.NodeID, message []byte) { s.calls.Tell(to, backupService, message) },
-		Interval: c.Interval, Retention: c.Retention, Key: s.backupKey, SecretsKey: s.sharedVaultKey(),
+		Interval: c.Interval, Retention: c.Retention, RetryFor: backup.OperatorRetry, Key: s.backupKey, SecretsKey: s.sharedVaultKey(),
 	})
 	if err != nil {
 		return err

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -74,7 +75,7 @@ func (s *Server) planRestore(ctx context.Context, open func(url string) (bucket.
 	c := &s.opts.Config.Restore
 	o := backup.RestoreOptions{
 		URL: c.From, Clock: s.opts.Clock, Logger: s.log, TakeOver: c.Mode == config.RestoreTakeOver, Key: s.backupKey,
-		Progress: s.restoreProgress(),
+		Progress: s.restoreProgress(), Retrying: s.restoreRetrying(),
 	}
 	var err, badTime, badTimeline error
 	o.Bucket, err = open(c.From)
@@ -102,6 +103,21 @@ func (s *Server) restoreProgress() func(done, total int64) {
 	}
 }
 
+// restoreRetrying returns the function that shows the bucket's failures in the log and in WaitsFor.
+func (s *Server) restoreRetrying() func(error) {
+	var mu sync.Mutex
+	var logged time.Time
+	return func(err error) {
+		s.restoring.Store(new("the restore is waiting for the bucket: the log has the cause"))
+		mu.Lock()
+		defer mu.Unlock()
+		if time.Since(logged) >= progressEvery {
+			logged = time.Now()
+			s.log.Warn("a request to the bucket has failed; the restore repeats it", "error", err)
+		}
+	}
+}
+
 // refuseRestore explains a failed restore. The argument then ends the advice.
 func refuseRestore(ctx context.Context, err error, then string) error {
 	if ctx.Err() != nil {
@@ -115,6 +131,8 @@ func refuseRestore(ctx context.Context, err error, then string) error {
 		r.Setting, r.Way = "backup.key-file", "name the lost cluster's key with --backup-key-file"
 	case errors.Is(err, backup.ErrNoCut):
 		r.Way = "check the URL, --restore-timeline and --restore-at"
+	case errors.Is(err, bucket.ErrUnavailable):
+		r.Way = "check the URL, and that the bucket can be reached from here"
 	case errors.Is(err, backup.ErrNewerFormat):
 		r.Way = "restore with the version that wrote the backup, or a newer one"
 	case errors.Is(err, backup.ErrDiskFull):

@@ -49,6 +49,9 @@ type Options struct {
 	// deleted. A test can scale both down. Defaults: 32 MiB and an hour.
 	ObjectBytes   int
 	TakeOverDelay time.Duration
+	// RetryFor is how long the operator's methods repeat a failed call of the bucket. With 0 they
+	// never wait for the clock, as a simulator requires.
+	RetryFor time.Duration
 	// Key, if not nil, encrypts the metadata group's objects. It has 32 bytes, for AES-256.
 	Key []byte
 	// SecretsKey is the key of the access keys' secrets. It is backed up only with a Key.
@@ -246,10 +249,23 @@ func (b *Backup) target() (*target, error) {
 		if err != nil {
 			return nil, err
 		}
-		b.place, b.bucket = setting.Place, countingBucket{tiers.RequireMarker(b.o.Broker.Tiers.Watch(opened), setting.Place), &b.uploadedBytes}
+		marked := tiers.RequireMarker(b.o.Broker.Tiers.Watch(opened), setting.Place)
+		b.place, b.bucket = setting.Place, countingBucket{bucket.WithTimeout(marked, callTimeout), &b.uploadedBytes}
 	}
 	return &target{timeline{b.bucket, cmp.Or(s.Timeline, setting.Timeline)}, s, setting.URL}, nil
 }
+
+// retryingTarget is target for an operator's work, which no later round repeats.
+func (b *Backup) retryingTarget() (*target, error) {
+	t, err := b.target()
+	if err == nil {
+		t.bucket = b.Retry().Wrap(t.bucket)
+	}
+	return t, err
+}
+
+// Retry returns how the calls of the bucket that an operator waits for are repeated.
+func (b *Backup) Retry() bucket.Retry { return bucket.Retry{Clock: b.o.Clock, For: b.o.RetryFor} }
 
 // countingBucket adds the size of each stored object to a counter.
 type countingBucket struct {

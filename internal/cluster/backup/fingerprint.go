@@ -62,7 +62,7 @@ type CutKey struct {
 // List returns the cuts of all timelines in the cluster's bucket, ordered by timeline and then
 // oldest first. Error: ErrNoBackup.
 func (b *Backup) List(ctx context.Context) (all []CutKey, err error) {
-	t, err := b.target()
+	t, err := b.retryingTarget()
 	if err != nil {
 		return nil, err
 	}

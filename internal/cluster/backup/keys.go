@@ -100,8 +100,6 @@ var errListed = errors.New("enough objects were listed")
 // listWhile is like list, but ends when each returns false. A busy group has tens of thousands of
 // log objects, and most callers need only the oldest.
 func (t timeline) listWhile(ctx context.Context, folder string, count int, each func(bucket.Info, []uint64) bool) error {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
 	err := t.bucket.List(ctx, folder, func(info bucket.Info) error {
 		if numbers := parseKey(folder, info.Key); len(numbers) == count && !each(info, numbers) {
 			return errListed
@@ -130,8 +128,6 @@ func parseKey(folder, key string) (numbers []uint64) {
 }
 
 func (t timeline) put(ctx context.Context, key string, data []byte) error {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
 	if err := t.bucket.Put(ctx, key, data); err != nil {
 		return fmt.Errorf("writing %s: %w", key, err)
 	}
@@ -139,8 +135,6 @@ func (t timeline) put(ctx context.Context, key string, data []byte) error {
 }
 
 func (t timeline) get(ctx context.Context, key string) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
 	data, err := t.bucket.Get(ctx, key, 0, -1)
 	if err != nil {
 		return nil, fmt.Errorf("reading %s: %w", key, err)
@@ -149,8 +143,6 @@ func (t timeline) get(ctx context.Context, key string) ([]byte, error) {
 }
 
 func (t timeline) delete(ctx context.Context, key string) error {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
 	if err := t.bucket.Delete(ctx, key); err != nil {
 		return fmt.Errorf("deleting %s: %w", key, err)
 	}

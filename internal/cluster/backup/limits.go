@@ -7,6 +7,11 @@ const (
 	DefaultInterval = time.Minute
 	// DefaultRetention is how far back a restore can go by default.
 	DefaultRetention = 24 * time.Hour
+	// OperatorRetry is how long a failed call of the bucket is repeated if giving up loses little: for
+	// an operator's command, and before a restore has written anything.
+	OperatorRetry = 30 * time.Second
+	// restoreRetry is that time during a restore, which cannot be continued once it has failed.
+	restoreRetry = time.Hour
 
 	// objectBytes is the size at which an object is ended. readBytes is how much log is read from
 	// the store at a time.

@@ -42,7 +42,7 @@ func (b *Backup) probeURL(ctx context.Context, url string) error {
 	if err != nil {
 		return err
 	}
-	return timeline{bucket: in}.list(ctx, timelinesFolder, 1, func(bucket.Info, []uint64) {})
+	return timeline{bucket: bucket.WithTimeout(in, callTimeout)}.list(ctx, timelinesFolder, 1, func(bucket.Info, []uint64) {})
 }
 
 // probeTimeline repeats the write that announces the cluster's timeline.

@@ -268,7 +268,7 @@ func (b *Backup) AwaitResumed(ctx context.Context) error {
 // them. If only is not 0, it takes that timeline from whichever cluster owns it. Other clusters
 // that use a timeline may then lose its objects. Errors: ErrNoBackup, ErrUnknownTimeline.
 func (b *Backup) TakeOver(ctx context.Context, only uint64) (taken []uint64, err error) {
-	t, err := b.target()
+	t, err := b.retryingTarget()
 	if err != nil {
 		return nil, err
 	}

@@ -28,7 +28,7 @@ func (b *Backup) CopyBeyond(ctx context.Context, g record.ShardID, index record.
 }
 
 func (b *Backup) newestCut(ctx context.Context) (timeline, *state.Cut, error) {
-	t, err := b.target()
+	t, err := b.retryingTarget()
 	if err != nil {
 		return timeline{}, nil, err
 	}

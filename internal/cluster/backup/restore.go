@@ -55,6 +55,13 @@ type RestoreOptions struct {
 	Downloads int
 	// Progress, if not nil, is called after each object with the bytes read so far and in all.
 	Progress func(done, total int64)
+	// Retrying, if not nil, is called on any goroutine when a failed call of the bucket will be repeated.
+	Retrying func(error)
+}
+
+// retrying returns the bucket, whose failed calls are repeated for the given time.
+func (o *RestoreOptions) retrying(d time.Duration) bucket.Bucket {
+	return bucket.Retry{Clock: o.Clock, For: d, Failed: o.Retrying}.Wrap(bucket.WithTimeout(o.Bucket, callTimeout))
 }
 
 // Restore is a restore that has been planned. It is not safe for concurrent use.
@@ -79,9 +86,9 @@ type Restore struct {
 // ErrWhichTimeline, ErrKey, ErrNewerFormat, ErrDamaged, and those of package bucket.
 func PlanRestore(ctx context.Context, o RestoreOptions) (r *Restore, err error) {
 	o.Rand, o.Downloads = cmp.Or(o.Rand, rand.Reader), cmp.Or(o.Downloads, downloadObjects)
-	r = &Restore{o: o, from: timeline{o.Bucket, o.Timeline}}
+	r = &Restore{o: o, from: timeline{o.retrying(OperatorRetry), o.Timeline}}
 	if o.Timeline == 0 {
-		if r.from.id, err = onlyTimeline(ctx, o.Bucket); err != nil {
+		if r.from.id, err = onlyTimeline(ctx, r.from.bucket); err != nil {
 			return nil, err
 		}
 	}
@@ -154,6 +161,7 @@ func (r *Restore) useKey() (err error) {
 // the shards' logs when it starts. Run blocks on the bucket and the disk; after an error the store
 // must be discarded. Errors: ErrDiskFull, ErrDamaged, and those of package bucket.
 func (r *Restore) Run(ctx context.Context, into *store.Store) error {
+	r.from.bucket = r.o.retrying(restoreRetry)
 	cluster, err := shard.NewUUID(r.o.Rand)
 	if err != nil {
 		return err
@@ -187,7 +195,7 @@ func (r *Restore) Run(ctx context.Context, into *store.Store) error {
 	}
 	former, err := r.startMetadata(ctx, into, timeline)
 	if err == nil && r.o.TakeOver {
-		err = transferAll(ctx, r.o.Bucket, former, owners, timeline)
+		err = transferAll(ctx, r.from.bucket, former, owners, timeline)
 	}
 	for i := 1; i < len(r.manifest.Positions) && err == nil; i++ {
 		err = r.loadGroup(ctx, into, i)

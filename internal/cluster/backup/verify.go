@@ -76,7 +76,7 @@ func (b *Backup) Verify(ctx context.Context, at time.Time) (*Report, error) {
 // VerifyWithProgress is like Verify. After each object it calls progress with the bytes read so far
 // and an estimate of the total.
 func (b *Backup) VerifyWithProgress(ctx context.Context, at time.Time, progress func(done, total int64)) (*Report, error) {
-	t, err := b.target()
+	t, err := b.retryingTarget()
 	if err != nil {
 		return nil, err
 	}

@@ -10,6 +10,9 @@ const (
 	maxFolderCalls = 64
 	// maxS3Attempts bounds the requests of one call. Callers retry too, at their own pace.
 	maxS3Attempts = 3
+	// The pause between the attempts of a Retry doubles from firstRetryPause to lastRetryPause.
+	firstRetryPause = 50 * time.Millisecond
+	lastRetryPause  = 5 * time.Second
 	// maxReservedBytes bounds the memory that a response's stated length alone can allocate.
 	maxReservedBytes = 256 << 20
 	// minRecycledBytes is the size from which the memory of an object is reused.

@@ -211,20 +211,33 @@ func (b *s3) Delete(ctx context.Context, key string) error {
 	return err
 }
 
+// List continues after the last key if a later page fails. The client does not repeat a request whose
+// response broke off, and a listing of many pages might never succeed from the start.
 func (b *s3) List(ctx context.Context, prefix string, each func(Info) error) error {
 	if err := CheckPrefix(prefix); err != nil {
 		return err
 	}
-	for o := range b.client.ListObjectsIter(ctx, b.name, minio.ListObjectsOptions{Prefix: b.prefix + prefix, Recursive: true}) {
-		if o.Err != nil {
-			return b.explain("listing", prefix, o.Err)
-		}
-		// Other programs may have added keys, such as markers for folders.
-		if key, ok := strings.CutPrefix(o.Key, b.prefix); ok && CheckKey(key) == nil {
-			if err := each(Info{Key: key, Size: o.Size, Modified: o.LastModified}); err != nil {
-				return err
+	options := minio.ListObjectsOptions{Prefix: b.prefix + prefix, Recursive: true}
+	for attempts := 1; ; attempts++ {
+		var failure error
+		for o := range b.client.ListObjectsIter(ctx, b.name, options) {
+			if failure = o.Err; failure != nil {
+				break
+			}
+			options.StartAfter, attempts = o.Key, 1
+			// Other programs may have added keys, such as markers for folders.
+			if key, ok := strings.CutPrefix(o.Key, b.prefix); ok && CheckKey(key) == nil {
+				if err := each(Info{Key: key, Size: o.Size, Modified: o.LastModified}); err != nil {
+					return err
+				}
 			}
 		}
+		if failure == nil {
+			failure = ctx.Err() // the iterator ends silently if the context does
+		}
+		err := b.explain("listing", prefix, failure)
+		if !transient(err) || ctx.Err() != nil || options.StartAfter == "" || attempts == maxS3Attempts {
+			return err
+		}
 	}
-	return b.explain("listing", prefix, ctx.Err()) // the iterator ends silently if the context does
 }
