@@ -51,13 +51,6 @@ type frame struct {
 	q     *request
 }
 
-// link is an entry in the navigation menu.
-type link struct {
-	Href, Name string
-	Here       bool
-	Count      string
-}
-
 // Link returns the URL of a page, for templates.
 func (f *frame) Link(page string, pairs ...string) string { return f.q.link(page, pairs...) }
 
@@ -262,63 +255,6 @@ func (q *request) fail(err error) {
 		}
 	}
 	q.show(status, &view{page: "problem", Title: "Request failed", Data: problem{capital(err.Error()) + ".", back}})
-}
-
-// administration lists the pages that only administrators see.
-var administration = []link{
-	{Href: "policies", Name: "Policies"},
-	{Href: "users", Name: "Users"},
-	{Href: "acls", Name: "ACLs"},
-	{Href: "credentials", Name: "Keys and tokens"},
-	{Href: "quotas", Name: "Quotas"},
-	{Href: "vhosts", Name: "Vhosts"},
-	{Href: "mirrors", Name: "Mirrors"},
-	{Href: "cluster", Name: "Cluster"},
-	{Href: "storage", Name: "Object storage"},
-}
-
-// navigation lists the pages, with a count on those that need attention.
-func (q *request) navigation(page string) []link {
-	dead, behind := q.c.history.needing(q)
-	failed := ""
-	if n := len(q.failedQueries()); n > 0 {
-		failed = count(n)
-	}
-	all := []link{
-		{Href: "", Name: "Overview"},
-		{Href: "dead-letters", Name: "Dead letters", Count: dead},
-		{Href: "messages", Name: "Messages"},
-		{Href: "groups", Name: "Groups", Count: behind},
-		{Href: "queues", Name: "Queues"},
-		{Href: "topics", Name: "Topics"},
-		{Href: "streams", Name: "Streams"},
-		{Href: "schemas", Name: "Schemas"},
-		{Href: "sql", Name: "SQL"},
-		{Href: "sql-queries", Name: "SQL queries", Count: failed},
-		{Href: "exchanges", Name: "Exchanges"},
-		{Href: "connections", Name: "Connections"},
-	}
-	if connectors := q.connectors(); connectors != nil {
-		all = append(all, link{Href: "connectors", Name: "Connectors", Count: failedConnectors(connectors)})
-	}
-	if q.all {
-		all = append(all, administration...)
-	}
-	all = append(all, link{Href: "node", Name: "This node"})
-	under := map[string]string{
-		"overview": "", "group": "groups", "queue": "queues", "topic": "topics", "stream": "streams",
-		"places": "messages", "exchange": "exchanges", "subject": "schemas",
-		"sql-relation": "sql", "sql-query": "sql-queries", "mirror": "mirrors",
-		"connector": "connectors", "connector-form": "connectors",
-	}
-	if over, ok := under[page]; ok {
-		page = over
-	}
-	for i := range all {
-		all[i].Here = all[i].Href == page
-		all[i].Href = q.link(all[i].Href)
-	}
-	return all
 }
 
 // alarms describes the conditions that stop the server from accepting messages.
