@@ -62,6 +62,7 @@ func (a *App) Run(ctx context.Context, args []string) int {
 	root.SetOut(a.Out)
 	root.SetErr(a.Err)
 	strictVerbs(root) // must follow SetOut: cobra's built-in commands capture the writer
+	groupCommands(root)
 	began := watchBegin(root)
 	cmd, err := root.ExecuteContextC(ctx)
 	if err == nil {

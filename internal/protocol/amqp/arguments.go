@@ -67,7 +67,7 @@ var arguments = []argument{
 		text(func(d *declaration, s string) { d.keySet, d.DeadLetterKey = true, s }),
 	},
 	{
-		"x-dead-letter-strategy", "`at-most-once`, `at-least-once`", "ignored: dead letters are never lost",
+		"x-dead-letter-strategy", "`at-most-once`, `at-least-once`", "ignored: a dead letter waits for a full target, and is dropped if it has no target",
 		oneOf("dead letter strategy", map[string]func(*declaration){"at-most-once": nil, "at-least-once": nil}),
 	},
 	{

@@ -3,6 +3,7 @@ package redis
 import (
 	"bytes"
 	"fmt"
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -37,9 +38,9 @@ func TestSupportMatrix(t *testing.T) {
 	}
 }
 
+// matrix lists the commands by the permission that they need.
 func matrix() string {
-	var b strings.Builder
-	b.WriteString("\n| Command | | Permission |\n|---|---|---|\n")
+	names := map[string][]string{}
 	for _, c := range newTable().all() {
 		rows := []*command{c}
 		for i := range c.subs {
@@ -51,7 +52,7 @@ func matrix() string {
 			rows = rows[1:]
 		}
 		for _, r := range rows {
-			needs := ""
+			needs := "none"
 			if r.needs != 0 {
 				needs = r.needs.String() + " topic"
 			}
@@ -61,8 +62,13 @@ func matrix() string {
 			if r.cluster != 0 {
 				needs = r.cluster.String() + " cluster"
 			}
-			fmt.Fprintf(&b, "| `%s` | %s | %s |\n", strings.ToUpper(strings.ReplaceAll(r.full, "|", " ")), r.summary, needs)
+			names[needs] = append(names[needs], strings.ToUpper(strings.ReplaceAll(r.full, "|", " ")))
 		}
+	}
+	var b strings.Builder
+	b.WriteString("\n| permission | commands |\n|---|---|\n")
+	for _, needs := range slices.Sorted(maps.Keys(names)) {
+		fmt.Fprintf(&b, "| %s | `%s` |\n", needs, strings.Join(names[needs], "`, `"))
 	}
 	return b.String() + "\n"
 }

@@ -3,7 +3,9 @@ package config
 import (
 	"flag"
 	"fmt"
+	"maps"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -23,16 +25,7 @@ func TestGuide(t *testing.T) {
 	if !ok || !ok2 {
 		t.Fatalf("%s has no place for the table", path)
 	}
-	table := "| setting | default | meaning |\n|---|---|---|\n"
-	defaults := Default()
-	for _, s := range settings {
-		value := fmt.Sprint(load(s.field(&defaults)))
-		if value != "" {
-			value = "`" + value + "`"
-		}
-		table += fmt.Sprintf("| `%s` | %s | %s |\n", s.key, value, s.doc)
-	}
-	want := head + begin + table + end + foot
+	want := head + begin + settingsTables() + end + foot
 	if want == string(old) {
 		return
 	}
@@ -42,4 +35,36 @@ func TestGuide(t *testing.T) {
 	if err := os.WriteFile(path, []byte(want), 0o600); err != nil {
 		t.Fatal(err)
 	}
+}
+
+// settingsTables has a table for each prefix. Settings with the same default and meaning, such as
+// the listeners' certificates, share a row among those that have no prefix.
+func settingsTables() string {
+	defaults := Default()
+	var rows []string
+	keys := map[string][]string{}
+	for _, s := range settings {
+		value := fmt.Sprint(load(s.field(&defaults)))
+		if value != "" {
+			value = "`" + value + "`"
+		}
+		row := value + " | " + s.doc
+		if keys[row] == nil {
+			rows = append(rows, row)
+		}
+		keys[row] = append(keys[row], s.key)
+	}
+	tables := map[string][]string{}
+	for _, row := range rows {
+		prefix, _, dotted := strings.Cut(keys[row][0], ".")
+		if !dotted || len(keys[row]) > 1 {
+			prefix = "General"
+		}
+		tables[prefix] = append(tables[prefix], "| `"+strings.Join(keys[row], "`, `")+"` | "+row+" |\n")
+	}
+	var b strings.Builder
+	for _, prefix := range slices.Sorted(maps.Keys(tables)) {
+		fmt.Fprintf(&b, "\n### %s\n\n| setting | default | meaning |\n|---|---|---|\n%s", prefix, strings.Join(tables[prefix], ""))
+	}
+	return b.String() + "\n"
 }
