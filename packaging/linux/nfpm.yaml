@@ -23,6 +23,10 @@ contents:
   - src: packaging/linux/polylog.yaml
     dst: /etc/polylog/polylog.yaml
     type: config|noreplace
+  - src: ${MANUAL}
+    dst: /usr/share/doc/polylog
+    type: tree
+    expand: true
   - src: LICENSE
     dst: /usr/share/doc/polylog/copyright
 scripts:

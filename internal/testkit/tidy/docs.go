@@ -18,25 +18,31 @@ var (
 	// its anchor.
 	heading = regexp.MustCompile(`(?m)^#+ +(.*)$`)
 	noise   = regexp.MustCompile(`[^\pL\pN _-]`)
-	// cited matches a documentation path in a comment.
-	cited = regexp.MustCompile(`\bdocs/[a-z0-9/_-]+\.md\b`)
+	// cited matches the path of a page and its anchor, as comments and messages name them.
+	cited = regexp.MustCompile(`\b(docs/[a-z0-9/_-]+\.md)\b(?:#([a-z0-9_-]+))?`)
+	// citingFile matches the files whose comments, messages or text can name a page.
+	citingFile = regexp.MustCompile(`\.(go|md|html|js|yaml|tpl|txt|service|sh|py)$|^Makefile$`)
 )
 
-// deadLinks returns the links between a repository's pages whose file or heading does not
-// exist. External links are not followed.
+// deadLinks returns the links in pages, and the paths of pages in any source file, whose file or
+// heading does not exist. External links are not followed.
 func deadLinks(repo fs.FS) (dead []violation, err error) {
 	err = fs.WalkDir(repo, ".", func(name string, d fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
 			return err
-		case d.IsDir() && name != "." && (strings.HasPrefix(d.Name(), ".") || d.Name() == "node_modules"):
+		case d.IsDir() && name != "." && (strings.HasPrefix(d.Name(), ".") || d.Name() == "node_modules" || name == "bin"):
 			return fs.SkipDir
-		case d.IsDir() || path.Ext(name) != ".md":
+		case d.IsDir() || !citingFile.MatchString(name):
 			return nil
 		}
 		text, err := fs.ReadFile(repo, name)
 		if err != nil {
 			return fmt.Errorf("reading a page: %w", err)
+		}
+		dead = append(dead, deadCitations(repo, name, string(text))...)
+		if path.Ext(name) != ".md" {
+			return nil
 		}
 		for i, line := range strings.Split(withoutCode(string(text)), "\n") {
 			for _, m := range link.FindAllStringSubmatch(line, -1) {
@@ -82,17 +88,18 @@ func followed(repo fs.FS, from, target, anchor string) string {
 	return "a link to #" + anchor + " of " + to + ", which has no such headline"
 }
 
-// uncited returns a violation for each documentation page that a comment cites but that does
-// not exist.
-func uncited(repo fs.FS, pkgs []pkg) (dead []violation) {
-	for _, p := range pkgs {
-		for _, f := range p.files {
-			for _, group := range f.ast.Comments {
-				for _, page := range cited.FindAllString(group.Text(), -1) {
-					if _, err := fs.Stat(repo, page); err != nil {
-						dead = append(dead, violation{f.name, f.line(group.Pos()), "a comment names " + page + ", which does not exist"})
-					}
-				}
+// deadCitations returns the paths in a file's text that name a missing page or heading.
+func deadCitations(repo fs.FS, name, text string) (dead []violation) {
+	for i, line := range strings.Split(text, "\n") {
+		if !strings.Contains(line, "docs/") {
+			continue
+		}
+		if path.Ext(name) == ".md" {
+			line = link.ReplaceAllString(line, "") // links are followed from their own page
+		}
+		for _, m := range cited.FindAllStringSubmatch(line, -1) {
+			if why := followed(repo, "", m[1], m[2]); why != "" {
+				dead = append(dead, violation{name, i + 1, why})
 			}
 		}
 	}

@@ -3,6 +3,7 @@ package tidy
 import (
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -30,7 +31,7 @@ func TestProjectRules(t *testing.T) {
 		if len(pkgs) == 0 {
 			t.Fatalf("module %q has no packages: the rules looked at nothing", sub)
 		}
-		for _, b := range append(check(pkgs), uncited(os.DirFS(root), pkgs)...) {
+		for _, b := range check(pkgs) {
 			t.Error(b)
 		}
 		for _, p := range pkgs {
@@ -80,14 +81,31 @@ func TestVacant(t *testing.T) {
 	}
 }
 
-// TestLinks follows the links of every page.
-func TestLinks(t *testing.T) {
-	dead, err := deadLinks(os.DirFS("../../.."))
+// TestLinks follows the links of every page, and the paths in comments, messages and templates.
+func TestLinks(t *testing.T) { checkLinks(t, "../../..") }
+
+// TestPackagedLinks follows the links in the tree that the archives, the deb and the rpm ship.
+func TestPackagedLinks(t *testing.T) {
+	folder := t.TempDir()
+	if out, err := exec.CommandContext(t.Context(), "bash", "../../../packaging/manual", folder).CombinedOutput(); err != nil {
+		t.Fatalf("packaging/manual: %v\n%s", err, out)
+	}
+	if _, err := os.Stat(filepath.Join(folder, "README.md")); err != nil {
+		t.Fatal(err)
+	}
+	checkLinks(t, folder)
+}
+
+func checkLinks(t *testing.T, folder string) {
+	t.Helper()
+	dead, err := deadLinks(os.DirFS(folder))
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, b := range dead {
-		t.Error(b)
+		if b.file != "internal/testkit/tidy/tidy_test.go" { // TestDeadLinks names missing pages on purpose
+			t.Error(b)
+		}
 	}
 }
 
@@ -95,6 +113,8 @@ func TestDeadLinks(t *testing.T) {
 	repo := fstest.MapFS{
 		"a.md":      {Data: []byte("# A\n[b](docs/b.md) [c](docs/b.md#it-is-here) [a](#a) [x](https://x.org/y) [d](docs)\n```\n[no](link)\n```\n")},
 		"docs/b.md": {Data: []byte("## It is `here`!\n[a](../a.md)\n[c](c.md)\n[d](#nowhere) [e](../a.md#b)\n")},
+		"s.go":      {Data: []byte("// See docs/b.md#it-is-here.\nconst hint = `see docs/c.md`\n")},
+		"t.html":    {Data: []byte("<p>See docs/b.md#gone.</p>")},
 	}
 	dead, err := deadLinks(repo)
 	if err != nil {
@@ -102,16 +122,11 @@ func TestDeadLinks(t *testing.T) {
 	}
 	want := "[docs/b.md:3: a link to docs/c.md, which does not exist " +
 		"docs/b.md:4: a link to #nowhere of docs/b.md, which has no such headline " +
-		"docs/b.md:4: a link to #b of a.md, which has no such headline]"
+		"docs/b.md:4: a link to #b of a.md, which has no such headline " +
+		"s.go:2: a link to docs/c.md, which does not exist " +
+		"t.html:1: a link to #gone of docs/b.md, which has no such headline]"
 	if got := fmt.Sprint(dead); got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
-	}
-	f, err := parse("internal/store/s.go", []byte("// Package p is in docs/b.md, and not in docs/c.md.\npackage p"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if got := fmt.Sprint(uncited(repo, []pkg{{"internal/store", []*file{f}}})); got != "[internal/store/s.go:1: a comment names docs/c.md, which does not exist]" {
-		t.Errorf("got %s", got)
 	}
 }
 
