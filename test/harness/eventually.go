@@ -11,7 +11,13 @@ const patience = 2 * time.Minute
 // Eventually repeats attempt until it returns nil.
 func Eventually(t testing.TB, attempt func() error) {
 	t.Helper()
-	limit, tick := time.After(patience), time.Tick(50*time.Millisecond)
+	EventuallyEvery(t, 50*time.Millisecond, attempt)
+}
+
+// EventuallyEvery is Eventually with a given interval, for attempts that are expensive.
+func EventuallyEvery(t testing.TB, interval time.Duration, attempt func() error) {
+	t.Helper()
+	limit, tick := time.After(patience), time.Tick(interval)
 	for err := attempt(); err != nil; err = attempt() {
 		select {
 		case <-tick:

@@ -164,6 +164,7 @@ func (s *Server) TryRestart() error {
 	s.cmd = s.command(args)
 	// Releases without a schema registry or SQL would refuse the flags, but ignore the variables.
 	s.cmd.Env = append(s.cmd.Environ(), "POLYLOG_REGISTRY_LISTEN="+address("registry"), "POLYLOG_SQL_LISTEN="+address("sql"))
+	s.cmd.Env = append(s.cmd.Env, s.Machine.Env...)
 	var said tail
 	s.cmd.Stderr = io.MultiWriter(s.log, &said)
 	out, err := s.cmd.StdoutPipe()
@@ -309,8 +310,14 @@ func (s *Server) signal(sig os.Signal) {
 // its stderr and its exit code.
 func (s *Server) CLI(stdin string, args ...string) (out, errs string, code int) {
 	s.t.Helper()
+	return s.CLIWith([]string{"POLYLOG_BROKERS=" + s.Kafka(), "POLYLOG_HTTP=" + s.HTTP()}, stdin, args...)
+}
+
+// CLIWith is CLI with the caller's variables, as NAME=VALUE, which must name the server's addresses.
+func (s *Server) CLIWith(env []string, stdin string, args ...string) (out, errs string, code int) {
+	s.t.Helper()
 	cmd := s.command(args)
-	cmd.Env = append(os.Environ(), "POLYLOG_BROKERS="+s.Kafka(), "POLYLOG_HTTP="+s.HTTP())
+	cmd.Env = append(os.Environ(), env...)
 	cmd.Stdin = strings.NewReader(stdin)
 	var o, e bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &o, &e

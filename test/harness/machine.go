@@ -12,6 +12,8 @@ type Machine struct {
 	Namespace string
 	// Binary is the path of another build.
 	Binary string
+	// Env holds more variables for the server, as NAME=VALUE.
+	Env []string
 }
 
 // command returns the binary with its arguments, ready to run on the server's machine.

@@ -2,6 +2,7 @@ package harness
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -20,6 +21,8 @@ const sqlTime = 10 * time.Minute
 type SQL struct {
 	// URL may be extended by /vhost/NAME. Without a User the client does not log in.
 	URL, User, Password string
+	// Client sends the requests; nil means http.DefaultClient.
+	Client *http.Client
 }
 
 // SQL returns a client of the server's SQL API.
@@ -62,7 +65,7 @@ func (c SQL) post(path string, body, answer any) error {
 	if request.Header.Set("Accept", "application/json"); c.User != "" {
 		request.SetBasicAuth(c.User, c.Password)
 	}
-	response, err := http.DefaultClient.Do(request)
+	response, err := cmp.Or(c.Client, http.DefaultClient).Do(request)
 	if err != nil {
 		return fmt.Errorf("sending the request: %w", err)
 	}

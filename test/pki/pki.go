@@ -50,7 +50,7 @@ func (a *Authority) sign(file string, template *x509.Certificate) (tls.Certifica
 	if err != nil {
 		return tls.Certificate{}, err
 	}
-	template.NotBefore, template.NotAfter = time.Now().Add(-time.Hour), time.Now().Add(24*time.Hour)
+	template.NotBefore, template.NotAfter = time.Now().Add(-time.Hour), time.Now().AddDate(2, 0, 0)
 	signer := a.root
 	if template.IsCA {
 		signer = tls.Certificate{Leaf: template, PrivateKey: key}

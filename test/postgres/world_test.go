@@ -54,20 +54,7 @@ func (w *world) file(name string) string {
 
 // try runs statements as one transaction, and returns the rows of the last as lines.
 func (w *world) try(database, sql string) (string, error) {
-	conn, err := w.db.Connect(context.Background(), database)
-	if err != nil {
-		return "", err
-	}
-	defer conn.Close()
-	results, err := conn.Driver.Exec(context.Background(), sql).ReadAll()
-	if err != nil || len(results) == 0 {
-		return "", err
-	}
-	var lines []string
-	for _, row := range results[len(results)-1].Rows {
-		lines = append(lines, string(bytes.Join(row, []byte("|"))))
-	}
-	return strings.Join(lines, "\n"), nil
+	return w.db.Query(context.Background(), database, sql)
 }
 
 func (w *world) sql(database, sql string) string {

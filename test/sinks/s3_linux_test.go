@@ -1,7 +1,6 @@
 package sinks
 
 import (
-	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -9,15 +8,11 @@ import (
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
-	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 
-	"github.com/minio/minio-go/v7"
-	"github.com/minio/minio-go/v7/pkg/credentials"
-
+	"github.com/polylog-mq/polylog/test/duckdb"
 	"github.com/polylog-mq/polylog/test/harness"
 	"github.com/polylog-mq/polylog/test/seaweed"
 )
@@ -122,7 +117,9 @@ func readWithDuckDB(t *testing.T, address string, total int) {
 		columns = `read_parquet('columns/orders/*/*.snappy.parquet', hive_partitioning = true)`
 	)
 	dir := t.TempDir()
-	download(t, address, dir)
+	if _, err := seaweed.Download(t.Context(), address, "", dir); err != nil {
+		t.Fatal(err)
+	}
 	for _, files := range []string{lines, columns} {
 		if got := duckDB(dir, "SELECT count(*), count(DISTINCT n) FROM "+files); got != fmt.Sprint(total, "|", total) {
 			t.Errorf("%s has %s rows and different records, of %d", files, got, total)
@@ -134,23 +131,11 @@ func readWithDuckDB(t *testing.T, address string, total int) {
 	}
 }
 
-// download copies the bucket's objects into a folder.
-func download(t *testing.T, address, dir string) {
-	c, err := minio.New(address, &minio.Options{Creds: credentials.NewStaticV4(seaweed.AccessKey, seaweed.SecretKey, ""), Region: "us-east-1"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	for o := range c.ListObjectsIter(t.Context(), seaweed.Bucket, minio.ListObjectsOptions{Recursive: true}) {
-		if err := cmp.Or(o.Err, c.FGetObject(t.Context(), seaweed.Bucket, o.Key, filepath.Join(dir, o.Key), minio.GetObjectOptions{})); err != nil {
-			t.Fatal(err)
-		}
-	}
-}
-
-// duckDB returns a query's result, or its error message. It downloads no extension.
+// duckDB returns a query's result, or its error message.
 func duckDB(dir, query string) string {
-	cmd := exec.Command("duckdb", "-init", os.DevNull, "-noheader", "-list", "-c", "SET autoinstall_known_extensions = false; "+query)
-	cmd.Dir = dir
-	out, _ := cmd.CombinedOutput()
-	return strings.TrimSpace(string(out))
+	out, err := duckdb.Run(dir, query)
+	if err != nil {
+		return err.Error()
+	}
+	return out
 }

@@ -6,6 +6,7 @@ package pgtest
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"fmt"
 	"io"
@@ -71,6 +72,9 @@ func Start(t testing.TB, address string, settings ...string) *Server {
 	s.Restart()
 	return s
 }
+
+// Installed reports whether Start will find PostgreSQL's programs.
+func Installed() bool { return programs() != "" }
 
 func programs() string {
 	if path, err := exec.LookPath("initdb"); err == nil {
@@ -156,6 +160,25 @@ func (s *Server) end(signal os.Signal) {
 func (s *Server) Connect(ctx context.Context, database string) (*postgres.Conn, error) {
 	e := postgres.Endpoint{Host: "127.0.0.1", Port: s.Port, Database: database, User: User, Password: Password, SSLMode: "disable"}
 	return e.Connect(ctx, &plugin.Host{Dial: new(net.Dialer).DialContext}, nil)
+}
+
+// Query runs statements as one transaction in a new session. It returns the rows of the last as
+// lines, with "|" between columns.
+func (s *Server) Query(ctx context.Context, database, sql string) (string, error) {
+	conn, err := s.Connect(ctx, database)
+	if err != nil {
+		return "", err
+	}
+	defer conn.Close()
+	results, err := conn.Driver.Exec(ctx, sql).ReadAll()
+	if err != nil || len(results) == 0 {
+		return "", err
+	}
+	var lines []string
+	for _, row := range results[len(results)-1].Rows {
+		lines = append(lines, string(bytes.Join(row, []byte("|"))))
+	}
+	return strings.Join(lines, "\n"), nil
 }
 
 // Environment returns the variables that lead PostgreSQL's own clients to a database of the server.
