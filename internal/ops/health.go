@@ -14,6 +14,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/broker/sharegroups"
 	"github.com/polylog-mq/polylog/internal/cluster/membership"
+	"github.com/polylog-mq/polylog/internal/lib/fault/envfault"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/state/item"
 	"github.com/polylog-mq/polylog/internal/store"
@@ -126,6 +127,9 @@ func (m *Meter) Health(ctx context.Context, s Node, asked Checkup) (apitypes.Hea
 			result.Status, result.Message = c.run(ctx, &checkup{asked, m, s, silent})
 		} else if state == Starting && s.Broker() == nil && len(report.Checks) == 0 {
 			result.Message += ": " + s.WaitsFor()
+		}
+		if envfault.On(envfault.HealthStaysOK) {
+			result.Status = ok
 		}
 		if result.Status == critical || named && result.Status != ok {
 			report.Healthy = false

@@ -10,6 +10,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/bridge/connect/data"
 	"github.com/polylog-mq/polylog/internal/bridge/connect/plugin"
 	"github.com/polylog-mq/polylog/internal/lib/fault"
+	"github.com/polylog-mq/polylog/internal/lib/fault/envfault"
 )
 
 // writer is one run of a task.
@@ -74,6 +75,9 @@ func (w *writer) translate(ctx context.Context, records []plugin.SinkRecord, cha
 	w.cells = w.cells[:0]
 	rejected := false
 	for i := range records {
+		if envfault.On(envfault.DropRow) && records[i].Raw.Offset == 1 && w.partitions[records[i].Input].Number == 0 {
+			continue
+		}
 		c, err := w.changeOf(ctx, &records[i])
 		if err == nil {
 			changes = append(changes, c)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/bridge/connect/plugin"
 	"github.com/polylog-mq/polylog/internal/lib/fault"
+	"github.com/polylog-mq/polylog/internal/lib/fault/envfault"
 )
 
 var errTombstone = errors.New("the record is a tombstone: set behavior.on.null.values to ignore, to leave those out")
@@ -140,6 +141,9 @@ func (r *run) add(ctx context.Context, rec *plugin.SinkRecord) error {
 	}
 	size := int64(len(r.next.value))
 	f.spool.append(r.next.value)
+	if envfault.On(envfault.DoubleRow) && offset == 1 && r.partitions[input].Number == 0 {
+		f.spool.append(r.next.value)
+	}
 	f.records, b.records = f.records+1, b.records+1
 	b.End, b.bytes, r.spooled, r.buffered = max(b.End, offset+1), b.bytes+size, r.spooled+size, r.buffered+size
 	if f.records >= r.flushSize && !b.committed {
