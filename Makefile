@@ -206,3 +206,20 @@ bin/polylog-%:
 
 bench-cluster: ## compare three nodes with three Kafka brokers; measure losing and adding nodes; ARGS="-only REGEXP ..."
 	cd bench && $(GO) run ./cmd/bench-cluster $(ARGS)
+
+.PHONY: lifecycle lifecycle-planted lifecycle-test
+LIFECYCLE := $(CURDIR)/bin/lifecycle
+lifecycle: lifecycle-test bin/polylog-$(RELEASED) ## a shop through upgrades, crashes and restores, judged by DuckDB; SEED=2 NODES=3 EVENT=kill FOR=1h choose
+	$(GO) build -tags shiftclock -ldflags '$(LDFLAGS)' -o $(LIFECYCLE)/polylog ./cmd/polylog
+	@rm -rf $(LIFECYCLE)/_artifacts
+	POLYLOG_BINARY=$(LIFECYCLE)/polylog $(LIFECYCLE)/test -test.run TestLifecycle -test.v -test.parallel 2 -test.artifacts -test.outputdir $(LIFECYCLE) \
+	  -released $(CURDIR)/bin/polylog-$(RELEASED) -seed $(or $(SEED),1) -nodes '$(NODES)' -event '$(EVENT)' -for $(or $(FOR),0)
+
+lifecycle-planted: lifecycle-test ## shows that `lifecycle` catches a dropped row, a doubled row and a health check that stays ok
+	$(GO) build -tags shiftclock,envfault -ldflags '$(LDFLAGS)' -o $(LIFECYCLE)/polylog-planted ./cmd/polylog
+	POLYLOG_BINARY=$(LIFECYCLE)/polylog-planted $(LIFECYCLE)/test -test.run TestPlantedBugs -test.v -test.parallel 3
+
+# Builds the test, and names the missing programs before the longer builds start.
+lifecycle-test:
+	cd test && $(GO) test -vet=off -tags lifecycle -c -o $(LIFECYCLE)/test ./lifecycle
+	@$(LIFECYCLE)/test -test.run TestPrograms

@@ -1,0 +1,50 @@
+//go:build linux
+
+package lifecycle
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/polylog-mq/polylog/test/harness"
+	"github.com/polylog-mq/polylog/test/lifecycle/judge"
+)
+
+// checkpoint stops the producers, waits until every result is exact and every health check is ok, and
+// stops the workers. It returns the results that differ by a known failure.
+func (w *world) checkpoint() (excused []judge.Difference) {
+	w.producers.stop()
+	for queue := range workers {
+		w.await(func() error { return errors.Join(w.nodes[0].drained(queue), w.standby.drained(queue)) })
+	}
+	w.execute("FLUSH;")
+	w.awaitHealth()
+	// Sinks and the mirror may still be catching up. Waiting hides no fault, since results accumulate:
+	// a row that was lost or doubled stays so.
+	harness.EventuallyEvery(w, time.Second, func() error {
+		found, err := w.readResults()
+		if err != nil {
+			return err
+		}
+		differences, err := judge.Compare(w.judgeDir, &w.ledger, found)
+		w.check(err)
+		excused = differences
+		for _, d := range differences {
+			err = errors.Join(err, w.excuse(d))
+		}
+		if err != nil {
+			return fmt.Errorf("results are wrong:\n%w", err)
+		}
+		return nil
+	})
+	w.workers.stop()
+	return excused
+}
+
+func (w *world) awaitHealth() {
+	for _, n := range w.bothSites() {
+		n.checkPeakMemory()
+		w.await(func() error { return n.healthy() })
+	}
+}

@@ -1,0 +1,116 @@
+//go:build linux
+
+package lifecycle
+
+import (
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/polylog-mq/polylog/test/lifecycle/judge"
+)
+
+const (
+	sampleInterval       = 10 * time.Second
+	samplesPerCheckpoint = 30
+	mib                  = 1 << 20
+)
+
+// resources lists what must level off, with the growth over half a run that still counts as noise.
+// Half an hour has 180 rounds of comeAndGo, so one goroutine or file lost per round is far above it.
+var resources = []struct {
+	name    string
+	noise   float64
+	measure func(*node) (float64, error)
+}{
+	{"MiB of heap", 8, metric("go_memstats_heap_alloc_bytes", mib)},
+	{"goroutines", 15, metric("go_goroutines", 1)},
+	{"open files", 15, metric("process_open_fds", 1)},
+	{"MiB on disk", 12, (*node).diskUse},
+}
+
+// soak runs the shop while objects and connections come and go. No server restarts meanwhile, since
+// that would hide a leak.
+func (w *world) soak(duration time.Duration) {
+	w.Logf("soak for %s ...", duration)
+	w.random = seeded(w.options.Seed, "soak", 0)
+	samples := map[*node]map[string][]float64{}
+	for _, n := range w.bothSites() {
+		samples[n] = map[string][]float64{}
+	}
+	began, tick := time.Now(), time.Tick(sampleInterval)
+	for taken := 0; taken < judge.MinSamples || time.Since(began) < duration; {
+		w.startClients()
+		pausedQuery(w)
+		for end := taken + samplesPerCheckpoint; taken < end && (taken < judge.MinSamples || time.Since(began) < duration); taken++ {
+			comeAndGo(w)
+			w.awaitProgress()
+			<-tick
+			for n, own := range samples {
+				n.sample(own)
+			}
+		}
+		w.checkpoint()
+		w.Logf("soak: checkpoint passed after %s; acknowledged so far: %s", time.Since(began).Round(time.Second), w.totals())
+		for _, n := range w.bothSites() {
+			w.Logf("  %s has %s", n, latest(samples[n]))
+		}
+	}
+	for _, n := range w.bothSites() {
+		for _, r := range resources {
+			if err := judge.LevelsOff(samples[n][r.name], r.noise); err != nil {
+				w.Errorf("%s, %s: %v\nsamples: %.0f", n, r.name, err, samples[n][r.name])
+			} else {
+				w.Logf("%s, %s: levels off: %.1f in the four quarters", n, r.name, judge.Levels(samples[n][r.name]))
+			}
+		}
+	}
+}
+
+// sample appends a measurement of each resource.
+func (n *node) sample(samples map[string][]float64) {
+	for _, r := range resources {
+		n.w.await(func() error {
+			value, err := r.measure(n)
+			if err == nil {
+				samples[r.name] = append(samples[r.name], value)
+			}
+			return err
+		})
+	}
+}
+
+func latest(samples map[string][]float64) string {
+	var parts []string
+	for _, r := range resources {
+		parts = append(parts, fmt.Sprintf("%.0f %s", samples[r.name][len(samples[r.name])-1], r.name))
+	}
+	return strings.Join(parts, ", ")
+}
+
+func metric(name string, unit float64) func(*node) (float64, error) {
+	return func(n *node) (value float64, err error) {
+		var page []byte
+		if err := n.get("/metrics", &page); err != nil {
+			return 0, err
+		}
+		_, text, _ := strings.Cut(string(page), "\n"+name+" ")
+		if _, err := fmt.Sscan(text, &value); err != nil {
+			return 0, fmt.Errorf("reading the metric %s of %s: %w", name, n, err)
+		}
+		return value / unit, nil
+	}
+}
+
+// diskUse returns the size of the data folder in MiB.
+func (n *node) diskUse() (size float64, err error) {
+	err = filepath.Walk(n.Data(), func(_ string, info fs.FileInfo, err error) error {
+		if err == nil {
+			size += float64(info.Size()) / mib
+		}
+		return err
+	})
+	return size, err
+}
