@@ -94,6 +94,9 @@ func (b *browser) reach(page, text string) {
 	defer cancel()
 	for pause := 200 * time.Millisecond; ; pause += pause / 8 {
 		if err := chromedp.Do(ctx, chromedp.Navigate(b.base+page)); err != nil {
+			if strings.Contains(err.Error(), "net::ERR_ABORTED") {
+				continue // the previous page has reloaded itself, as an empty list does when it fills
+			}
 			b.t.Fatalf("%s never has %q: %v", page, text, err)
 		}
 		if seen, err := b.has(text); err == nil && seen {
