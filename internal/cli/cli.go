@@ -116,7 +116,7 @@ func (a *App) root() *cobra.Command {
 		a.sortedSetCommand(), a.quotaCommand(), a.profileCommand(),
 		a.scheduleCommand(), a.operationCommand(), a.policyCommand(), a.shovelCommand(), a.federationCommand(), a.definitionsCommand(), a.connectionCommand(), a.channelCommand(), a.clusterCommand(),
 		a.connectorCommand(), a.mirrorCommand(), a.tierCommand(), a.backupCommand(), a.schemaCommand(), a.sqlCommand(), a.healthCommand(), a.checkCommand(), a.generateCommand(),
-		a.configCommand(), a.envCommand(), a.debugCommand(), a.versionCommand(),
+		a.clockCommand(), a.configCommand(), a.envCommand(), a.debugCommand(), a.versionCommand(),
 	)
 	return root
 }

@@ -50,6 +50,9 @@ func showCluster(w io.Writer, s *apitypes.Cluster, wide bool) error {
 	if s.Warning != "" {
 		fmt.Fprintf(w, "  warning: %s\n", s.Warning)
 	}
+	if s.Clock != nil {
+		fmt.Fprintf(w, "  %s: %s\n", s.Clock.Status, s.Clock.Message)
+	}
 	if len(s.Nodes) > 0 && s.Level < s.HighestLevel {
 		fmt.Fprintf(w, "  the upgrade is not final (feature level %d of %d); see 'polylog cluster finish-upgrade --help'\n", s.Level, s.HighestLevel)
 	}

@@ -3,12 +3,85 @@ package ops
 import (
 	"context"
 	"fmt"
+	"maps"
+	"slices"
+	"strings"
 	"time"
+
+	"github.com/polylog-mq/polylog/internal/cluster/membership"
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/replica"
+	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
-func checkClock(_ context.Context, c *checkup) (status, message string) {
-	if ahead := c.node.Members().GroupsAhead(); len(ahead) > 0 {
-		return critical, fmt.Sprintf("log time is %s ahead of the clock, so nothing expires: check the machine's clock", ahead[0].By.Round(time.Second))
+// Clock describes cluster time, and the nodes and shards that differ from it.
+func (o *Operator) Clock() (apitypes.Clock, error) {
+	if err := o.RequireAdministrator(); err != nil {
+		return apitypes.Clock{}, err
 	}
-	return ok, "log time follows the clock"
+	return describeClock(o.node), nil
+}
+
+// ResetClock sets log time back to cluster time wherever it is ahead, and describes the result.
+func (o *Operator) ResetClock(ctx context.Context) (apitypes.Clock, error) {
+	if err := o.RequireAdministrator(); err != nil {
+		return apitypes.Clock{}, err
+	}
+	if err := o.node.Members().ResetClock(ctx); err != nil {
+		return apitypes.Clock{}, err
+	}
+	return describeClock(o.node), nil
+}
+
+func checkClock(_ context.Context, c *checkup) (status, message string) {
+	clock := describeClock(c.node)
+	return clock.Status, clock.Message
+}
+
+func describeClock(node Node) apitypes.Clock {
+	s := node.Members().ClockStatus()
+	c := apitypes.Clock{Time: s.Now.UTC(), Nodes: clockErrors(s.Offsets), Shards: clockErrors(s.Ahead)}
+	c.Status, c.Message = judgeClock(&s, node.Broker().FeatureLevel())
+	return c
+}
+
+func clockErrors[ID ~uint32 | ~uint64](ahead map[ID]time.Duration) []apitypes.ClockError {
+	all := []apitypes.ClockError{}
+	for _, id := range slices.Sorted(maps.Keys(ahead)) {
+		all = append(all, apitypes.ClockError{ID: uint64(id), AheadMs: ahead[id].Milliseconds()})
+	}
+	return all
+}
+
+// judgeClock is the health check, given the cluster's feature level.
+func judgeClock(s *membership.ClockStatus, level uint32) (status, message string) {
+	now := s.Now.UTC().Format(time.RFC3339)
+	var found []string
+	status = warning
+	switch {
+	case s.Trust != replica.TimeTrusted:
+		status, found = critical, append(found, "no majority of the nodes has agreed on the time, so nothing expires: start the missing nodes, or correct the clocks")
+	case len(s.Ahead) > 0:
+		status, found = critical, append(found, fmt.Sprintf("log time is %s ahead of the clock, so nothing expires and the disk may fill: "+
+			"if it is %s now, run 'polylog clock reset'; otherwise correct the clock", apitypes.ClockSpan(slices.Max(slices.Collect(maps.Values(s.Ahead)))), now))
+	case s.Disputed:
+		found = append(found, "no majority of the nodes agrees on the time, which continues from their last agreement: correct the clocks")
+	case s.Step > 0:
+		found = append(found, fmt.Sprintf("time has stepped forward by %s, as after a stop, and retention waits for another %s: unless it is %s now, correct the clock before then",
+			apitypes.ClockSpan(s.Step), apitypes.ClockSpan(s.HoldLeft), now))
+		if level < member.Level3 {
+			found = append(found, "until 'polylog cluster finish-upgrade', short TTLs may wait too")
+		}
+	}
+	var nodes []finding
+	for _, e := range clockErrors(s.Offsets) {
+		nodes = append(nodes, finding{max(e.AheadMs, -e.AheadMs), fmt.Sprintf("the clock of node %d is %s", e.ID, e.Text())})
+	}
+	if _, text := summarize(nodes, ""); text != "" {
+		found = append(found, text+": cluster time is used instead, but check the time synchronization")
+	}
+	if len(found) == 0 {
+		return ok, "log time follows the clock"
+	}
+	return status, strings.Join(found, "; ")
 }

@@ -35,6 +35,9 @@ func DescribeCluster(node Node) apitypes.Cluster {
 	}
 	answer.Health, answer.Why = status.Health()
 	answer.Unavailable, answer.Warning = status.Unavailable(), status.Warning()
+	if c := describeClock(node); c.Status != ok {
+		answer.Clock = &c
+	}
 	answer.Moves, answer.Settled = DescribeMoves(&status), status.Settled
 	for i := range status.Nodes {
 		n := &status.Nodes[i]

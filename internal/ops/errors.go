@@ -67,7 +67,7 @@ var sentinels = []struct {
 	}},
 	{Conflict, []error{
 		member.ErrTooMany, membership.ErrNoSuccessor, membership.ErrNotRetired, membership.ErrNotMoved, member.ErrRetired,
-		membership.ErrNotUpgraded, broker.ErrUpgradeUnfinished,
+		membership.ErrNotUpgraded, membership.ErrClocksDisagree, broker.ErrUpgradeUnfinished,
 		broker.ErrReplyTooLarge, broker.ErrMirrored, broker.ErrPromoting,
 		broker.ErrResting, broker.ErrProtected, broker.ErrNotEquivalent, broker.ErrInUse,
 		broker.ErrNotEmpty, broker.ErrNotQueue, broker.ErrLocked, broker.ErrExclusive,

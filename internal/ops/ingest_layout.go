@@ -99,7 +99,7 @@ func recordLayout(ctx context.Context, b *broker.Broker, t *shard.Topic, current
 			return nil, err
 		}
 		var recent []layout
-		now := time.Now()
+		now := b.Now()
 		put := &item.Put{Key: key, Ends: record.LogTime(now.Add(2 * layoutRetention).UnixMilli())}
 		stored, err := b.Items.Item(key, true)
 		if err != nil {

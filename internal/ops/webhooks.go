@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
-	"time"
 
 	"github.com/polylog-mq/polylog/internal/bridge/connect"
 	"github.com/polylog-mq/polylog/internal/bridge/connect/rest"
@@ -37,7 +36,7 @@ func ReceiveWebhook(ctx context.Context, n Node, tenant, name string, header htt
 	if !is {
 		return apitypes.Produced{}, errNoWebhook
 	}
-	r, id, err := hook.Receive(header, body, time.Now())
+	r, id, err := hook.Receive(header, body, n.Broker().Now())
 	if err != nil {
 		service.Count(c, connect.Unsigned)
 		return apitypes.Produced{}, errUnsigned

@@ -22,10 +22,8 @@ func (h *Host) SetBackup(b Backup) { h.backup = b }
 // may call it.
 func (h *Host) StartCheckpoint() { h.startCut() }
 
-// holdsExpiry returns the value of Entry.Hold for a new entry.
-func (g *Group) holdsExpiry() bool {
-	return g.clock.Holding() || g.host.backup != nil && g.host.backup.HoldsExpiry()
-}
+// pausedAfterRestore reports whether the backup suspends expiry.
+func (h *Host) pausedAfterRestore() bool { return h.backup != nil && h.backup.HoldsExpiry() }
 
 // keepForBackup lowers the index up to which the log is to be compacted, so that the entries
 // that are not in the bucket yet are kept. It keeps a bounded amount, and nothing on a full disk;

@@ -29,6 +29,7 @@ type BaseReader struct {
 	Time  record.LogTime
 
 	g      *Group
+	last   header
 	pages  *pageSession
 	paged  bool    // all pages have been read
 	ranges []Range // still to be read
@@ -68,7 +69,8 @@ func (r *BaseReader) open() error {
 	if err != nil {
 		return err
 	}
-	r.Index, r.Term, r.Time = r.pages.at, r.pages.term, meta.now
+	r.Index, r.Term, r.Time = r.pages.at, r.pages.term, meta.logTime()
+	r.last = meta.header
 	first, err, ok := r.pages.next() // this pins the checkpoint
 	if err != nil {
 		return err
@@ -102,7 +104,9 @@ func (r *BaseReader) readPages(to BaseSink) error {
 	for _, p := range m.Pages {
 		to.Page(p.Key, p.Value)
 	}
-	r.paged = m.Last
+	if r.paged = m.Last; r.paged && r.last.extended() {
+		to.Page([]byte(headerPage), r.last.appendTo(nil))
+	}
 	return nil
 }
 

@@ -152,7 +152,7 @@ func (g *Group) freeze() (store.GroupCut, error) {
 	if g.stopped || g.installing() {
 		return store.GroupCut{}, errInstalling
 	}
-	meta := cutMeta{now: g.now, hold: g.hold, self: g.self, conf: g.conf}
+	meta := cutMeta{header: g.last, self: g.self, conf: g.conf}
 	if g.sharesHistory() {
 		meta.history = g.history
 	}

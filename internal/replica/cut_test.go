@@ -1,7 +1,9 @@
 package replica
 
 import (
+	"encoding/binary"
 	"errors"
+	"hash/crc32"
 	"testing"
 	"time"
 
@@ -63,7 +65,7 @@ func TestACutIsOneInstant(t *testing.T) {
 		t.Fatalf("the cut holds %d commands: %v", m.count, err)
 	}
 	meta, err := parseCutMeta(cut.Conf)
-	if err != nil || len(meta.conf.GetVoters()) != 1 || meta.now == 0 {
+	if err != nil || len(meta.conf.GetVoters()) != 1 || meta.logTime() == 0 {
 		t.Fatalf("the cut's members: %v, %v", meta, err)
 	}
 }
@@ -144,6 +146,9 @@ func TestACheckpointWithoutRoomIsTriedAgain(t *testing.T) {
 	n.crash()
 	n.start()
 	c.leader()
+	for _, at := range n.machine().ticks { // the new leader's step
+		chain = crc32.Update(chain, castagnoli, binary.LittleEndian.AppendUint64(nil, uint64(at)))
+	}
 	if n.machine().chain != chain {
 		t.Fatal("pages were lost on the way")
 	}

@@ -154,7 +154,8 @@ func (g *Group) firstContradiction(m *raftpb.Message) uint64 {
 			break
 		}
 		if e.GetType() == raftpb.EntryNormal {
-			theirs.time, _, _, _ = parseEntry(e.GetData()) // 0 for Raft's own entries
+			h, _, _ := parseEntry(e.GetData()) // zero for Raft's own entries
+			theirs.time = h.stamp
 		}
 		if g.contradicts(theirs) {
 			return e.GetIndex()
@@ -164,13 +165,13 @@ func (g *Group) firstContradiction(m *raftpb.Message) uint64 {
 }
 
 // contradicts reports whether this member has committed a different entry at the given entry's
-// index. It does not read the disk: terms and log time never decrease, so no applied entry can
+// index. It does not read the disk: terms and stamps never decrease, so no applied entry can
 // have a higher term or a later time than the last applied entry.
 func (g *Group) contradicts(theirs mark) bool {
 	switch applied := g.Applied(); {
 	case theirs.index > g.commit:
 		return false
-	case theirs.index <= applied && (theirs.term > g.appliedTerm || theirs.time > g.now):
+	case theirs.index <= applied && (theirs.term > g.appliedTerm || theirs.time > g.last.stamp):
 		return true
 	case theirs.index == applied:
 		return theirs.term != g.appliedTerm

@@ -221,7 +221,7 @@ func TestHistoriesOfOneLogAgree(t *testing.T) {
 }
 
 func TestHistoryInACheckpoint(t *testing.T) {
-	m := cutMeta{now: 1, self: MemberOf(2, 1), history: history{{1, 1, 0}, {300, 2, 5}}, conf: &raftpb.ConfState{Voters: []uint64{2}}}
+	m := cutMeta{header: header{stamp: 1}, self: MemberOf(2, 1), history: history{{1, 1, 0}, {300, 2, 5}}, conf: &raftpb.ConfState{Voters: []uint64{2}}}
 	golden := []byte{1, 6, 1, 0, 0, 0, 0, 0, 0, 0, 2, 0, 0, 0, 1, 0, 0, 0, 2, 1, 1, 0, 0xac, 2, 2, 10, 8, 2}
 	if got, err := m.append(nil); err != nil || !bytes.Equal(got, golden) {
 		t.Errorf("% x, %v; docs/format/replica.md says % x", got, err, golden)

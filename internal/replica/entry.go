@@ -27,32 +27,13 @@ const (
 
 var errEntry = errors.New("unknown entry format")
 
-// appendEntryHeader appends the header of an entry.
-func appendEntryHeader(dst []byte, now record.LogTime, hold bool) []byte {
-	var flags byte
-	if hold {
-		flags |= flagHold
-	}
-	dst = append(dst, entryVersion, flags)
-	return binary.LittleEndian.AppendUint64(dst, uint64(now))
-}
-
-// parseEntry takes the header off an entry's data.
-func parseEntry(data []byte) (now record.LogTime, hold bool, body []byte, err error) {
-	if len(data) < entryHeaderSize || data[0] != entryVersion || data[1]&^flagHold != 0 {
-		return 0, false, nil, errEntry
-	}
-	now = record.LogTime(binary.LittleEndian.Uint64(data[2:]))
-	return now, data[1]&flagHold != 0, data[entryHeaderSize:], nil
-}
-
 // EntryBody returns the part of a logged entry that the state machine applies, or nil for one of
 // Raft's own entries.
 func EntryBody(e *store.Entry) ([]byte, error) {
 	if raftpb.EntryType(e.Kind) != raftpb.EntryNormal || len(e.Data) == 0 {
 		return nil, nil
 	}
-	_, _, body, err := parseEntry(e.Data)
+	_, body, err := parseEntry(e.Data)
 	return body, err
 }
 
@@ -61,8 +42,7 @@ func EntryBody(e *store.Entry) ([]byte, error) {
 // and whether expiry was suspended), the member id if it differs from the node id, the history
 // if one is kept, and Raft's ConfState.
 type cutMeta struct {
-	now  record.LogTime
-	hold bool
+	header
 	self MemberID // 0 means the node id
 	conf *raftpb.ConfState
 	// history is nil below feature level 2.
@@ -71,7 +51,7 @@ type cutMeta struct {
 
 func (m cutMeta) append(dst []byte) ([]byte, error) {
 	flags := len(dst) + 1
-	dst = appendEntryHeader(dst, m.now, m.hold)
+	dst = m.appendFixed(dst)
 	if m.self.Revision() > 0 {
 		dst[flags] |= flagSelf
 		dst = binary.LittleEndian.AppendUint64(dst, uint64(m.self))
@@ -80,7 +60,7 @@ func (m cutMeta) append(dst []byte) ([]byte, error) {
 		dst[flags] |= flagHistory
 		dst = m.history.appendTo(dst)
 	}
-	dst, err := proto.MarshalOptions{Deterministic: true}.MarshalAppend(dst, m.conf)
+	dst, err := proto.MarshalOptions{Deterministic: true}.MarshalAppend(m.appendExtension(dst), m.conf)
 	if err != nil {
 		return nil, fmt.Errorf("encoding the members: %w", err)
 	}
@@ -107,7 +87,7 @@ func parseCutMeta(b []byte) (m cutMeta, err error) {
 		b[1] &^= flagHistory
 	}
 	var conf []byte
-	if m.now, m.hold, conf, err = parseEntry(b); err != nil {
+	if m.header, conf, err = parseEntry(b); err != nil {
 		return m, err
 	}
 	return m, proto.Unmarshal(conf, m.conf)

@@ -23,19 +23,22 @@ func entriesForTest(from uint64, n, size int) (out []*raftpb.Entry) {
 }
 
 func TestEntryHeader(t *testing.T) {
-	for _, hold := range []bool{false, true} {
-		b := append(appendEntryHeader(nil, 1234567890123, hold), "body"...)
-		now, held, body, err := parseEntry(b)
-		if err != nil || now != 1234567890123 || held != hold || string(body) != "body" {
-			t.Fatalf("%d %v %q %v", now, held, body, err)
+	extended := header{stamp: 9, offset: 1, stepped: true, undo: undo{2, 3}}
+	for _, h := range []header{{stamp: 1234567890123}, {stamp: 5, hold: true}, extended} {
+		got, body, err := parseEntry(append(h.appendTo(nil), "body"...))
+		if err != nil || got != h || string(body) != "body" {
+			t.Fatalf("%+v %q %v", got, body, err)
 		}
 	}
-	good := appendEntryHeader(nil, 1, false)
+	if got, want := extended.appendTo(nil), []byte{2, 0x80, 9, 0, 0, 0, 0, 0, 0, 0, 2, 4, 6}; !bytes.Equal(got, want) {
+		t.Fatalf("the header is % x, docs/format/replica.md says % x", got, want)
+	}
+	good := header{stamp: 1}.appendTo(nil)
 	if want := []byte{1, 0, 1, 0, 0, 0, 0, 0, 0, 0}; !bytes.Equal(good, want) {
 		t.Fatalf("the header is % x, docs/format/replica.md says % x", good, want)
 	}
 	for _, bad := range [][]byte{nil, good[:9], append([]byte{2}, good[1:]...), append([]byte{1, 2}, good[2:]...)} {
-		if _, _, _, err := parseEntry(bad); !errors.Is(err, errEntry) {
+		if _, _, err := parseEntry(bad); !errors.Is(err, errEntry) {
 			t.Fatalf("% x: %v", bad, err)
 		}
 	}
@@ -70,7 +73,7 @@ func FuzzCutMeta(f *testing.F) {
 			t.Fatal(err)
 		}
 		n, err := parseCutMeta(again)
-		if err != nil || n.now != m.now || n.hold != m.hold || !proto.Equal(n.conf, m.conf) {
+		if err != nil || n.header != m.header || !proto.Equal(n.conf, m.conf) {
 			t.Fatalf("% x became % x: %v", b, again, err)
 		}
 	})
@@ -162,15 +165,15 @@ func TestOpenLogHoldsTheLogAgainstItsCheckpoint(t *testing.T) {
 }
 
 func FuzzEntry(f *testing.F) {
-	f.Add(appendEntryHeader(nil, 77, false))
-	f.Add(append(appendEntryHeader(nil, 1<<40, true), "body"...))
+	f.Add(header{stamp: 77, offset: 7, undo: undo{1, 99}}.appendTo(nil))
+	f.Add(append(header{stamp: 1 << 40, hold: true}.appendTo(nil), "body"...))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		now, hold, body, err := parseEntry(b)
+		h, body, err := parseEntry(b)
 		if err != nil {
 			return
 		}
-		if again := append(appendEntryHeader(nil, now, hold), body...); !bytes.Equal(again, b) {
-			t.Fatalf("% x became % x", b, again)
+		if again, rest, err := parseEntry(append(h.appendTo(nil), body...)); err != nil || again != h || !bytes.Equal(rest, body) {
+			t.Fatalf("%+v became %+v: %v", h, again, err)
 		}
 	})
 }

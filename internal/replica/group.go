@@ -54,8 +54,7 @@ type Group struct {
 
 	// Values from the last applied entry.
 	appliedTerm record.Term
-	now         record.LogTime
-	hold        bool
+	last        header
 
 	// Writes in flight, and the latest write.
 	saved     hard // term and vote given to the store
@@ -112,7 +111,7 @@ func (g *Group) start() error {
 	}
 	log.applied = &g.applied
 	_, appliedTerm, _, _ := g.host.store.Applied(g.id)
-	g.log, g.conf, g.now, g.hold, g.appliedTerm = log, meta.conf, meta.now, meta.hold, appliedTerm
+	g.log, g.conf, g.last, g.appliedTerm = log, meta.conf, meta.header, appliedTerm
 	g.self, g.durable = cmp.Or(meta.self, MemberOf(g.host.node, 0)), log.log.LastIndex()
 	if g.host.alone {
 		g.conf = &raftpb.ConfState{Voters: []uint64{uint64(g.self)}}
@@ -121,6 +120,7 @@ func (g *Group) start() error {
 	if g.history, g.historyStored = meta.history, meta.history != nil; !g.historyStored {
 		g.history = history{{index: applied, term: appliedTerm}}
 	}
+	g.host.noteStored(g.last.logTime())
 	g.resetReplicated(0) // before the restored state lets the store compact
 	if applied > 0 {
 		err := g.sm.Restore(func(yield func(key, value []byte) error) error {
@@ -131,7 +131,7 @@ func (g *Group) start() error {
 		}
 	}
 	g.applied.Store(uint64(applied))
-	g.latestTime.Store(int64(g.now))
+	g.latestTime.Store(int64(g.last.logTime()))
 	g.cut.durable, g.cut.compacted = applied, log.log.FirstIndex()-1
 	g.saved = hard{record.Term(log.hard.GetTerm()), log.hard.GetVote()}
 	g.commit, g.startIndex, g.unsaved = record.Index(log.hard.GetCommit()), record.Index(log.hard.GetCommit()), false

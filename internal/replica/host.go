@@ -8,7 +8,6 @@ import (
 	"runtime"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/polylog-mq/polylog/internal/lib/clock"
 	"github.com/polylog-mq/polylog/internal/record"
@@ -66,6 +65,7 @@ type Host struct {
 	alone     bool        // see Options
 	histories func() bool // see AllowHistories
 	backup    Backup      // nil until SetBackup
+	time      hostTime
 
 	loops  []*loop
 	bytes  atomic.Int64 // total size of all groups' unanswered proposals
@@ -83,7 +83,6 @@ type Host struct {
 
 	// The counters that Host.Installed and Host.Fetched return.
 	installed, fetched atomic.Uint64
-	warned             atomic.Int64 // monotonic time of the latest warnStep message, +1
 	groupsMu           struct {
 		sync.RWMutex
 		byID map[record.ShardID]*Group
@@ -376,15 +375,6 @@ func (h *Host) send(to record.NodeID, m Message) {
 	if h.transport != nil && to != 0 {
 		h.transport.Send(to, m)
 	}
-}
-
-// warnStep logs a large jump of log time, once for all affected groups.
-func (h *Host) warnStep(step, mono time.Duration) {
-	last := h.warned.Load()
-	if last != 0 && mono-time.Duration(last-1) < time.Minute || !h.warned.CompareAndSwap(last, int64(mono)+1) {
-		return
-	}
-	h.logger.Warn("log time stepped forward; nothing expires for a while", "step", step, "hold", holdTime)
 }
 
 // workQueue is work that may block, done one piece at a time in order.

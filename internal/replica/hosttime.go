@@ -3,10 +3,170 @@ package replica
 import (
 	"cmp"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/record"
 )
+
+// Trust says how far a node's clock can be relied on. The numbers are in messages between nodes.
+type Trust uint8
+
+// The degrees of trust.
+const (
+	// TimeTrusted is the time of a single node, or one on which a majority has agreed.
+	TimeTrusted Trust = iota
+	// TimeGuessed is the best guess among clocks that disagree. Nothing expires.
+	TimeGuessed
+	// TimeUnknown means that the node has not compared clocks yet. A new leader waits for that.
+	TimeUnknown
+)
+
+// TimeSource is what a host asks about Options.Clock. The methods are called from every loop.
+type TimeSource interface {
+	// TimeTrust is called for every entry, and must be cheap.
+	TimeTrust() Trust
+	// MayRewind reports whether the feature level allows extended headers.
+	MayRewind() bool
+}
+
+// hostTime watches the node's clock for jumps.
+type hostTime struct {
+	source TimeSource // nil until SetTimeSource
+
+	mu sync.Mutex
+	// origin is wall time minus monotonic time at the latest look, and zero before the first. That
+	// one compares the clock with stored, the newest log time in the checkpoints.
+	origin time.Time
+	stored record.LogTime
+	// jump is the sum of the clock's recent forward jumps, and step the step that has caused the
+	// present hold, if it is known. Each is valid until its monotonic time.
+	jump, jumpUntil time.Duration
+	step, holdUntil time.Duration
+}
+
+// SetTimeSource must be called before the first step. A host without a source trusts its clock, and
+// never rewinds.
+func (h *Host) SetTimeSource(s TimeSource) { h.time.source = s }
+
+func (h *Host) trust() Trust {
+	if h.time.source == nil {
+		return TimeTrusted
+	}
+	return h.time.source.TimeTrust()
+}
+
+func (h *Host) mayRewind() bool { return h.time.source != nil && h.time.source.MayRewind() }
+
+// ReviewTime makes the leaders look at the clock, because no timer notices a jump or a sleeping
+// machine. It should be called every second and when the trust changes, from any goroutine.
+func (h *Host) ReviewTime() {
+	if h.trust() != TimeUnknown {
+		h.recentJump()
+	}
+	h.eachLeader((*Group).reviewTime)
+}
+
+// ResetTime begins to rewind the groups that this node leads and that GroupsAhead lists. It does
+// nothing unless the time is trusted and MayRewind is true. Any goroutine may call it.
+func (h *Host) ResetTime() { h.eachLeader((*Group).resetTime) }
+
+func (h *Host) eachLeader(visit func(*Group)) {
+	for _, l := range h.loops {
+		l.call(nil, func() {
+			for _, g := range l.groups {
+				if g.isReady {
+					visit(g)
+				}
+			}
+		})
+	}
+}
+
+func (h *Host) noteStored(at record.LogTime) {
+	h.time.mu.Lock()
+	defer h.time.mu.Unlock()
+	h.time.stored = max(h.time.stored, at)
+}
+
+// recentJump looks at the clock, and returns how far it has jumped forward within holdTime. The time
+// for which the node was stopped counts as a jump.
+func (h *Host) recentJump() time.Duration {
+	t := &h.time
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	wall, mono := h.clock.Now().Round(0), h.clock.Mono()
+	jump := wall.Sub(t.origin.Add(mono))
+	if t.origin.IsZero() {
+		jump = wall.Sub(time.UnixMilli(int64(t.stored)))
+	} else if jump > bigStep {
+		t.hold(mono)
+	}
+	if t.origin = wall.Add(-mono); mono >= t.jumpUntil {
+		t.jump = 0
+	}
+	if jump > slewRange {
+		t.jump, t.jumpUntil = max(t.jump, t.jump+jump), mono+holdTime // the sum may overflow
+	}
+	return t.jump
+}
+
+func (t *hostTime) hold(mono time.Duration) {
+	if mono >= t.holdUntil {
+		t.step = 0
+	}
+	t.holdUntil = mono + holdTime
+}
+
+// noteHold records that a group has begun a hold. step is 0 if an earlier leader has stepped.
+func (h *Host) noteHold(step time.Duration) {
+	t := &h.time
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.hold(h.clock.Mono()); step > t.step+bigStep { // once for all groups
+		t.step = step
+		h.logger.Warn("log time stepped forward; retention waits for a while", "step", step, "hold", holdTime)
+	}
+}
+
+func (h *Host) noteRelease() {
+	h.time.mu.Lock()
+	defer h.time.mu.Unlock()
+	h.time.holdUntil = 0
+}
+
+// Stepped returns for how much longer retention waits after a large step, or 0, and the size of that
+// step if this process has taken it. Any goroutine may call it.
+func (h *Host) Stepped() (step, left time.Duration) {
+	h.time.mu.Lock()
+	defer h.time.mu.Unlock()
+	if left = h.time.holdUntil - h.clock.Mono(); left <= 0 {
+		return 0, 0
+	}
+	return h.time.step, left
+}
+
+// TimeInDoubt reports whether deletions that go by the clock and not through a log must wait. The
+// caller reads the clock first, so that no jump goes unnoticed. Any goroutine may call it.
+func (h *Host) TimeInDoubt() bool {
+	if h.trust() != TimeTrusted {
+		return true
+	}
+	h.recentJump()
+	_, left := h.Stepped()
+	return left > 0 || len(h.GroupsAhead()) > 0
+}
+
+// NewestTime returns the newest log time in this node's groups. Any goroutine may call it.
+func (h *Host) NewestTime() time.Time {
+	h.groupsMu.RLock()
+	defer h.groupsMu.RUnlock()
+	var newest int64
+	for _, g := range h.groupsMu.byID {
+		newest = max(newest, g.latestTime.Load())
+	}
+	return time.UnixMilli(newest)
+}
 
 // GroupAhead says by how much a group's log time is ahead of the node's clock.
 type GroupAhead struct {

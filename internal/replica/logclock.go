@@ -10,8 +10,8 @@ const (
 	// Log time may run faster or slower by 1/slewShare of the elapsed time, to approach wall
 	// time.
 	slewShare = 10
-	// maxGapTime is how long log time may stay behind wall time before it jumps forward.
-	maxGapTime = time.Minute
+	// Log time steps forward when it is more than slewRange behind wall time.
+	slewRange = 5 * time.Second
 	// A forward jump of more than bigStep suspends expiry for holdTime.
 	bigStep  = time.Hour
 	holdTime = 10 * time.Minute
@@ -21,15 +21,13 @@ const (
 )
 
 // LogClock is the leader's source of log time (ADR 4). It advances with the monotonic clock,
-// slewed towards wall time by at most a tenth. It jumps (steps), forward only, at Start or when
-// wall time has been ahead for a minute. A jump of the wall clock thus neither expires
-// everything nor stops time. It reads no clock itself: callers pass wall and monotonic time.
+// slewed towards wall time by at most a tenth. It jumps (steps) forward at Start and when wall
+// time is more than slewRange ahead, and goes back only by Rewind (ADR 68).
+// It reads no clock itself: callers pass wall and monotonic time.
 // The zero value has not started.
 type LogClock struct {
 	at      int64         // log time at the moment c.mono, in ns since the Unix epoch
 	mono    time.Duration // monotonic time of the latest reading
-	gap     bool          // wall time is too far ahead for slewing
-	gapAt   time.Duration // monotonic time at which c.gap was set
 	held    bool          // expiry is suspended
 	heldTil time.Duration
 	ahead   bool // log time was too far ahead at the latest reading
@@ -60,31 +58,34 @@ func (c *LogClock) Now(wall time.Time, mono time.Duration) (now record.LogTime, 
 	slew := min(max(ahead, -most), most)
 	c.at += int64(elapsed) + slew
 	c.ahead = slew-ahead > int64(aheadTolerance)
-	switch ahead -= slew; {
-	case ahead <= 0:
-		c.gap = false
-	case !c.gap:
-		c.gap, c.gapAt = true, c.mono
-	case c.mono-c.gapAt >= maxGapTime:
+	if ahead -= slew; ahead > int64(slewRange) {
 		step = c.step(ahead)
 	}
 	return record.LogTime(c.at / int64(time.Millisecond)), step
 }
 
-// Holding reports whether expiry and retention must delete nothing at present.
+// Holding reports whether expiry is suspended because of a step.
 func (c *LogClock) Holding() bool {
 	if c.held && c.mono >= c.heldTil {
 		c.held = false
 	}
-	return c.held || c.ahead
+	return c.held
 }
 
 // Hold starts or restarts the period in which expiry is suspended.
 func (c *LogClock) Hold() { c.held, c.heldTil = true, c.mono+holdTime }
 
+// Release ends the period in which expiry is suspended.
+func (c *LogClock) Release() { c.held = false }
+
+// Rewind sets log time back by the given number of ms, which must bring it to wall time.
+func (c *LogClock) Rewind(by record.LogTime) {
+	c.at -= int64(by) * int64(time.Millisecond)
+	c.ahead = false
+}
+
 func (c *LogClock) step(ahead int64) time.Duration {
 	c.at += ahead
-	c.gap = false
 	d := time.Duration(ahead)
 	if d > bigStep {
 		c.Hold()

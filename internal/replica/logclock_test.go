@@ -60,23 +60,11 @@ func TestLogClockSlews(t *testing.T) {
 	}
 }
 
-func TestLogClockStepsWhenAGapHolds(t *testing.T) {
+func TestLogClockStepsAtOnce(t *testing.T) {
 	k, _ := newTicker(0)
 	k.wall = k.wall.Add(30 * time.Minute)
-	if now, steps := k.pass(59*time.Second, 59); steps != 0 || k.behind(now) < 29*time.Minute {
-		t.Fatalf("stepped by %v before a minute had passed", steps)
-	}
-	if now, steps := k.pass(2*time.Second, 2); steps < 29*time.Minute || k.behind(now) != 0 || k.c.Holding() {
-		t.Fatalf("after a minute: step %v, %v behind, holding %v", steps, k.behind(now), k.c.Holding())
-	}
-	// A clock that has not been read for a while notices a gap to wall time only at its next
-	// reading, and starts to wait from that reading.
-	k.wall = k.wall.Add(30 * time.Minute)
-	if _, steps := k.pass(time.Hour, 1); steps != 0 {
-		t.Fatalf("stepped by %v at the first reading", steps)
-	}
-	if _, steps := k.pass(time.Minute, 1); steps < 20*time.Minute {
-		t.Fatalf("stepped by %v at the second", steps)
+	if now, step := k.pass(0, 1); step != 30*time.Minute || k.behind(now) != 0 || k.c.Holding() {
+		t.Fatalf("step %v, %v behind, holding %v", step, k.behind(now), k.c.Holding())
 	}
 }
 

@@ -9,7 +9,7 @@ import (
 // Point identifies the entries that a group has applied. A reader outside the group keeps one, to
 // learn later whether the group still has those entries (ADR 58). Any member can answer that.
 type Point struct {
-	// Index and Term are those of the last entry, and Time is the log time after it.
+	// Index and Term are those of the last entry, and Time is its stamp: log time without rewinds.
 	Index record.Index
 	Term  record.Term
 	Time  record.LogTime
@@ -32,12 +32,12 @@ const (
 )
 
 // Point returns the point after the last applied entry. Only the group's loop may call it.
-func (g *Group) Point() Point { return g.history.point(g.Applied(), g.now) }
+func (g *Group) Point() Point { return g.history.point(g.Applied(), g.last.stamp) }
 
 // Continues compares the log with an earlier Point of any member. Only the group's loop may call it,
 // and only after a ReadIndex, because a member that lags looks like one that has lost entries.
 func (g *Group) Continues(p Point) Continuity {
-	if g.Applied() < p.Index || g.now < p.Time {
+	if g.Applied() < p.Index || g.last.stamp < p.Time {
 		return Forked
 	}
 	return g.history.continues(p)

@@ -24,7 +24,7 @@ import (
 type leading struct {
 	isLeader bool // Raft says that this member leads
 	isReady  bool // it has also applied all entries of earlier terms
-	clock    LogClock
+	time     leaderTime
 
 	queue    []Proposal // the valid proposals are queue[head:]
 	head     int
@@ -201,7 +201,7 @@ func (g *Group) propose() {
 func (g *Group) mayPropose() bool {
 	t, flying := &g.host.tune, len(g.inFlight)
 	switch {
-	case g.members.asked != nil || g.handing != nil || g.pause.timer != nil:
+	case g.members.asked != nil || g.handing != nil || g.pause.timer != nil || !g.time.started:
 		return false
 	case flying == 0:
 		return true
@@ -241,7 +241,8 @@ func (g *Group) gather() *batch {
 // It returns false if Raft dropped the entry.
 func (g *Group) proposeBatch(b *batch) bool {
 	now, mono := g.logTime()
-	body := appendEntryHeader(g.newBody(b), now, g.holdsExpiry())
+	h := g.nextHeader(now)
+	body := h.appendTo(g.newBody(b))
 	if b.bulk && g.splicer != nil {
 		body, b.splices = g.splicer.Splice(body, b.splices, now, b.proposals)
 	} else {
@@ -267,7 +268,8 @@ func (g *Group) proposeBatch(b *batch) bool {
 	b.size = store.Spliced(body, b.splices)
 	g.inFlight = append(g.inFlight, b)
 	g.flying += b.size
-	g.tickDue = false
+	// A restart continues a hold only if the last entry has it, so a tick follows a lifted one.
+	g.tickDue = g.time.hold == LiftableHold && !h.hold && len(b.proposals) > 0
 	if len(b.proposals) == 0 {
 		g.ticked, g.tickedAt = now, mono
 	}
@@ -279,7 +281,7 @@ func (g *Group) proposeBatch(b *batch) bool {
 // Bulk proposals is not copied; it gets a pooled buffer that is recycled after apply.
 func (g *Group) newBody(b *batch) []byte {
 	if b.bulk = g.node == nil && bulk(b.proposals); b.bulk {
-		size := b.bytes + entryHeaderSize
+		size := b.bytes + maxHeaderSize
 		if g.splicer != nil {
 			for _, p := range b.proposals {
 				size -= p.(Bulk).Bulk()
@@ -354,16 +356,6 @@ func (s *bodies) put(b []byte) {
 		s.free[least], s.free[last] = s.free[last], nil
 		s.free = s.free[:last]
 	}
-}
-
-// logTime reads the leader's clocks.
-func (g *Group) logTime() (now record.LogTime, mono time.Duration) {
-	mono = g.host.clock.Mono()
-	now, step := g.clock.Now(g.host.clock.Now(), mono)
-	if step > bigStep {
-		g.host.warnStep(step, mono)
-	}
-	return now, mono
 }
 
 // landed removes and returns the batch of the oldest entry in flight, which has been committed.
@@ -479,7 +471,7 @@ func (g *Group) endLeadership(err error) {
 // armDeadline schedules a tick for the state machine's next deadline. None is needed
 // while an entry is in flight, because applying it checks deadlines.
 func (g *Group) armDeadline() {
-	if !g.isReady || g.tickDue || len(g.inFlight) > 0 || g.held != nil {
+	if !g.isReady || !g.time.started || g.tickDue || len(g.inFlight) > 0 || g.held != nil {
 		return
 	}
 	deadline, ok := g.sm.NextDeadline()
@@ -493,7 +485,7 @@ func (g *Group) armDeadline() {
 		// space out further ticks.
 		wait = max(wait, g.tickedAt+minTickSpacing-mono)
 	}
-	if wait <= 0 {
+	if wait <= 0 || g.tickDue {
 		g.tickDue = true
 		g.loop.touchLater(g)
 		return

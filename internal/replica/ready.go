@@ -72,13 +72,8 @@ func (g *Group) observe(rd *raft.Ready) {
 // takeOver makes a new leader ready, once it has applied all entries of earlier terms.
 func (g *Group) takeOver() {
 	g.isReady = true
-	mono := g.host.clock.Mono()
-	if step := g.clock.Start(g.now, g.host.clock.Now(), mono); step > bigStep {
-		g.host.warnStep(step, mono)
-	}
-	if g.hold {
-		g.clock.Hold()
-	}
+	g.time = leaderTime{since: g.host.clock.Mono(), hold: FullHold}
+	g.startTime()
 	g.ticked, g.tickedAt = 0, 0
 	g.publish()
 	g.sm.LeaderChanged(true, g.lead, g.term)
@@ -190,18 +185,20 @@ func (g *Group) apply(e *raftpb.Entry) error {
 // applyProposals applies an entry that a leader's state machine encoded. In a term that this
 // member leads, such entries are exactly the entries in flight, in order.
 func (g *Group) applyProposals(i record.Index, t record.Term, data []byte) error {
-	now, hold, body, err := parseEntry(data)
+	h, body, err := parseEntry(data)
 	if err != nil {
 		return err
 	}
-	g.now, g.hold = max(now, g.now), hold
-	g.latestTime.Store(int64(g.now))
-	g.history.note(mark{i, t, now})
+	g.history.note(mark{i, t, h.stamp})
+	rewound := g.applyHeader(h)
 	var b *batch
 	if g.isReady && t == g.term {
 		b = g.landed()
 	}
-	entry := Entry{Index: i, Term: t, Now: g.now, Hold: hold, Data: body, Base: entryHeaderSize}
+	entry := Entry{
+		Index: i, Term: t, Now: g.last.logTime(), Offset: h.offset, Rewound: rewound,
+		Hold: h.hold || h.stepped, ShortTTLs: h.stepped && !h.hold, Data: body, Base: len(data) - len(body),
+	}
 	began := g.host.clock.Mono()
 	if b == nil || b.answered {
 		g.sm.Apply(entry, nil)
@@ -236,7 +233,7 @@ func (g *Group) applyMembers(e *raftpb.Entry) error {
 		change = c
 	}
 	g.conf = g.applyChange(change)
-	g.resetReplicated(g.now)
+	g.resetReplicated(g.last.stamp)
 	g.checkSuccessor()
 	g.publish()
 	g.membersChanged()

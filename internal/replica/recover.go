@@ -63,7 +63,7 @@ func (g *Group) withCopy(failed func(error), fn func(Copy)) {
 			if term, err := g.log.Term(uint64(last)); err != nil {
 				failed(err)
 			} else {
-				fn(Copy{record.Term(term), last, g.now})
+				fn(Copy{record.Term(term), last, g.last.logTime()})
 			}
 		}
 	})
@@ -95,7 +95,7 @@ func (g *Group) Recover(term record.Term, body []byte, done func(error)) {
 			done(ErrRefused)
 		default:
 			g.force(c, []store.Entry{
-				{Index: c.Index + 1, Term: term, Kind: uint8(raftpb.EntryNormal), Data: append(appendEntryHeader(nil, g.now, g.hold), body...)},
+				{Index: c.Index + 1, Term: term, Kind: uint8(raftpb.EntryNormal), Data: append(g.last.appendTo(nil), body...)},
 				{Index: c.Index + 2, Term: term, Kind: uint8(raftpb.EntryConfChangeV2), Data: change},
 			}, done)
 		}
@@ -166,10 +166,10 @@ func (g *Group) applyChange(change raftpb.ConfChangeI) *raftpb.ConfState {
 type Refiller struct{ Group *Group }
 
 // Begin is Restorer.Begin. The member must be empty.
-func (r Refiller) Begin(base *store.Import, i record.Index, t record.Term, now record.LogTime) error {
+func (r Refiller) Begin(base *store.Import, i record.Index, t record.Term, at BaseTime) error {
 	g, done := r.Group, make(chan error, 1)
 	answer := func(err error) { done <- err }
-	conf, err := cutMeta{now: now, self: g.Self(), conf: &raftpb.ConfState{}}.append(nil)
+	conf, err := cutMeta{header: at.header, self: g.Self(), conf: &raftpb.ConfState{}}.append(nil)
 	if err != nil {
 		return err
 	}

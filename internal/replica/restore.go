@@ -20,9 +20,9 @@ type Restorer struct {
 }
 
 // Begin commits the imported base, whose last entry has the given index, term and log time.
-func (r Restorer) Begin(base *store.Import, i record.Index, t record.Term, now record.LogTime) error {
+func (r Restorer) Begin(base *store.Import, i record.Index, t record.Term, at BaseTime) error {
 	meta, _ := r.Store.Meta()
-	conf, err := cutMeta{now: now, conf: &raftpb.ConfState{Voters: []uint64{uint64(MemberOf(meta.Node, 0))}}}.append(nil)
+	conf, err := cutMeta{header: at.header, conf: &raftpb.ConfState{Voters: []uint64{uint64(MemberOf(meta.Node, 0))}}}.append(nil)
 	if err != nil {
 		return err
 	}

@@ -79,15 +79,21 @@ type Entry struct {
 	Term  record.Term
 	// Now is the log time of everything in the entry.
 	Now record.LogTime
-	// Hold is set if log time has recently jumped by more than an hour, or if the cluster is
-	// paused after a restore: expiry and retention must delete nothing in this entry.
-	Hold bool
+	// Rewound is by how many ms this entry sets log time back, usually 0. The state must adjust its
+	// stored times before it applies the commands. Offset is the sum of all rewinds so far.
+	Rewound, Offset record.LogTime
+	// Hold is set if log time may be wrong, or if the cluster is paused after a restore: expiry and
+	// retention must delete nothing in this entry. ShortTTLs exempts TTLs up to ShortTTL.
+	Hold, ShortTTLs bool
 	// Data is the body that Encode returned.
 	Data []byte
 	// Base is the position of Data within the stored entry; add it to a position in Data to get
 	// a run's position.
 	Base int
 }
+
+// Stamp returns a time that, unlike Now, never decreases. It suits durations, but is not a date.
+func (e *Entry) Stamp() record.LogTime { return e.Now + e.Offset }
 
 // Range is the records [From, Next) of a partition.
 type Range struct {

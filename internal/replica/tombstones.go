@@ -17,7 +17,7 @@ import (
 
 // replicated tracks the part of the log that all members have.
 type replicated struct {
-	// r.until is a log time such that every member has all entries before it.
+	// r.until is a stamp (see header) such that every member has all entries before it.
 	until record.LogTime
 	// Once every member has the entry at r.index, the leader sets r.until to r.time.
 	index record.Index
@@ -37,7 +37,7 @@ func (g *Group) resetReplicated(limit record.LogTime) {
 // keepTombstones tells the store which tombstones to keep. While a base is being copied it keeps
 // all of them, because the base may already hold the records that they delete.
 func (g *Group) keepTombstones() {
-	from := g.replicated.until
+	from := max(g.replicated.until-g.last.offset, 0) // the store compares it with log time
 	if g.openBases > 0 {
 		from = 0
 	}
@@ -61,6 +61,6 @@ func (g *Group) checkReplicated() {
 	})
 	if all {
 		g.raiseReplicated(r.time)
-		r.index, r.time = g.Applied(), g.now
+		r.index, r.time = g.Applied(), g.last.stamp
 	}
 }

@@ -16,7 +16,7 @@ func TestTombstonesAreKeptForAMemberThatIsBehind(t *testing.T) {
 	write := func() record.LogTime {
 		ticket++
 		c.must(l.propose(ticket, 1, 10))
-		at := l.group().now
+		at := l.group().last.stamp
 		c.run(5 * time.Second)
 		return at
 	}

@@ -45,7 +45,7 @@ func (s *Server) enter(ctx context.Context, st *store.Store) (*entry, error) {
 	}
 	s.members = membership.New(membership.Options{
 		Backup: func() membership.Backup { return s.backup },
-		Folder: f, Data: st, Info: s.describe, Version: s.opts.Version, Logger: s.log, Secret: secret, Fatal: s.fail,
+		Folder: f, Data: st, Clock: s.clock, Info: s.describe, Version: s.opts.Version, Logger: s.log, Secret: secret, Fatal: s.fail,
 		Addresses: s.peerAddresses(), Calls: &s.calls, UpgradeAfter: c.UpgradeAfter,
 		RepairAfter: c.RepairAfter, Manual: c.Balance == "off",
 		SecretsKey: s.sharedVaultKey, Store: st,

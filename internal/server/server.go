@@ -66,6 +66,7 @@ type Options struct {
 // Server is a running node, and implements ops.Node. All methods may be called from any goroutine.
 type Server struct {
 	opts    Options
+	clock   *membership.Clock // also in opts.Clock
 	log     *slog.Logger
 	started time.Time
 	state   atomic.Int32
@@ -179,7 +180,9 @@ func prepare(opts Options) *Server {
 	if opts.Logger == nil {
 		opts.Logger = slog.New(slog.DiscardHandler)
 	}
-	s := &Server{opts: opts, log: opts.Logger, started: time.Now(), failure: make(chan error, 1), halt: func() {}, haltLinks: func(context.Context) {}, begun: make(chan struct{})}
+	clusterTime := membership.NewClock(opts.Clock)
+	opts.Clock = clusterTime
+	s := &Server{opts: opts, clock: clusterTime, log: opts.Logger, started: time.Now(), failure: make(chan error, 1), halt: func() {}, haltLinks: func(context.Context) {}, begun: make(chan struct{})}
 	s.memory = newWatermark(os.ReadFile, s.giveBack, s.cached, s.log)
 	return s
 }

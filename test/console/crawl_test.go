@@ -39,6 +39,7 @@ var notCrawled = map[string]string{
 	"POST /keep-node":        "package opstest: it needs a cluster",
 	"POST /move-shard":       "package opstest: it needs a cluster",
 	"POST /retire-node":      "package opstest: it needs a cluster",
+	"POST /reset-clock":      "package opstest: its button needs a wrong clock",
 	"POST /finish-upgrade":   "package opstest: it needs a cluster",
 	"POST /verify-tier":      "package opstest: it needs a bucket",
 	"POST /take-over":        "package opstest: it needs a bucket",

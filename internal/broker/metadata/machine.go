@@ -172,6 +172,9 @@ func (m *machine) Apply(e replica.Entry, batch []replica.Proposal) {
 func (m *machine) apply(e *replica.Entry, batch []replica.Proposal) error {
 	m.locals.Begin(batch)
 	m.now, m.index = e.Now, e.Index
+	if e.Rewound > 0 {
+		m.members.RewindTime(e.Now)
+	}
 	cmds, err := shard.OpenBody(e.Data)
 	if err != nil {
 		return err

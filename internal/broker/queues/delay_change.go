@@ -18,11 +18,12 @@ func (q *shardQueues) shiftDelayed(set *lease.Set, to *lease.Settings) {
 	if from == 0 || from == to.Delay {
 		return
 	}
-	delayed := q.schedule.Take(q.now+record.LogTime(from), func(e schedule.Entry) bool {
+	now := q.now + q.timeOffset
+	delayed := q.schedule.Take(now+record.LogTime(from), func(e schedule.Entry) bool {
 		return e.Partition == set.ID() && set.Attempts(e.Offset) == 0
 	})
 	for _, e := range delayed {
-		if e.At += record.LogTime(to.Delay - from); e.At > q.now {
+		if e.At += record.LogTime(to.Delay - from); e.At > now {
 			q.schedule.Add(e)
 		} else {
 			q.releaseScheduled(e)

@@ -80,6 +80,9 @@ type Log interface {
 	FinishWith(fn func())
 	// CatchUp calls done once all earlier proposals have been applied or have failed.
 	CatchUp(done func())
+	// HeldTTL and TimeOffset describe log time; see shard.Shard.
+	HeldTTL(e *replica.Entry) int64
+	TimeOffset() record.LogTime
 	// Proposer returns the proposer for another shard.
 	Proposer(id record.ShardID) shard.Proposer
 }

@@ -73,7 +73,8 @@ type dispatcher struct {
 
 	deadline.Place // position in the shard's expiries
 
-	dueAt record.LogTime // when its first record expires; valid while in expiries
+	dueAt    record.LogTime // when its first record expires; valid while in expiries
+	existing existing
 
 	buffered      bool // its read buffers are kept
 	touched       bool
@@ -123,8 +124,8 @@ func (g *request) fail(err error) {
 
 // headExpiry is the expiry deadline of the record at an offset.
 type headExpiry struct {
-	offset   record.Offset
-	deadline record.LogTime
+	offset        record.Offset
+	deadline, ttl record.LogTime
 }
 
 // never is later than any log time.
@@ -392,6 +393,7 @@ func (d *dispatcher) resizeWindow() {
 
 // deadline returns when a record expires.
 func (d *dispatcher) deadline(f *bufferedRecord) record.LogTime {
+	d.redate(f)
 	ttl, err := d.q.state.TTL(d.Set(), f.record.Offset)
 	if err != nil {
 		d.readFailed(f.record.Offset, err)
@@ -412,6 +414,7 @@ func (d *dispatcher) expired(w lease.Want, f *bufferedRecord, deadline record.Lo
 		d.Drop(w, d.found(f))
 		return
 	}
+	d.q.expiring = true
 	d.MarkDead(w, d.found(f), lease.Expired, deadline)
 }
 
@@ -458,7 +461,7 @@ func (d *dispatcher) expirePriority(n uint8, now record.LogTime) record.LogTime 
 		}
 		// Records reach the maximum age in offset order, so a later record cannot expire by age
 		// before the cached one.
-		if (w.From == head.offset || !d.Set().Expires() && head.offset >= 0 && w.From > head.offset) && (head.deadline > now || d.q.holdExpiry) {
+		if (w.From == head.offset || !d.Set().Expires() && head.offset >= 0 && w.From > head.offset) && (head.deadline > now || d.q.holds(head.ttl)) {
 			return head.deadline
 		}
 		f, ok := d.find(w)
@@ -468,8 +471,9 @@ func (d *dispatcher) expirePriority(n uint8, now record.LogTime) record.LogTime 
 		if f == nil {
 			continue
 		}
-		*head = headExpiry{f.record.Offset, d.deadline(f)}
-		if head.deadline <= now && !d.q.holdExpiry {
+		at := d.deadline(f)
+		*head = headExpiry{f.record.Offset, at, at - f.time}
+		if head.deadline <= now && !d.q.holds(head.ttl) {
 			d.expired(w, f, head.deadline)
 		}
 	}

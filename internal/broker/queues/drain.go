@@ -72,7 +72,7 @@ func (d *dispatcher) markForDrain(s *lease.Drain) (n int) {
 			d.drainScanned(n)
 			return n
 		}
-		if at := d.deadline(f); at <= d.q.logTime() && !d.q.holdExpiry {
+		if at := d.deadline(f); at <= d.q.logTime() && !d.q.holds(at-f.time) {
 			d.expired(w, f, at)
 			continue
 		}

@@ -97,6 +97,7 @@ func (q *shardQueues) DescribeRecords(id record.PartitionID, batches []topic.Spa
 	for _, i := range waiting {
 		for o := batches[i].First; o <= batches[i].Last; o++ {
 			if at, ok := times[o]; ok {
+				at -= q.shard.TimeOffset()
 				origins[i].Due = min(cmp.Or(origins[i].Due, at), at)
 			}
 		}

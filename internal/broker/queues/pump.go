@@ -36,7 +36,7 @@ func (d *dispatcher) pump() (more bool) {
 		if f == nil {
 			continue
 		}
-		if at := d.deadline(f); at <= d.q.logTime() && !d.q.holdExpiry && (w.Returned() || !d.justAppended(f, at)) {
+		if at := d.deadline(f); at <= d.q.logTime() && !d.q.holds(at-f.time) && (w.Returned() || !d.justAppended(f, at)) {
 			d.expired(w, f, at)
 			continue
 		}

@@ -39,7 +39,7 @@ func (q *Queue) Scheduled(from int64, limit int, done func([]Scheduled, error)) 
 		}
 		var list []Scheduled
 		err := s.schedule.List(q.part.ID(), func(e schedule.Entry) bool {
-			if int64(e.At) >= from && len(list) < limit {
+			if e.At -= s.shard.TimeOffset(); int64(e.At) >= from && len(list) < limit {
 				list = append(list, Scheduled{int64(e.At), e.Offset, e.Priority})
 			}
 			return len(list) < limit
@@ -95,6 +95,7 @@ func (q *shardQueues) applyScheduleChange(e *replica.Entry, payload []byte, loca
 	if err != nil {
 		return err
 	}
+	l.entry.At += e.Offset
 	set := q.state.Lookup(l.entry.Partition)
 	switch {
 	case set != nil && q.queues[l.entry.Partition].mirrored():

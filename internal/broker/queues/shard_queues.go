@@ -30,7 +30,7 @@ type shardQueues struct {
 	queues map[record.PartitionID]*Queue
 	state  *lease.State
 	fx     lease.Effects
-	// schedule holds the delayed records.
+	// schedule holds the delayed records, by Entry.Stamp: it cannot go back in time.
 	schedule *schedule.State
 	fired    []schedule.Entry
 
@@ -77,10 +77,14 @@ type shardQueues struct {
 
 	// q.now is the log time of the last entry, and q.nowAt the monotonic time at which that
 	// entry was applied.
-	now        record.LogTime
-	nowAt      time.Duration
-	holdExpiry bool
-	due        expiries
+	now   record.LogTime
+	nowAt time.Duration
+	// timeOffset is Entry.Offset of that entry. TTLs of heldTTL ms or more do not expire for now.
+	timeOffset record.LogTime
+	heldTTL    int64
+	// expiring is set while a report may have expired records that are not applied yet.
+	expiring bool
+	due      expiries
 	// buffered are the dispatchers that have kept their read buffers, the oldest
 	// first.
 	buffered []*dispatcher
@@ -124,7 +128,7 @@ func (q *shardQueues) applyLease(e *replica.Entry, payload []byte, local *shard.
 	case *lease.Open:
 		q.open(c)
 	case *lease.Report:
-		q.state.Apply(e.Now, e.Hold, c, &q.fx)
+		q.state.Apply(e.Now, e.Hold && !e.ShortTTLs, c, &q.fx)
 		q.noteSettledAhead(c)
 		q.notifyDispatchers(e)
 		q.reportApplied(e)
@@ -375,14 +379,14 @@ func (q *shardQueues) touch(d *dispatcher) {
 
 // Tick implements shard.Component.
 func (q *shardQueues) Tick(e *replica.Entry) {
-	q.now, q.nowAt, q.holdExpiry = e.Now, q.clock.Mono(), e.Hold
+	q.followTime(e)
 	if at, ok := q.state.NextDeadline(); ok && at <= e.Now {
 		q.state.Tick(e.Now, &q.fx)
 		q.notifyDispatchers(e)
 		q.updateSets(e)
 	}
 	q.releaseDue(e) // last, so that it sees records scheduled by this tick
-	if q.shard.Leads() && !e.Hold {
+	if q.shard.Leads() && q.heldTTL > 0 {
 		for _, d := range q.due.popDue(e.Now) {
 			q.touch(d)
 		}
@@ -422,8 +426,8 @@ func (q *shardQueues) NextDeadline() (record.LogTime, bool) {
 	if then, has := q.state.NextDeadline(); has && (!ok || then < at) {
 		at, ok = then, true
 	}
-	if then, has := q.schedule.NextDeadline(); has && (!ok || then < at) {
-		return then, true
+	if then, has := q.schedule.NextDeadline(); has && (!ok || then-q.shard.TimeOffset() < at) {
+		return then - q.shard.TimeOffset(), true
 	}
 	return at, ok
 }
@@ -513,16 +517,19 @@ func (q *shardQueues) scheduleRecord(e *replica.Entry, id record.PartitionID, o 
 	if fault.On(fault.FireEarly) {
 		delay /= 2
 	}
-	at := e.Now + record.LogTime(min(delay, lease.MaxTime))
+	at := e.Stamp() + record.LogTime(min(delay, lease.MaxTime))
+	if fault.On(fault.RewindDropsDelayed) {
+		at -= e.Offset
+	}
 	q.schedule.Add(schedule.Entry{At: at, Partition: id, Offset: o, Priority: priority})
 }
 
 // releaseDue releases the scheduled records that are due.
 func (q *shardQueues) releaseDue(e *replica.Entry) {
-	if at, ok := q.schedule.NextDeadline(); !ok || at > e.Now {
+	if at, ok := q.schedule.NextDeadline(); !ok || at > e.Stamp() {
 		return
 	}
-	q.fired = q.schedule.Tick(e.Now, q.fired[:0])
+	q.fired = q.schedule.Tick(e.Stamp(), q.fired[:0])
 	for _, x := range q.fired {
 		q.releaseScheduled(x)
 	}

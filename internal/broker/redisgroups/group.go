@@ -44,7 +44,7 @@ func (g *Group) recordPoll(consumer string, found bool) bool {
 	}
 	p := g.polls[consumer]
 	p.at = record.LogTime(g.component.x.node.Clock.Now().UnixMilli())
-	log := found || p.at-p.logged >= pollLogInterval
+	log := found || p.at-p.logged >= pollLogInterval || p.at < p.logged // the clock has gone back
 	if log {
 		p.logged = p.at
 	}

@@ -157,7 +157,7 @@ func (c *component) Forget(id record.PartitionID) {
 
 // Tick implements shard.Component. A later tick retries a deletion that fails.
 func (c *component) Tick(e *replica.Entry) {
-	if e.Hold {
+	if e.Hold && (!e.ShortTTLs || c.Due(e.Now) == shard.RetentionDue) {
 		c.holdUntil = e.Now + holdDelay
 		return
 	}
@@ -170,6 +170,21 @@ func (c *component) Tick(e *replica.Entry) {
 
 // holdDelay is how long, in ms, expiry is postponed by an entry with Hold set.
 const holdDelay = 1000
+
+// RewindTime implements shard.Component.
+func (c *component) RewindTime(e *replica.Entry) {
+	c.holdUntil = 0
+	c.state.RewindTime(e.Now)
+	for _, h := range c.handles() {
+		h.waiters.wakeAll() // consumers that wait to reclaim have computed their wait by the old time
+	}
+}
+
+// Due implements shard.Component.
+func (c *component) Due(now record.LogTime) shard.Due {
+	at, ok := c.state.NextDeadline()
+	return shard.DueByDate(now, at, ok)
+}
 
 // NextDeadline implements shard.Component.
 func (c *component) NextDeadline() (record.LogTime, bool) {

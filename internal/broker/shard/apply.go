@@ -197,7 +197,7 @@ func (a *appender) appendIfAllowed(h *record.Header, n int, local *appendProposa
 		Offsets: h.LastOffsetDelta + 1, Size: int32(n), MaxTimestamp: h.MaxTimestamp, ID: id, Fenced: a.conds.Fenced,
 	})
 	if a.conds.DedupKey != (dedup.Key{}) {
-		a.s.dedupKeys.Add(a.e.Now, p.id, a.conds.DedupKey, v.Base)
+		a.s.dedupKeys.Add(a.e.Stamp(), p.id, a.conds.DedupKey, v.Base)
 	}
 	a.extendRun(h, n, v)
 	if p.listener != nil {

@@ -136,13 +136,13 @@ func (a *appender) isDuplicateKey(local *appendProposal) bool {
 	if a.conds.DedupKey == (dedup.Key{}) {
 		return false
 	}
-	first, ok := a.s.dedupKeys.Find(a.e.Now, a.part.id, a.conds.DedupKey)
+	first, ok := a.s.dedupKeys.Find(a.e.Stamp(), a.part.id, a.conds.DedupKey)
 	if !ok || fault.On(fault.SkipDedupKey) {
 		return false
 	}
 	a.flush()
 	if local != nil {
-		local.succeed(Answer{Base: first.Base, Time: first.Time, Repeat: true}, record.NoTimestamp, a.part.state)
+		local.succeed(Answer{Base: first.Base, Time: first.Time - a.e.Offset, Repeat: true}, record.NoTimestamp, a.part.state)
 	}
 	return true
 }

@@ -21,8 +21,8 @@ type Shard struct {
 
 	topics      *topic.Partitions
 	producers   *dedup.Table
-	dedupKeys   *dedup.Keys
-	countedKeys int64 // this shard's share of Node.dedupKeys
+	dedupKeys   *dedup.Keys // by Entry.Stamp
+	countedKeys int64       // this shard's share of Node.dedupKeys
 	tiers       *tier.Index
 	// tiersChanged lists the partitions whose objects the current entry may have changed.
 	tiersChanged []record.PartitionID
@@ -105,6 +105,9 @@ func (s *Shard) Apply(e replica.Entry, batch []replica.Proposal) {
 
 func (s *Shard) apply(e *replica.Entry, batch []replica.Proposal) error {
 	s.locals.Begin(batch)
+	if e.Rewound > 0 {
+		s.rewindTime(e)
+	}
 	cmds, err := OpenBody(e.Data)
 	if err != nil {
 		return err
@@ -168,7 +171,7 @@ func (s *Shard) applyTopic(e *replica.Entry, payload []byte) error {
 	result := TopicResult{Revision: s.topics.Revision()}
 	if c, ok := cmd.(*topic.DeleteRecords); ok {
 		if c.Before < 0 { // so that purged messages can be published again
-			s.dedupKeys.Forget(e.Now, c.Partition)
+			s.dedupKeys.Forget(e.Stamp(), c.Partition)
 		}
 		if err == nil {
 			result.LogStart = s.topics.Lookup(c.Partition).LogStart()
@@ -196,8 +199,8 @@ func (s *Shard) tick(e *replica.Entry) {
 	if at, ok := s.producers.NextDeadline(); ok && at <= e.Now {
 		s.producers.Tick(e.Now, e.Hold)
 	}
-	if at, ok := s.dedupKeys.NextDeadline(); ok && at <= e.Now {
-		s.dedupKeys.Tick(e.Now, e.Hold)
+	if at, ok := s.dedupKeys.NextDeadline(); ok && at <= e.Stamp() {
+		s.dedupKeys.Tick(e.Stamp(), e.Hold)
 	}
 	s.countDedupKeys()
 	for _, c := range s.components {
@@ -335,7 +338,9 @@ func (s *Shard) NextDeadline() (record.LogTime, bool) {
 		}
 	}
 	earlier(s.producers.NextDeadline())
-	earlier(s.dedupKeys.NextDeadline())
+	if at, has := s.dedupKeys.NextDeadline(); has {
+		earlier(at-s.TimeOffset(), true)
+	}
 	for _, c := range s.components {
 		earlier(c.NextDeadline())
 	}

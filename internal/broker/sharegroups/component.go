@@ -94,6 +94,16 @@ func (c *component) Tick(e *replica.Entry) {
 	}
 }
 
+// RewindTime implements shard.Component.
+func (c *component) RewindTime(e *replica.Entry) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.state.RewindTime(e.Now, e.Rewound)
+}
+
+// Due implements shard.Component.
+func (c *component) Due(record.LogTime) shard.Due { return shard.NothingDue }
+
 // NextDeadline implements shard.Component.
 func (c *component) NextDeadline() (record.LogTime, bool) { return c.state.NextDeadline() }
 

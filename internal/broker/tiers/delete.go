@@ -104,7 +104,7 @@ func (w *worker) deleteReleased(guard Guard, url string, done func(error)) {
 		objects = slices.DeleteFunc(w.shard.TierIndex().Released(), func(o tier.Released) bool { return o.At > latest })
 	}
 	b, err := t.open(url)
-	if len(objects) == 0 || err != nil {
+	if len(objects) == 0 || err != nil || t.node.Host.TimeInDoubt() {
 		done(err)
 		return
 	}

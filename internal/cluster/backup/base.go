@@ -24,7 +24,7 @@ type baseCopy struct {
 
 func (b *Backup) baseDue(s *stream) bool {
 	base := &s.at.Base
-	old := b.o.Clock.Now().Sub(time.UnixMilli(base.Created)) > rebaseAge
+	old := b.o.Clock.Now().Sub(time.UnixMilli(base.Created)).Abs() > rebaseAge // a wrong clock may have dated it in the future
 	least := rebaseBytes * uint64(b.o.ObjectBytes) / objectBytes
 	return base.ID == 0 || s.at.LogBytes > max(base.Bytes, least) || old && s.group.Applied() > base.Index
 }

@@ -234,13 +234,13 @@ type loader struct {
 
 // groupWriter is replica.Restorer or replica.Refiller.
 type groupWriter interface {
-	Begin(base *store.Import, i record.Index, t record.Term, now record.LogTime) error
+	Begin(base *store.Import, i record.Index, t record.Term, at replica.BaseTime) error
 	Append([]store.Entry) error
 }
 
 // load writes a position's base, if asked, and then its log objects.
 func (l *loader) load(ctx context.Context, p *state.Position, withBase bool, log []part, group groupWriter) (err error) {
-	base := &importer{}
+	base := &importer{time: replica.NewBaseTime(p.Base.Time)}
 	load := func(o *part, object []byte, err error) error {
 		if err != nil {
 			return err
@@ -259,7 +259,7 @@ func (l *loader) load(ctx context.Context, p *state.Position, withBase bool, log
 		base.to = l.into.NewImport(p.Group)
 		defer base.to.Abort()
 		if err = l.from.download(ctx, l.from.baseParts(p), l.downloads, load); err == nil {
-			err = group.Begin(base.to, p.Base.Index, p.Base.Term, p.Base.Time)
+			err = group.Begin(base.to, p.Base.Index, p.Base.Term, base.time)
 		}
 	}
 	if err == nil {
@@ -273,12 +273,14 @@ func (l *loader) load(ctx context.Context, p *state.Position, withBase bool, log
 
 // importer is a replica.BaseSink that writes to a store. It keeps its first error.
 type importer struct {
-	to  *store.Import
-	err error
+	to   *store.Import
+	time replica.BaseTime
+	err  error
 }
 
 func (im *importer) Page(key, value []byte) {
-	if im.err == nil {
+	taken, err := im.time.TakePage(key, value)
+	if im.err = cmp.Or(im.err, err); im.err == nil && !taken {
 		im.err = im.to.AddPages([]store.Page{{Key: key, Value: value}})
 	}
 }

@@ -82,7 +82,7 @@ func (b *Backup) survey(ctx context.Context) error {
 // own to kept. A restored cluster leaves the lost cluster's objects alone until some time after
 // Resume, so that the operator can still choose another cut.
 func (b *Backup) ownership(ctx context.Context, t *target, kept *state.Kept) (owned []uint64, err error) {
-	settled := !t.Paused && b.o.Clock.Now().Sub(time.UnixMilli(int64(t.Resumed))) >= b.o.TakeOverDelay
+	settled := !t.Paused && b.o.Clock.Now().Sub(time.UnixMilli(int64(t.Resumed))) >= b.o.TakeOverDelay && !b.o.Host.TimeInDoubt()
 	for _, id := range t.timelines() {
 		owner, _, err := timeline{t.bucket, id}.owner(ctx)
 		switch {
@@ -102,13 +102,27 @@ func (b *Backup) ownership(ctx context.Context, t *target, kept *state.Kept) (ow
 // expire adds expired manifests to the garbage. cuts[i] expires when successors[i] is older than
 // the retention, so that every moment within the retention has a cut at or before it.
 func (b *Backup) expire(t timeline, cuts, successors []listedCut) {
-	for i := 0; i < len(cuts) && !b.leader.behind && b.beyondRetention(successors[i]); i++ {
+	times := cutTimes(successors, b.o.Clock.Now().UnixMilli())
+	for i := 0; i < len(cuts) && !b.leader.behind && b.beyondRetention(times[i]); i++ {
 		b.leader.garbage = append(b.leader.garbage, t.cutKey(cuts[i]))
 	}
 }
 
-func (b *Backup) beyondRetention(c listedCut) bool {
-	return c.time < b.o.Clock.Now().Add(-b.o.Retention).UnixMilli()
+// cutTimes returns the times by which cuts expire. A cut that a wrong clock has dated after now takes
+// its successor's time, or it would keep all later cuts until that date.
+func cutTimes(cuts []listedCut, now int64) []int64 {
+	times, next := make([]int64, len(cuts)), now
+	for i, c := range slices.Backward(cuts) {
+		if c.time <= now {
+			next = c.time
+		}
+		times[i] = next
+	}
+	return times
+}
+
+func (b *Backup) beyondRetention(cutTime int64) bool {
+	return cutTime < b.o.Clock.Now().Add(-b.o.Retention).UnixMilli() && !b.o.Host.TimeInDoubt()
 }
 
 // cleanFormer deletes the backup in a timeline that the cluster has taken over, as its cuts
@@ -134,7 +148,7 @@ func (b *Backup) cleanFormer(ctx context.Context, former timeline) (bool, error)
 // cut's indexes. If its manifest is damaged, nothing is deleted until it has expired.
 func (b *Backup) cleanBeforeOldest(ctx context.Context, t *target) (horizon []state.GroupIndex, err error) {
 	l := b.leader
-	if !b.beyondRetention(l.cuts[0]) {
+	if !b.beyondRetention(cutTimes(l.cuts, b.o.Clock.Now().UnixMilli())[0]) {
 		return nil, nil
 	}
 	if l.oldest == nil || l.oldest.listed() != l.cuts[0] {

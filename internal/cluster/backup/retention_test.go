@@ -169,3 +169,25 @@ func TestTwoMarkersWithOneNumberLeaveNoOwner(t *testing.T) {
 		}
 	}
 }
+
+func TestWrongClockDeletesNoCutAndPinsNone(t *testing.T) {
+	const year = 365 * 24 * time.Hour
+	w, n := startTiered(t)
+	n.cut()
+	n.cut()
+	before := w.keys(n.timeline(), "")
+	w.clock.Jump(year)
+	n.cut()
+	n.cut()
+	w.skip(time.Minute)
+	left := w.bucket.Keys()
+	for _, key := range before {
+		if !slices.Contains(left, key) {
+			t.Errorf("%s is deleted", key)
+		}
+	}
+	cuts := []listedCut{{time: 10}, {time: 900}, {time: 901}, {time: 20}, {time: 902}}
+	if got := cutTimes(cuts, 30); !slices.Equal(got, []int64{10, 20, 20, 20, 30}) {
+		t.Errorf("the cuts expire by the times %v", got)
+	}
+}

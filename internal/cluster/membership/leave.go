@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -148,7 +149,11 @@ func (m *Manager) needed() bool {
 
 // CatchUp returns once this node has applied what was committed in every group when it
 // was called, or ctx is done. In a group without a replica here, the leader must have confirmed it.
-func (m *Manager) CatchUp(ctx context.Context) error { return m.catchUp(ctx, m.groups()) }
+// It also waits for cluster time, with which the node dates its clients' messages.
+func (m *Manager) CatchUp(ctx context.Context) error {
+	m.awaitTime(ctx)
+	return cmp.Or(ctx.Err(), m.catchUp(ctx, m.groups()))
+}
 
 // groupsOf returns the groups of which a node has a replica.
 func (m *Manager) groupsOf(node record.NodeID) []record.ShardID {

@@ -74,6 +74,8 @@ type Metadata interface {
 type Options struct {
 	Folder *Folder
 	Data   DataFormat
+	// Clock is the clock of the host and the broker, which the manager keeps at cluster time.
+	Clock *Clock
 	// Addresses are the configured peer addresses. Invite can override them.
 	Addresses Addresses
 	// Info returns the node's description, given its address for peers.
@@ -125,6 +127,7 @@ type Manager struct {
 	asks      asks
 	reports   reports
 	watch     watch
+	clocks    clocks
 	waitsFor  atomic.Pointer[string] // see NoteWaiting
 	finishing atomic.Int32           // calls of FinishUpgrade under way
 	// recovering holds the shards that continueRecoveries is working on.
@@ -257,6 +260,7 @@ func (m *Manager) Listening() bool {
 // the other nodes and listens for them on l.
 func (m *Manager) Attach(h *replica.Host, b Broker, meta Metadata, l net.Listener) error {
 	m.host, m.broker, m.metadata = h, b, meta
+	m.attachClock()
 	m.open.Store(true)
 	h.AllowHistories(func() bool { return m.members().FeatureLevel() >= member.Level2 })
 	f := m.o.Folder
@@ -305,6 +309,7 @@ func (m *Manager) goServing(task func()) {
 // Run performs a member's periodic tasks until ctx is done. A standalone node waits for
 // an invitation.
 func (m *Manager) Run(ctx context.Context) {
+	m.goServing(func() { m.keepTime(ctx) })
 	for ctx.Err() == nil {
 		members, changed := m.metadata.WatchMembers()
 		if m.isMember() {

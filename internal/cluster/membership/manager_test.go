@@ -23,6 +23,8 @@ type fakeNode struct {
 	firstStart bool
 }
 
+func (*fakeNode) Format() uint32                    { return 1 }
+func (*fakeNode) RaiseFormat(uint32) error          { return nil }
 func (*fakeNode) NodeID() record.NodeID             { return 1 }
 func (*fakeNode) Connect(broker.Links, uint64)      {}
 func (*fakeNode) Become(transport.Self) error       { return nil }
@@ -34,7 +36,7 @@ func startManager(t *testing.T, f *Folder) (*Manager, *fakeNode) {
 	t.Helper()
 	n := &fakeNode{addresses: map[record.NodeID]string{}}
 	f.Node, f.env = 1, &Environment{Scheduler: n, NewPeers: func(transport.Options) Peers { return n }}
-	m := New(Options{Folder: f, Calls: new(Calls)})
+	m := New(Options{Folder: f, Data: n, Calls: new(Calls)})
 	if err := m.Begin(); err != nil {
 		t.Fatal(err)
 	}

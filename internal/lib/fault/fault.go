@@ -46,6 +46,16 @@ const (
 	SkipDedup
 	// ForgetDedup restores shards without their idempotent producer state (broker).
 	ForgetDedup
+	// StampBeforeAgreement lets a node that has just started trust its own clock (cluster/membership).
+	StampBeforeAgreement
+	// RewindWithoutStep follows a clock backward although log time has not stepped forward (replica).
+	RewindWithoutStep
+	// RewindSkipsLeases leaves the deadlines of timed leases in the future (state/lease).
+	RewindSkipsLeases
+	// RewindDropsDelayed schedules delayed records by log time, which can go back (broker).
+	RewindDropsDelayed
+	// RestoreForgetsOffset restores a base as if its log time had never been rewound (replica).
+	RestoreForgetsOffset
 	// ReorderBatches swaps the first two batches that a partition gets in one
 	// entry (broker).
 	ReorderBatches
@@ -306,7 +316,9 @@ var names = [...]string{
 	"evict-before-add", "gap-after-snapshot", "add-after-abort", "tombstone-over-tier",
 	"cold-is-out-of-range", "cold-is-compacted",
 	"mix-compacted",
-	"below-floor", "skip-dedup", "forget-dedup", "reorder-batches", "low-watermark", "high-watermark", "lose-offset",
+	"below-floor", "skip-dedup", "forget-dedup",
+	"stamp-before-agreement", "rewind-without-step", "rewind-skips-leases", "rewind-drops-delayed", "restore-forgets-offset",
+	"reorder-batches", "low-watermark", "high-watermark", "lose-offset",
 	"zombie-commit", "stale-read", "greedy-retention", "forget-vote", "poison-command", "lose-decision",
 	"stable-ahead", "forget-aborted",
 	"compact-drops-latest", "compact-ignores-dirty-point",

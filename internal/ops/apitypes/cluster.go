@@ -38,6 +38,7 @@ type Cluster struct {
 	Shards  []ClusterShard `json:"shards" yaml:"shards"`
 	Moves   []ClusterMove  `json:"moves" yaml:"moves" doc:"The moves of replicas that are under way or due."`
 	Settled bool           `json:"settled" yaml:"settled" doc:"Set if no move is under way or can begin."`
+	Clock   *Clock         `json:"clock,omitempty" yaml:"clock,omitempty" doc:"Present unless the health check clock is ok."`
 }
 
 // ClusterStarting is the Cluster.Health of a node that does not serve clients yet. Until that

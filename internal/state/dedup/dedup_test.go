@@ -104,6 +104,9 @@ func (d *driver) run(c *script.Command) string {
 	case "tick":
 		d.tab.Tick(d.now, c.Str("hold", "") == "true")
 		return d.state()
+	case "rewind":
+		d.tab.RewindTime(d.now)
+		return d.state()
 	case "show":
 		return d.state()
 	case "pages":

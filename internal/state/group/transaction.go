@@ -176,13 +176,19 @@ func (s *State) resolve(now record.LogTime, c *Resolve) {
 	s.touch(g)
 	for i := range t.offsets {
 		p := &t.offsets[i]
-		if topic := g.topics[p.topic]; topic != nil && topic.parts[p.Partition] != nil && topic.parts[p.Partition].at > p.at {
-			continue // a later non-transactional commit takes precedence
+		if g.supersedes(p) {
+			continue
 		}
 		s.store(g, &CommitTopic{Topic: p.topic, Name: p.name}, p.CommitPartition, now, never)
 	}
 	g.review = true
 	s.schedule(g)
+}
+
+// supersedes reports whether a later non-transactional commit takes precedence over p.
+func (g *group) supersedes(p *pendingOffset) bool {
+	topic := g.topics[p.topic]
+	return topic != nil && topic.parts[p.Partition] != nil && topic.parts[p.Partition].at > p.at
 }
 
 // busy reports whether a transaction may yet commit offsets of the group.

@@ -161,6 +161,11 @@ var questions = map[string]func(*harness, *args){
 	"plan":  planVerb,
 	"cause": func(h *harness, a *args) { h.printf("%v", h.s.groups[a.word(0)].cause) },
 	// tick [hold] [DURATION]: let time pass, then tick
+	"back": func(h *harness, a *args) {
+		h.now -= record.LogTime(a.millis(a.word(len(a.words) - 1)))
+		h.s.RewindTime(h.now)
+		h.checkpoint()
+	},
 	"tick": func(h *harness, a *args) {
 		if d := a.word(len(a.words) - 1); d != "hold" && d != "" {
 			h.now += record.LogTime(a.millis(d))

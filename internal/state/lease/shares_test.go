@@ -206,6 +206,18 @@ func (m *shareModel) checkProgress() {
 	}
 }
 
+func (m *shareModel) rewind(by record.LogTime) {
+	m.now -= by
+	for _, s := range m.replicas {
+		s.RewindTime(m.now, by)
+	}
+	for i := range m.records {
+		if r := &m.records[i]; r.until != 0 {
+			r.until -= by
+		}
+	}
+}
+
 func TestSharesAgainstModel(t *testing.T) {
 	for seed := range uint64(120) {
 		m := &shareModel{T: t, rand: rand.New(rand.NewPCG(seed, 0)), now: 1, start: modelBase}
@@ -216,8 +228,10 @@ func TestSharesAgainstModel(t *testing.T) {
 			m.replicas[i], m.disks[i] = NewShares(m.bounds), map[string][]byte{}
 		}
 		m.apply(&OpenShare{ShareKey: modelKey})
-		for range 600 {
-			m.step()
+		for i := range 600 {
+			if m.step(); i%100 == 99 {
+				m.rewind(m.now / 2)
+			}
 			m.checkProgress()
 		}
 		m.apply(&DropShares{Group: "g"})

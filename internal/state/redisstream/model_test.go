@@ -291,6 +291,21 @@ func TestGroupsKeepTheirPendingEntries(t *testing.T) {
 			}
 		}
 		w.check()
+		w.restart()
+		w.rewind(w.now / 2)
+		w.restart()
+		w.check()
+	}
+}
+
+func (w *world) rewind(to record.LogTime) {
+	w.now = to
+	w.s.RewindTime(to)
+	for _, entries := range w.model {
+		for id, e := range entries {
+			e.at = min(e.at, to)
+			entries[id] = e
+		}
 	}
 }
 

@@ -105,6 +105,10 @@ func (h *harness) run(line string) string {
 		h.now += record.LogTime(a.int("ms", 0))
 		h.hold = a.flag("hold")
 		return h.tick()
+	case "back":
+		h.now -= record.LogTime(a.int("ms", 0))
+		h.s.RewindTime(h.now)
+		return h.tick()
 	case "deadline":
 		at, ok := h.s.NextDeadline()
 		return fmt.Sprintf("in %d ms, %v\n", at-h.now, ok)

@@ -52,12 +52,12 @@ var sparesRecords = map[string]string{
 		POST+/register-consumer POST+/deregister-consumer POST+/put-acl POST+/delete-acl POST+/put-quota POST+/delete-quota
 		POST+/new-access-key POST+/delete-access-key POST+/new-token POST+/delete-token POST+/put-vhost POST+/protect-vhost
 		POST+/delete-offsets POST+/split-shard POST+/merge-shards POST+/invite-node POST+/drain-node POST+/retire-node POST+/finish-upgrade
-		POST+/control-sql-query POST+/verify-tier POST+/back-up POST+/verify-backup POST+/keep-node POST+/move-shard
+		POST+/control-sql-query POST+/verify-tier POST+/back-up POST+/verify-backup POST+/keep-node POST+/move-shard POST+/reset-clock
 		POST+/connector-form POST+/test-connector POST+/pause-connector POST+/stop-connector POST+/reset-connector POST+/delete-connector
 		POST+/alter-sns-topic POST+/subscribe POST+/alter-subscription POST+/unsubscribe POST+/pause-mirror POST+/promote-mirror POST+/fail-over-mirror`,
 	"http": `POST+/v1/operations/{name}/pause POST+/v1/operations/{name}/stop POST+/v1/quotas POST+/v1/quotas/remove
 		PUT+/v1/streams/{name}/consumers DELETE+/v1/streams/{name}/consumers POST+/v1/streams/{name}/split POST+/v1/streams/{name}/merge
-		POST+/v1/tier/verify POST+/v1/backup/cuts POST+/v1/backup/verify
+		POST+/v1/tier/verify POST+/v1/backup/cuts POST+/v1/backup/verify POST+/v1/clock/reset
 		POST+/v1/mirror/topics POST+/v1/mirror/ends POST+/v1/mirror/records POST+/v1/mirror/state POST+/v1/mirror/offsets POST+/v1/mirror/items
 		POST+/v1/mirror/summary
 		POST+/v1/mirrors/{name}/pause POST+/v1/mirrors/{name}/promote POST+/v1/mirrors/{name}/failover`,

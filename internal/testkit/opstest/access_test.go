@@ -260,6 +260,7 @@ func TestASecondNodeJoinsAndItsConnectionsAreManaged(t *testing.T) {
 	first := single(t)
 	command := strings.Fields(secretOf(first.submit("/invite-node", "listen", anyPort)))
 	second := startNode(t, command[len(command)-1])
+	first.contains(first.submit("/reset-clock"), "Log time follows the clock")
 	first.contains(first.submit("/finish-upgrade"), "The upgrade is final")
 	first.eventually("both nodes know each other", func() bool { return len(first.Broker().Nodes()) == 2 })
 	closeEverywhere(first, second)

@@ -144,12 +144,7 @@ func (w *world) inject(f *plannedFault, n *node) bool {
 	case failingReads:
 		n.failReads(f)
 	case clockJump:
-		most := 600
-		if f.a%2 == 0 {
-			most = 15
-		}
-		n.skew += time.Duration(f.b%(2*most)-most) * time.Second
-		w.fastest, w.slowest = max(w.fastest, n.skew), min(w.slowest, n.skew)
+		w.jumpClock(f, n)
 	case transfer:
 		w.transfer(w.nodes[f.a%len(w.nodes)].id)
 	case slowDisk:

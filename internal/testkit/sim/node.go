@@ -93,6 +93,7 @@ type process struct {
 	level   uint32 // the highest feature level that the program supports
 	folder  *membership.Folder
 	members *membership.Manager
+	time    *membership.Clock
 	peers   *peers
 	// host and broker are nil while the node is joining.
 	host   *replica.Host

@@ -27,6 +27,7 @@ const shardTime = 20 * time.Second
 // start starts a process on the node's disk. A node that has to join first opens its broker later.
 func (n *node) start() error {
 	p := &process{n: n, level: n.installed, logger: slog.New(slog.DiscardHandler), viewed: map[record.PartitionID]record.Offset{}}
+	p.time = membership.NewClock(nodeClock{n.w.clock, n, p})
 	n.process, n.down, n.paused, n.slow, n.mayFail = p, false, false, 0, false
 	switch {
 	case n.w.variant.cutEvery > 0 && !n.w.healed:
@@ -56,7 +57,7 @@ func (n *node) start() error {
 	return nil
 }
 
-func (p *process) clock() nodeClock { return nodeClock{p.n.w.clock, p.n, p} }
+func (p *process) clock() *membership.Clock { return p.time }
 
 // enter reads the node's identity, and either opens the broker or begins to join.
 func (p *process) enter(o *store.Options) (err error) {
@@ -69,7 +70,7 @@ func (p *process) enter(o *store.Options) (err error) {
 		return err
 	}
 	p.members = membership.New(membership.Options{
-		Folder: p.folder, Data: p.store, Addresses: n.addresses(), Info: n.info, Logger: p.logger, Calls: &membership.Calls{},
+		Folder: p.folder, Data: p.store, Clock: p.time, Addresses: n.addresses(), Info: n.info, Logger: p.logger, Calls: &membership.Calls{},
 		UpgradeAfter: upgradeAfter, RepairAfter: n.w.o.RepairAfter, Manual: n.w.o.Manual, Fatal: p.fail,
 	})
 	if _, known := p.store.Meta(); known || n.joins == nil || p.folder.Member() {

@@ -62,7 +62,7 @@ type world struct {
 	withholds func(*memberstate.Place) bool
 	growing   bool
 	fastest   time.Duration // the most that any clock has been ahead
-	slowest   time.Duration // the most that any clock has been behind (negative)
+	jumped    time.Duration // the sum of all jumps, in both directions
 	variant   variant
 	plan      []plannedFault
 	healAt    time.Duration
@@ -263,9 +263,9 @@ func upTo(rng *rand.Rand, d time.Duration) time.Duration {
 	return time.Duration(rng.Int64N(int64(d))) + 1
 }
 
-// logged returns an upper bound on log time, which can jump from the slowest node's clock to
-// the fastest when the leader changes.
-func (w *world) logged() time.Duration { return w.clock.Mono() + w.fastest - w.slowest }
+// logged returns an upper bound on log time, as timers count it: each jump of a clock can make
+// it step forward, and a rewind does not take that back.
+func (w *world) logged() time.Duration { return w.clock.Mono() + w.jumped }
 
 // around returns a random duration between d/4 and 7d/4, so its mean is d.
 func around(rng *rand.Rand, d time.Duration) time.Duration {

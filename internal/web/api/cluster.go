@@ -15,6 +15,8 @@ func clusterRoutes() []endpoint {
 		withResult(clusterRoute, "Describe the nodes and the placement of shards", getCluster),
 		withBodyAndResult("POST /v1/cluster/invitations", "Create an invitation with which a node joins", invite),
 		withResult("POST /v1/cluster/finish-upgrade", "Make an upgrade final", finishUpgrade),
+		withResult("GET /v1/clock", "Describe cluster time, and the nodes and shards that differ from it", getClock),
+		withResult("POST /v1/clock/reset", "Set log time back to cluster time wherever it is ahead", resetClock),
 		plain("POST /v1/cluster/nodes/{id}/drain", "Move all leaderships away from a node", drainNode),
 		plain("POST /v1/cluster/nodes/{id}/retire", "Begin to empty a node, or several (4,5), and then remove them permanently", onNodes((*ops.Operator).RetireNodes)),
 		plain("DELETE /v1/cluster/nodes/{id}/retire", "Let a retiring node stay, or several (4,5)", onNodes((*ops.Operator).CancelRetirement)),
@@ -31,6 +33,10 @@ func invite(c *call, asked apitypes.Invite) (apitypes.Invitation, error) {
 }
 
 func finishUpgrade(c *call) (apitypes.Cluster, error) { return c.ops.FinishUpgrade(c.Context()) }
+
+func getClock(c *call) (apitypes.Clock, error) { return c.ops.Clock() }
+
+func resetClock(c *call) (apitypes.Clock, error) { return c.ops.ResetClock(c.Context()) }
 
 func drainNode(c *call) error {
 	id, err := ops.ParseNodeID(c.PathValue("id"))

@@ -13,7 +13,6 @@ import (
 	"reflect"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
@@ -39,7 +38,7 @@ func ingestRoutes() []endpoint {
 }
 
 func ingest(c *call) (apitypes.Produced, error) {
-	defaults := ops.IngestRecord{Record: record.Record{Timestamp: time.Now().UnixMilli()}}
+	defaults := ops.IngestRecord{Record: record.Record{Timestamp: c.b.Now().UnixMilli()}}
 	if query := c.URL.Query(); query.Has("key") {
 		defaults.Key = []byte(query.Get("key"))
 	}

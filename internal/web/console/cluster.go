@@ -96,3 +96,10 @@ func finishUpgrade(q *request) (*view, error) {
 	}
 	return q.done("cluster", nil, "The upgrade is final: feature level %d.", c.Level)
 }
+
+func resetClock(q *request) (*view, error) {
+	if _, err := q.ops.ResetClock(q.Context()); err != nil {
+		return nil, err
+	}
+	return q.done("cluster", nil, "Log time follows the clock.")
+}

@@ -62,7 +62,7 @@ var checkMarks = map[string]string{apitypes.StatusWarning: "warn", apitypes.Stat
 // checkPages has the page with the details of a check. The default is this node's page.
 var checkPages = map[string]string{
 	"placement": "cluster", "tier": "storage", "backup": "storage", "schemas": "schemas", "queries": "sql-queries", "lag": "groups", "dead-letters": "dead-letters",
-	"connectors": "connectors",
+	"connectors": "connectors", "clock": "cluster",
 }
 
 // withFailedChecks adds a problem for each check that has not passed, unless the list already names

@@ -5,7 +5,6 @@ import (
 	"encoding/hex"
 	"net/http"
 	"strings"
-	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/ops"
@@ -22,7 +21,7 @@ func produce(q *request) (*view, error) {
 	if len(parts) == 0 {
 		return nil, missing("topic or queue", name)
 	}
-	rec := record.Record{Timestamp: time.Now().UnixMilli()}
+	rec := record.Record{Timestamp: q.b.Now().UnixMilli()}
 	if key := q.FormValue("key"); key != "" {
 		rec.Key = []byte(key)
 	}

@@ -187,6 +187,7 @@ var routes = []pageRoute{
 	{pattern: "POST /keep-node", need: administrator, handle: keepNode},
 	{pattern: "POST /move-shard", need: administrator, handle: moveShard},
 	{pattern: "POST /finish-upgrade", need: administrator, handle: finishUpgrade},
+	{pattern: "POST /reset-clock", need: administrator, handle: resetClock},
 
 	{pattern: "GET /storage", need: administrator, handle: storageView, live: true},
 	{pattern: "POST /verify-tier", need: administrator, handle: verifyTier},

@@ -30,6 +30,7 @@ func writeNode(s *scrape) {
 	writeResources(s)
 	writeStore(s)
 	writeCluster(s)
+	writeClock(s)
 	writeTier(s)
 	writeBackup(s)
 	writeRegistry(s)
