@@ -5,16 +5,16 @@ package lifecycle
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 	"time"
 )
 
 // After a long stop Polylog holds back retention for ten minutes, in case the clock is wrong, and
 // health says so. That one warning counts as ok for holdTime.
-const (
-	holdWarning = "time has stepped forward"
-	holdTime    = 12 * time.Minute
-)
+var holdWarning = regexp.MustCompile(`^time has stepped forward[^;]*$`)
+
+const holdTime = 12 * time.Minute
 
 // problems returns the messages of the given health checks that are not ok. No name means all checks.
 func (n *node) problems(checks ...string) (problems []string, err error) {
@@ -32,7 +32,7 @@ func (n *node) problems(checks ...string) (problems []string, err error) {
 		return nil, errors.New("the health report is empty")
 	}
 	for _, c := range health.Checks {
-		holding := c.Name == "clock" && c.Status == "warning" && strings.HasPrefix(c.Message, holdWarning) && time.Now().Before(n.w.holdEnds)
+		holding := c.Name == "clock" && c.Status == "warning" && holdWarning.MatchString(c.Message) && time.Now().Before(n.w.holdEnds)
 		if c.Status != "ok" && !holding {
 			problems = append(problems, fmt.Sprintf("%s is %s: %s", c.Name, c.Status, c.Message))
 		}
