@@ -406,7 +406,7 @@ func (s *Store) oldestInMemory() wal.FileNum {
 	if s.wal == nil { // not open yet
 		return 0
 	}
-	if oldest, ok := s.cache.Tail(); ok {
+	if oldest, ok := s.cache.Tail(); ok && s.room() != DiskFull { // a full disk must be able to rewrite its newest files
 		return wal.FileNum(oldest)
 	}
 	return s.wal.Active()

@@ -136,3 +136,32 @@ func TestASmallDiskWithLargeFiles(t *testing.T) {
 		t.Errorf("after the large file was freed: %+v", h)
 	}
 }
+
+// Nothing is appended to a full disk, so its newest files never leave the cache. They must be
+// rewritten all the same, or a few live records in each would keep the disk full.
+func TestAFullDiskRewritesItsNewestFiles(t *testing.T) {
+	const disk, kept, deleted = 1 << 30, 1, 2
+	for fullBelow, want := range map[uint64]bool{1: false, disk: true} {
+		fs := crashfs.New()
+		fs.SetQuota(disk)
+		x := openSimple(t, Options{FS: fs, WALFileSize: 32 << 10, FullBelow: fullBelow, Logger: slog.New(slog.DiscardHandler)})
+		t.Cleanup(func() { _ = x.s.Close() })
+		for range 20 {
+			x.put(1, 10, 0, kept)
+			x.put(1, 5000, 0, deleted)
+		}
+		x.s.LookAtDisk()
+		x.s.DropPartition(0, x.last, deleted)
+		x.checkpoint()
+		for more := true; more; {
+			var err error
+			if more, err = x.s.Rewrite(1 << 20); err != nil {
+				t.Fatal(err)
+			}
+		}
+		x.checkpoint()
+		if freed, left := x.s.Stats().FilesFreed.Load(), len(x.read(kept, 0)); (freed > 0) != want || left != 20 {
+			t.Errorf("in the state %v, %d files were freed and %d of 20 records are left", x.s.Health().State, freed, left)
+		}
+	}
+}
