@@ -185,7 +185,7 @@ func (q *Queue) applyToTimedLeases(leases []LeaseID, judge func(*dispatcher, Lea
 			}
 		}
 		d.workNow()
-		d.q.afterCommit(func(err error) { done(each, err) })
+		d.q.afterMajority(func(err error) { done(each, err) })
 	})
 }
 

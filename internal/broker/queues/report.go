@@ -96,6 +96,11 @@ func (q *shardQueues) proposeReport() {
 
 // afterCommit calls done when everything decided so far is committed.
 func (q *shardQueues) afterCommit(done func(error)) {
+	if len(q.dirty) > 0 && q.proposed == nil && q.shard.Leads() {
+		q.lazyWaiters = append(q.lazyWaiters, done) // first, because the report may be refused at once
+		q.flushReport()
+		return
+	}
 	if q.flushReport(); q.proposed != nil {
 		q.proposed.waiters = append(q.proposed.waiters, done)
 		return
@@ -106,6 +111,36 @@ func (q *shardQueues) afterCommit(done func(error)) {
 		return
 	}
 	done(nil)
+}
+
+// afterMajority is afterCommit for the answer to a client's change. If there is nothing to log, a majority
+// must confirm the leadership instead: a deposed leader lacks its successor's records and leases, and would
+// take a real change for a repeat.
+func (q *shardQueues) afterMajority(done func(error)) {
+	if len(q.dirty) > 0 || q.proposed != nil || !q.shard.Shared() {
+		q.afterCommit(done)
+		return
+	}
+	q.afterCommit(func(err error) {
+		if err != nil {
+			done(err)
+			return
+		}
+		q.confirmLeader(done)
+	})
+}
+
+// confirmLeader calls done on the loop, with nil if a majority still follows this leader.
+func (q *shardQueues) confirmLeader(done func(error)) {
+	term := q.shard.Term()
+	q.all.node.ReadBarrier(q.shard.ID(), func(err error) {
+		q.shard.Post(func() {
+			if !q.shard.Leads() || q.shard.Term() != term {
+				err = replica.ErrNotLeader
+			}
+			done(err)
+		})
+	})
 }
 
 // afterCommitLazily is afterCommit, but lets the report wait for its usual delay.
@@ -143,6 +178,10 @@ func (r *report) fill() {
 	q.dirty = append(q.dirty[:0], q.dirty[n:]...)
 	q.proposed = nil
 	q.inLog = append(q.inLog, r)
+	if len(q.dirty) > 0 && len(r.waiters) > 0 && q.shard.Leads() {
+		// The report is full, so the decisions that its callers wait for may be in the next one.
+		q.lazyWaiters, r.waiters, q.urgent = append(q.lazyWaiters, r.waiters...), nil, true
+	}
 	q.sendReport()
 }
 

@@ -356,7 +356,7 @@ func (q *Queue) purge(done func(n int64, err error)) {
 	q.afterSearch(func(err error) { done(0, err) }, func(d *dispatcher) {
 		n := d.Purge()
 		d.workNow()
-		d.q.afterCommit(func(err error) { done(n, err) })
+		d.q.afterMajority(func(err error) { done(n, err) })
 	})
 }
 
@@ -370,7 +370,7 @@ func (q *Queue) discard(offsets []record.Offset, sizes []int, done func(n int64,
 		n := d.Discard(list)
 		d.reserved = nil
 		d.workNow()
-		d.q.afterCommit(func(err error) { done(n, err) })
+		d.q.afterMajority(func(err error) { done(n, err) })
 	})
 }
 

@@ -2,9 +2,9 @@ package queues
 
 import (
 	"bytes"
+	"cmp"
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
-	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/state/lease"
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
@@ -17,19 +17,7 @@ import (
 // deposed without knowing it would not have the queues declared under its successor, so the
 // answer is ErrUnknownQueue only after a majority has confirmed the leadership.
 func (q *shardQueues) refuseUnknown(refuse func(error)) {
-	term := q.shard.Term()
-	q.all.node.ReadBarrier(q.shard.ID(), func(err error) {
-		q.shard.Post(func() {
-			switch {
-			case !q.shard.Leads() || q.shard.Term() != term:
-				refuse(replica.ErrNotLeader)
-			case err != nil:
-				refuse(err)
-			default:
-				refuse(route.ErrUnknownQueue)
-			}
-		})
-	})
+	q.confirmLeader(func(err error) { refuse(cmp.Or(err, route.ErrUnknownQueue)) })
 }
 
 // openSet creates a partition's lease set.

@@ -111,7 +111,7 @@ func (ch *channel) flush() bool {
 	if !ch.flushBatches() {
 		return false
 	}
-	ch.flushSettles()
+	ch.flushSettles(nil)
 	return true
 }
 

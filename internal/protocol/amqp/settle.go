@@ -15,24 +15,33 @@ const settleOutcomes = 4
 // add records a lease's outcome.
 func (s *settling) add(v queues.Outcome, l queues.LeaseID) { s[v] = append(s[v], l) }
 
-// flushSettles submits the settlements. Acks are not awaited: their durability is
-// observable only after a crash.
-func (ch *channel) flushSettles() {
+// flushSettles submits the settlements. If results is nil, acks are not awaited, since no reply
+// confirms them. Otherwise results has the error of each outcome once awaitPending has returned.
+func (ch *channel) flushSettles(results *[settleOutcomes]error) {
 	for v := range ch.settling {
 		leases := ch.settling[v]
 		if len(leases) == 0 {
 			continue
 		}
 		ch.settling[v] = leases[:0]
-		if queues.Outcome(v) == queues.Accept {
+		if queues.Outcome(v) == queues.Accept && results == nil {
 			ch.server.opts.Broker.Queues.Settle(ch.leaseSession(), queues.Accept, leases, nil)
 			continue
 		}
-		for _, l := range leases {
-			ch.mayDeadLetter(l.Partition)
+		if queues.Outcome(v) != queues.Accept {
+			for _, l := range leases {
+				ch.mayDeadLetter(l.Partition)
+			}
+		}
+		done := ch.settleDone
+		if results != nil {
+			done = func(err error) {
+				results[v] = err
+				ch.finish(0)
+			}
 		}
 		ch.begin(0)
-		ch.server.opts.Broker.Queues.Settle(ch.leaseSession(), queues.Outcome(v), leases, ch.settleDone)
+		ch.server.opts.Broker.Queues.Settle(ch.leaseSession(), queues.Outcome(v), leases, done)
 	}
 }
 

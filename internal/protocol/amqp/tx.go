@@ -1,7 +1,9 @@
 package amqp
 
 import (
+	"cmp"
 	"errors"
+	"fmt"
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
@@ -112,9 +114,14 @@ func txCommit(ch *channel, _ *wire.TxCommit) error {
 	ch.unacked.trim()
 	ch.releaseHeldLocked()
 	ch.mu.Unlock()
+	var settled [settleOutcomes]error
+	ch.flushSettles(&settled)
 	ch.beginTx()
 	ch.touch()
 	ch.awaitPending()
+	if err := cmp.Or(settled[:]...); err != nil {
+		return fmt.Errorf("the transaction's messages may be delivered again: %w", err)
+	}
 	for _, err := range errs {
 		switch {
 		case errors.Is(err, broker.ErrUnknownQueue), err == nil:

@@ -26,11 +26,14 @@ func Get(n ops.Node, queue string, count, most int) (int, error) {
 	}
 	defer c.Abort()
 	taken, size := 0, 0
-	err = c.get(queue, true, false, func(m *got) bool {
+	err = c.get(queue, func(m *got) bool {
 		taken, size = taken+1, size+len(m.body)
 		return taken < count && size < most
 	})
-	return taken, err
+	if err != nil {
+		return taken, err
+	}
+	return taken, c.settleAll(true, false)
 }
 
 // FollowCopied is Follow for a node without a mirror, to which the earlier document was copied.

@@ -202,8 +202,9 @@ func (a *api) getMessages(q *request) {
 		return
 	}
 	list, size := []gotMessage{}, 0
+	var unconfirmed error
 	ok := a.as(q, q.r.PathValue("vhost"), func(c localClient) error {
-		return c.get(q.r.PathValue("name"), requeue, reject, func(m *got) bool {
+		err := c.get(q.r.PathValue("name"), func(m *got) bool {
 			shown := m.truncated((*int)(body.Truncate))
 			text := body.Encoding == "auto" && utf8.Valid(shown)
 			held := len(shown)
@@ -214,8 +215,14 @@ func (a *api) getMessages(q *request) {
 			list, size = append(list, m.show(shown, text)), size+len(m.body)
 			return more && len(list) < int(body.Count) && size < maxGetBytes
 		})
+		if err == nil && len(list) > 0 {
+			unconfirmed = c.settleAll(requeue, reject)
+		}
+		return err
 	})
-	if ok {
+	if unconfirmed != nil { // the messages may have left the queue all the same, so the client must receive them
+		write(q.w, http.StatusServiceUnavailable, map[string]any{"error": "service_unavailable", "reason": unconfirmed.Error(), "messages": list})
+	} else if ok {
 		q.answer(list)
 	}
 }
@@ -227,11 +234,9 @@ type got struct {
 }
 
 // get fetches messages and passes each to the callback, until the callback returns false or the
-// queue is empty. It then settles all fetched messages. If an error occurs, it returns without
-// settling any message.
-func (c localClient) get(queue string, requeue, reject bool, take func(*got) (more bool)) error {
-	some := false
-	for more := true; more; some = true {
+// queue is empty. It settles none.
+func (c localClient) get(queue string, take func(*got) (more bool)) error {
+	for more := true; more; {
 		c.Send(client.Channel, &wire.BasicGet{Queue: []byte(queue)})
 		id, args, err := c.Next()
 		if err != nil {
@@ -249,15 +254,23 @@ func (c localClient) get(queue string, requeue, reject bool, take func(*got) (mo
 		}
 		more = take(&m)
 	}
-	if !some {
-		return nil
+	return nil
+}
+
+// settleAll settles the fetched messages. It uses a transaction, because only a commit confirms that
+// a settlement is durable.
+func (c localClient) settleAll(requeue, reject bool) error {
+	if err := c.Call(&wire.TxSelect{}, &wire.TxSelectOk{}); err != nil {
+		return err
 	}
 	var m wire.Method = &wire.BasicAck{Multiple: true}
 	if requeue || reject {
 		m = &wire.BasicNack{Multiple: true, Requeue: requeue}
 	}
 	c.Send(client.Channel, m)
-	// The close-ok confirms that the server has processed the acknowledgements.
+	if err := c.Call(&wire.TxCommit{}, &wire.TxCommitOk{}); err != nil {
+		return err
+	}
 	return c.Call(&wire.ChannelClose{ReplyCode: 200}, &wire.ChannelCloseOk{})
 }
 
