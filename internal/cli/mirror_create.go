@@ -36,6 +36,7 @@ func (m *mirrorFlags) register(f *pflag.FlagSet) {
 	f.StringSliceVar(&m.mirror.From, "from", nil, "the source's bootstrap servers as host:port, or the HTTP URLs of another Polylog")
 	f.StringVar(&m.mirror.Topics, "topics", ".*", "a regular expression for the whole names of the topics to copy")
 	f.StringVar(&m.mirror.Groups, "groups", ".*", "the same for the groups whose offsets are copied; '' for none")
+	f.BoolVar(&m.mirror.FillGroups, "fill-groups", false, "give groups that are in use here the source's offsets for the partitions in which they have none")
 	f.BoolVar(&m.mirror.ACLs, "acls", false, "also copy the source's ACLs; needs --acl-users")
 	f.StringVar(&m.mirror.ACLUsers, "acl-users", "", "a regular expression for the users here to whom copied ACLs may grant rights; '.*' for all")
 	f.StringVar(&m.user, "from-user", "", "name:password at the source; also "+fromUserEnv)

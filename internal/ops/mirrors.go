@@ -16,6 +16,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	jobstate "github.com/polylog-mq/polylog/internal/state/job"
+	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
@@ -46,6 +47,11 @@ func (o *Operator) CreateMirror(ctx context.Context, name string, m *apitypes.Ne
 	if err != nil {
 		return nil, Errorf(Invalid, "the mirror '%s' cannot copy from its source: %w", name, err)
 	}
+	if spec.FillGroups && !m.DryRun {
+		if err := broker.AwaitContext(ctx, func(done func(error)) { o.broker.RequireLevel(member.Level3, done) }); err != nil {
+			return nil, err
+		}
+	}
 	spec.Source.Cluster = plan.Cluster
 	switch owner := metadata.OwnerOf(o.Who); {
 	case m.DryRun:
@@ -69,7 +75,7 @@ func (o *Operator) CreateMirror(ctx context.Context, name string, m *apitypes.Ne
 func mirrorSpec(m *apitypes.NewMirror) *mirror.Spec {
 	spec := &mirror.Spec{
 		Source: source.Address{Servers: m.From, TLS: (*source.TLS)(m.TLS), Mechanism: m.Mechanism, User: m.User, Password: m.Password},
-		Topics: cmp.Or(m.Topics, ".*"), Groups: m.Groups, ACLs: m.ACLs, ACLUsers: m.ACLUsers,
+		Topics: cmp.Or(m.Topics, ".*"), Groups: m.Groups, FillGroups: m.FillGroups, ACLs: m.ACLs, ACLUsers: m.ACLUsers,
 		RetentionMs: m.RetentionMs, BytesPerSecond: m.BytesPerSecond, IntervalMs: m.IntervalMs,
 	}
 	if r := m.Registry; r != nil {
@@ -168,7 +174,7 @@ func describeMirror(s *mirror.Status) *apitypes.Mirror {
 	m := &apitypes.Mirror{
 		Name: s.Job.Name, State: s.Job.State.String(), From: spec.Source.Servers, TLS: spec.Source.TLS != nil, User: spec.Source.User,
 		Settings: apitypes.MirrorSettings{
-			Topics: spec.Topics, Groups: spec.Groups, ACLs: spec.ACLs, ACLUsers: spec.ACLUsers,
+			Topics: spec.Topics, Groups: spec.Groups, FillGroups: spec.FillGroups, ACLs: spec.ACLs, ACLUsers: spec.ACLUsers,
 			RetentionMs: spec.RetentionMs, BytesPerSecond: spec.BytesPerSecond, IntervalMs: spec.Interval().Milliseconds(),
 		},
 		Groups: s.Groups, Moved: s.Moved, HeldBack: s.HeldBack,

@@ -10,6 +10,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/bridge/mirror/schemas"
 	"github.com/polylog-mq/polylog/internal/bridge/mirror/source"
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/coordinator"
 	"github.com/polylog-mq/polylog/internal/lib/kafkaconfig"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
@@ -21,7 +22,7 @@ type Plan struct {
 	Groups, Rules, Subjects int
 	// HeldBack is like Status.HeldBack.
 	HeldBack []string
-	// Warnings say what a new definition does to the ACLs that the old one has copied.
+	// Warnings name groups that may get no offsets, or say what a new definition does to the ACLs that the old one has copied.
 	Warnings []string
 	// Cluster is the id for source.Address.
 	Cluster string
@@ -79,13 +80,9 @@ func (k *Kind) Plan(ctx context.Context, spec *Spec, replaced *job.Job) (*Plan, 
 		return nil, err
 	}
 	if spec.Groups != "" {
-		groups, err := broker.AwaitValueContext(ctx, func(done func([]source.Group, error)) { from.Offsets(sel.groups.MatchString, done) })
-		if err != nil {
+		if err := k.planGroups(ctx, from, sel, replaced == nil && !spec.FillGroups, p); err != nil {
 			return nil, err
 		}
-		p.Groups = len(slices.DeleteFunc(groups, func(g source.Group) bool {
-			return !slices.ContainsFunc(g.Offsets, func(o source.Offset) bool { return sel.topic(source.Name{Topic: o.Topic}) })
-		}))
 	}
 	var rules []access.Rule
 	if spec.ACLs {
@@ -111,6 +108,37 @@ func (k *Kind) Plan(ctx context.Context, spec *Spec, replaced *job.Job) (*Plan, 
 		p.Subjects = len(subjects)
 		return err
 	})
+}
+
+// planGroups counts the groups whose offsets would be copied. With warn, it also names those that exist here.
+func (k *Kind) planGroups(ctx context.Context, from source.Source, sel selection, warn bool, p *Plan) error {
+	groups, err := broker.AwaitValueContext(ctx, func(done func([]source.Group, error)) { from.Offsets(sel.groups.MatchString, done) })
+	if err != nil {
+		return err
+	}
+	groups = slices.DeleteFunc(groups, func(g source.Group) bool {
+		return !slices.ContainsFunc(g.Offsets, func(o source.Offset) bool { return sel.topic(source.Name{Topic: o.Topic}) })
+	})
+	if p.Groups = len(groups); !warn {
+		return nil
+	}
+	var existing []string
+	for _, g := range groups {
+		found, err := broker.AwaitValueContext(ctx, func(done func([]coordinator.GroupSurvey, error)) {
+			k.Broker.Groups.SurveyGroups(k.Broker.Groups.HomeOf(g.Name), g.Name, done)
+		})
+		if err != nil {
+			return fmt.Errorf("looking for the group %q here: %w", g.Name, err)
+		}
+		if len(found) > 0 {
+			existing = append(existing, g.Name)
+		}
+	}
+	if len(existing) > 0 {
+		p.Warnings = append(p.Warnings, fmt.Sprintf("some of the groups exist here (%d, such as %q), and a group that has been used here gets no offsets; "+
+			"with --fill-groups it gets those that it lacks", len(existing), existing[0]))
+	}
+	return nil
 }
 
 // ruleWarnings describes the copied ACLs that a mirror's new definition no longer wants.

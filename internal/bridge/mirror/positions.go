@@ -217,13 +217,13 @@ func (c *controller) copyGroups(groups []source.Group, included map[record.Topic
 			continue
 		}
 		present[g.Name] = true
-		if !last.moved && (now-last.at >= refreshRounds*c.spec.Interval() || !slices.EqualFunc(topics, last.topics, sameOffsets)) {
+		if (!last.moved || c.spec.FillGroups) && (now-last.at >= refreshRounds*c.spec.Interval() || !slices.EqualFunc(topics, last.topics, sameOffsets)) {
 			changed = append(changed, &group.Copy{Group: g.Name, Topics: topics})
 		}
 	}
 	maps.DeleteFunc(c.copied, func(name string, _ copiedGroup) bool { return !present[name] })
 	each(c.task, changed, func(g *group.Copy, ended func(error)) {
-		c.broker.Groups.CopyOffsets(g, c.after(func(err error) {
+		c.copyOffsets(g, c.after(func(err error) {
 			moved := errors.Is(err, group.ErrMoved)
 			if err != nil && !moved {
 				delete(c.copied, g.Group)
@@ -241,6 +241,19 @@ func (c *controller) copyGroups(groups []source.Group, included map[record.Topic
 			}
 		}
 		done(err)
+	})
+}
+
+// copyOffsets copies a group's offsets. done runs on any goroutine, and receives group.ErrMoved for a group
+// that is in use here, also if its missing offsets were filled in.
+func (c *controller) copyOffsets(g *group.Copy, done func(error)) {
+	groups, fill := c.broker.Groups, c.spec.FillGroups
+	groups.CopyOffsets(g, func(err error) {
+		if !fill || !errors.Is(err, group.ErrMoved) {
+			done(err)
+			return
+		}
+		groups.FillOffsets((*group.Fill)(g), func(failure error) { done(cmp.Or(failure, err)) })
 	})
 }
 

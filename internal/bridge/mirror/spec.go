@@ -22,6 +22,8 @@ type Spec struct {
 	// offsets.
 	Topics string `json:"topics"`
 	Groups string `json:"groups,omitempty"`
+	// FillGroups gives a group that is in use here the source's offsets for the partitions in which it has none.
+	FillGroups bool `json:"fill_groups,omitempty"`
 	// Registry is the source's schema registry, or nil.
 	Registry *schemas.Address `json:"registry,omitempty"`
 	ACLs     bool             `json:"acls,omitempty"`
@@ -81,6 +83,8 @@ func (s *Spec) Check() error {
 			"name those that are the same at both sites with --acl-users, such as 'billing|shop-.*', or '.*' for all")
 	case !s.ACLs && s.ACLUsers != "":
 		return errors.New("--acl-users needs --acls")
+	case s.FillGroups && s.Groups == "":
+		return errors.New("--fill-groups needs a pattern in --groups")
 	case s.RetentionMs < -1:
 		return errors.New("the retention must be positive, or -1 for no limit")
 	case s.BytesPerSecond < 0:

@@ -22,6 +22,7 @@ type NewMirror struct {
 type MirrorSettings struct {
 	Topics         string `json:"topics,omitempty" yaml:"topics" doc:"A regular expression for whole names. The default is all topics."`
 	Groups         string `json:"groups,omitempty" yaml:"groups" doc:"A regular expression for the groups whose offsets are copied. The default is none."`
+	FillGroups     bool   `json:"fillGroups,omitempty" yaml:"fillGroups,omitempty" doc:"Whether a group that is in use here gets the offsets of the partitions in which it has none."`
 	ACLs           bool   `json:"acls,omitempty" yaml:"acls,omitempty" doc:"Whether the source's ACLs are copied. It needs aclUsers."`
 	ACLUsers       string `json:"aclUsers,omitempty" yaml:"aclUsers,omitempty" doc:"A regular expression for the users to whom copied ACLs may grant rights."`
 	RetentionMs    int64  `json:"retentionMs,omitempty" yaml:"retentionMs,omitempty" doc:"The retention of the copies, or -1 for no limit. By default their log start follows the source's."`

@@ -30,6 +30,8 @@ func Check(c Command) error {
 		}
 	case *Commit:
 		return c.check()
+	case *Fill:
+		return Check((*Copy)(c))
 	case *Copy:
 		return cmp.Or(checkID(c.Group), c.asCommit().check())
 	case *TxnCommit:

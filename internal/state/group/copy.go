@@ -53,3 +53,36 @@ func (s *State) setCopied(g *group, copied bool) {
 		g.copied = copied
 	}
 }
+
+// Fill is Copy for a group that is in use in this cluster, even one with members. It stores only the
+// offsets of partitions in which the group has none. It needs feature level 3. Errors: ErrUnknownGroup,
+// ErrWrongType.
+type Fill Copy
+
+// AppendTo implements Command.
+func (c *Fill) AppendTo(dst []byte) []byte {
+	return (*Copy)(c).asCommit().appendBody(append(dst, kindFill))
+}
+
+func (s *State) fill(now record.LogTime, c *Fill) error {
+	g := s.groups[c.Group]
+	switch {
+	case g == nil:
+		return ErrUnknownGroup
+	case g.kind == Share:
+		return g.wrongType()
+	}
+	missing := Copy{Group: c.Group}
+	for _, t := range c.Topics {
+		kept := CommitTopic{Topic: t.Topic, Name: t.Name}
+		for _, p := range t.Partitions {
+			if _, has := s.Offset(c.Group, t.Topic, p.Partition); !has {
+				p.Epoch = -1
+				kept.Partitions = append(kept.Partitions, p)
+			}
+		}
+		missing.Topics = append(missing.Topics, kept)
+	}
+	s.storeAll(g, now, missing.asCommit())
+	return nil
+}

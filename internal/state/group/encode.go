@@ -25,6 +25,7 @@ const (
 	kindEnsureShare   = 16
 	kindCopy          = 17
 	kindRewind        = 18
+	kindFill          = 19
 )
 
 // The bits of a Join's flag byte.
@@ -61,6 +62,9 @@ func Decode(b []byte) (Command, error) {
 	case kindCopy:
 		commit := decodeCommit(r)
 		c = &Copy{commit.Group, commit.Topics}
+	case kindFill:
+		commit := decodeCommit(r)
+		c = &Fill{commit.Group, commit.Topics}
 	case kindRewind:
 		c = decodeRewind(r)
 	case kindDelete:

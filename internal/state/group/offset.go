@@ -88,6 +88,12 @@ func (s *State) commit(now record.LogTime, c *Commit) error {
 	default:
 		g = s.create(c.Group, now)
 	}
+	s.storeAll(g, now, c)
+	return nil
+}
+
+// storeAll stores the offsets of a commit that is allowed.
+func (s *State) storeAll(g *group, now record.LogTime, c *Commit) {
 	expires := never
 	if c.Retention >= 0 {
 		expires = now + record.LogTime(min(c.Retention, maxRetention))
@@ -107,7 +113,6 @@ func (s *State) commit(now record.LogTime, c *Commit) error {
 		g.expires = nearest
 	}
 	s.schedule(g)
-	return nil
 }
 
 func (c *Commit) hasOffsets() bool {

@@ -96,6 +96,8 @@ func (s *State) Apply(now record.LogTime, c Command, fx *Effects) Reply {
 		return Reply{}
 	case *Commit:
 		return Reply{Err: s.commit(now, c)}
+	case *Fill:
+		return Reply{Err: s.fill(now, c)}
 	case *Copy:
 		return Reply{Err: s.copy(now, c)}
 	case *Delete:

@@ -257,6 +257,23 @@ func TestCopiedOffsetsNeverOverwriteAGroupInUse(t *testing.T) {
 	}
 }
 
+func TestFilledOffsetsReplaceNone(t *testing.T) {
+	n := Start(t, Options{})
+	topic := n.mirror().Topic()
+	n.member("joined")
+	if err := n.commit("assigned", "", -1, topic, 5); err != nil {
+		t.Fatal(err)
+	}
+	for id, want := range map[string]record.Offset{"joined": 2, "assigned": 5} {
+		c := &group.Fill{Group: id, Topics: []group.CommitTopic{{Topic: topic.ID, Name: "t", Partitions: []group.CommitPartition{{Offset: 2, Epoch: 77}}}}}
+		err := n.Ask(func(done func(error)) { n.Groups.FillOffsets(c, done) })
+		n, _ = n.reopened(true)
+		if o := n.offset(id, topic.ID); err != nil || o.Offset != want || o.Epoch == 77 {
+			t.Errorf("group %s has %+v after: %v", id, o, err)
+		}
+	}
+}
+
 // The entries that a source has deleted or trimmed before they were copied do not count, even if no state follows.
 func TestMissingEntriesDoNotCount(t *testing.T) {
 	n := Start(t, Options{})

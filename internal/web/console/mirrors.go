@@ -41,7 +41,9 @@ func newMirror(q *request) (*view, error) {
 	m := &apitypes.NewMirror{
 		From:      strings.Fields(strings.ReplaceAll(field("from"), ",", " ")),
 		Mechanism: field("mechanism"), User: field("user"), Password: q.PostFormValue("password"), DryRun: field("check") != "",
-		MirrorSettings: apitypes.MirrorSettings{Topics: field("topics"), Groups: field("groups"), ACLs: field("acl-users") != "", ACLUsers: field("acl-users")},
+		MirrorSettings: apitypes.MirrorSettings{
+			Topics: field("topics"), Groups: field("groups"), FillGroups: field("fill-groups") != "", ACLs: field("acl-users") != "", ACLUsers: field("acl-users"),
+		},
 	}
 	if field("tls")+field("ca") != "" {
 		m.TLS = &apitypes.MirrorTLS{CA: field("ca")}
