@@ -75,7 +75,7 @@ var sentinels = []struct {
 		broker.ErrListTooLarge, broker.ErrTopicExists, broker.ErrChanged, topic.ErrNotDeletable,
 		group.ErrNotEmpty, group.ErrUnknownMember, group.ErrWrongType, group.ErrSubscribed,
 		tiers.ErrNoStorage, tiers.ErrNoMarker, backup.ErrNoBackup, backup.ErrNotPaused, backup.ErrKey, backup.ErrKeysDiffer,
-		backup.ErrDamaged, backup.ErrNewerFormat, membership.ErrNotRecovered,
+		backup.ErrDamaged, backup.ErrInspecting, backup.ErrNewerFormat, membership.ErrNotRecovered,
 	}},
 	{Denied, []error{
 		broker.ErrReserved, broker.ErrDefaultTenant, access.ErrDenied,

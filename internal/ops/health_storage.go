@@ -107,6 +107,12 @@ func backupWarnings(b *apitypes.Backup, s *backup.Status) []string {
 		}
 		return all
 	}
+	if s.Inspecting {
+		return append(all, backup.ErrInspecting.Error())
+	}
+	if s.Foreign != "" {
+		all = append(all, s.Foreign)
+	}
 	if b.Paused {
 		all = append(all, "the cluster was restored: jobs, shovels, federation, retention and expiry are paused until 'polylog backup resume'")
 	}

@@ -41,6 +41,7 @@ func (s *Server) openBackup(b *broker.Broker, open func(url string) (bucket.Buck
 		Broker: b, Host: s.host, Store: s.store, Clock: s.opts.Clock, Logger: s.log, Open: open,
 		Send:     func(to record.NodeID, message []byte) { s.calls.Tell(to, backupService, message) },
 		Interval: c.Interval, Retention: c.Retention, RetryFor: backup.OperatorRetry, Key: s.backupKey, SecretsKey: s.sharedVaultKey(),
+		Inspecting: s.inspecting,
 	})
 	if err != nil {
 		return err

@@ -40,11 +40,14 @@ func (s *Server) refuseUnfinishedRestore() error {
 func (s *Server) restore(ctx context.Context, open func(url string) (bucket.Bucket, error)) error {
 	c := &s.opts.Config
 	if _, known := s.store.Meta(); known || c.Restore.From == "" {
-		return nil
+		return s.loadInspecting()
 	}
 	defer s.restoring.Store(nil)
 	s.restoring.Store(new("the backup is being looked for"))
 	r, err := s.planRestore(ctx, open)
+	if err == nil {
+		err = s.refuseSuperseded(ctx, r)
+	}
 	if err != nil {
 		return err
 	}
@@ -60,6 +63,9 @@ func (s *Server) restore(ctx context.Context, open func(url string) (bucket.Buck
 		err = s.keepVaultKey(r.SecretsKey)
 	} else if r.HasAccessKeys && c.AWS.SecretsKey == "" {
 		s.log.Warn("the backup lacks the key of the access keys' secrets: name the lost cluster's key with aws.secrets-key, or issue the access keys again")
+	}
+	if s.inspecting = c.Restore.Mode == config.RestoreInspect; s.inspecting && err == nil {
+		err = replaceFile(s.opts.FS, c.Data.Dir, inspectFile, nil)
 	}
 	if err == nil {
 		err = s.markRestoring(false)
@@ -192,7 +198,9 @@ func (s *Server) awaitReplay(ctx context.Context) error {
 // the operator of the pause. The node has caught up with the metadata.
 func (s *Server) checkRestored() error {
 	state := s.Broker().Metadata.Backup()
-	if state.Paused {
+	if s.inspecting {
+		s.log.Warn(backup.ErrInspecting.Error())
+	} else if state.Paused {
 		s.log.Warn("the cluster was restored: jobs, shovels, federation, retention and expiry are paused until 'polylog backup resume'")
 	}
 	if s.opts.Config.Restore.From == "" || state.Paused || state.Resumed != 0 {

@@ -80,6 +80,8 @@ type Server struct {
 	// this start has restored the data folder.
 	restoring atomic.Pointer[string]
 	restored  bool
+	// inspecting is set if the data folder was restored with restore.mode inspect.
+	inspecting bool
 
 	listeners []listener
 	services  []runningService // written only while the server starts
@@ -281,6 +283,7 @@ func (s *Server) open(ctx context.Context, defaultPorts []*protocol) (*entry, er
 	if err := s.restore(ctx, tiering.Open); err != nil {
 		return nil, err
 	}
+	tiering.ReadOnly = s.inspecting
 	node := record.NodeID(1)
 	if meta, ok := st.Meta(); ok {
 		node = meta.Node

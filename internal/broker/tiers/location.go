@@ -41,7 +41,7 @@ type locationState struct {
 
 // wantsOther reports whether this node is configured with another URL than the cluster's.
 func (t *Tiers) wantsOther(s *tier.Setting) bool {
-	return t.opts.URL != "" && t.opts.URL != s.URL && !t.node.Gateway
+	return t.opts.URL != "" && t.opts.URL != s.URL && !t.node.Gateway && !t.opts.ReadOnly
 }
 
 // mayUpload reports whether an upload may start. A node that may confirm another URL does not
@@ -49,7 +49,7 @@ func (t *Tiers) wantsOther(s *tier.Setting) bool {
 func (t *Tiers) mayUpload(s *tier.Setting) bool {
 	l := &t.location
 	confirms := s.Pending != nil && (t.opts.URL == "" || slices.Contains(s.Pending.Confirmed, t.node.ID))
-	return t.isReady() && s.URL != "" && l.checked == s.Place && l.err == nil && !t.wantsOther(s) && !confirms && !l.changing
+	return !t.opts.ReadOnly && t.isReady() && s.URL != "" && l.checked == s.Place && l.err == nil && !t.wantsOther(s) && !confirms && !l.changing
 }
 
 // keepLocal reports whether the bucket lacks the marker, or has not been asked since the start.
@@ -84,7 +84,7 @@ func (t *Tiers) checkBucket() {
 	}
 	t.background(requestTimeout, func(ctx context.Context) {
 		err := t.readMarker(ctx, place)
-		if err == nil && write {
+		if err == nil && write && !t.opts.ReadOnly {
 			err = t.writeMarker(ctx, place)
 		}
 		t.mu.Lock()

@@ -27,6 +27,8 @@ type Options struct {
 	URL string
 	// Open returns the bucket at a URL without any I/O. Default: bucket.Open.
 	Open func(url string) (bucket.Bucket, error)
+	// ReadOnly keeps the node from writing or deleting any object. URL is then ignored.
+	ReadOnly bool
 	// UploadRate limits the node's uploads, in bytes per second, unless its disk is short. 0 means
 	// no limit.
 	UploadRate int64

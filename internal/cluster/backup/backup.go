@@ -52,6 +52,8 @@ type Options struct {
 	// RetryFor is how long the operator's methods repeat a failed call of the bucket. With 0 they
 	// never wait for the clock, as a simulator requires.
 	RetryFor time.Duration
+	// Inspecting marks a restored copy that makes no backup, and cannot be resumed.
+	Inspecting bool
 	// Key, if not nil, encrypts the metadata group's objects. It has 32 bytes, for AES-256.
 	Key []byte
 	// SecretsKey is the key of the access keys' secrets. It is backed up only with a Key.
@@ -84,6 +86,8 @@ type Backup struct {
 	attempt *attempt
 	// failures holds the last error of each activity that has not succeeded since.
 	failures map[string]error
+	// foreign is Status.Foreign.
+	foreign string
 	// behindSince is when a change was first seen that is in no manifest, on the monotonic clock.
 	// It is valid while behind is set; behindCut is the newest cut at that time.
 	behind      bool
@@ -162,7 +166,7 @@ func (b *Backup) stream(g record.ShardID) *stream {
 // member needs what the latest cut lacks, because it would continue from there as leader.
 func (b *Backup) NeedsLogAfter(g record.ShardID) (record.Index, bool) {
 	s := b.stream(g)
-	if s == nil || !b.enabled() || b.o.Broker.Gateway() {
+	if s == nil || !b.enabled() || b.o.Broker.Gateway() || b.o.Inspecting {
 		return 0, false
 	}
 	return cmp.Or(record.Index(s.uploaded.Load()), b.meta.Backup().Latest.Position(g).LogEnd), true
@@ -180,6 +184,7 @@ func (b *Backup) Run(ctx context.Context) {
 	var rounds sync.WaitGroup
 	defer rounds.Wait()
 	rounds.Go(func() { b.drive(ctx, b.rounds, b.stepRounds) })
+	rounds.Go(func() { b.watchForeign(ctx) })
 	b.drive(ctx, b.uploader, b.stepUploads)
 }
 
@@ -193,7 +198,7 @@ func (b *Backup) Step(ctx context.Context) bool {
 
 func (b *Backup) stepRounds(ctx context.Context) bool {
 	worked := b.rounds.runInbox()
-	if b.o.Broker.Gateway() {
+	if b.o.Broker.Gateway() || b.o.Inspecting {
 		return worked
 	}
 	t, err := b.target() // stepUploads reports the error
@@ -202,7 +207,7 @@ func (b *Backup) stepRounds(ctx context.Context) bool {
 
 func (b *Backup) stepUploads(ctx context.Context) bool {
 	worked := b.uploader.runInbox()
-	if !b.enabled() {
+	if !b.enabled() || b.o.Inspecting {
 		return worked
 	}
 	if b.watchDelay(); b.o.Broker.Gateway() { // it leads nothing, and need not have the bucket's credentials

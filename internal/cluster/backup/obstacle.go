@@ -16,6 +16,8 @@ import (
 func (b *Backup) Obstacle(ctx context.Context, newBases bool) error {
 	status, tier := b.Status(), b.o.Broker.Tiers.Status()
 	switch {
+	case b.o.Inspecting:
+		return ErrInspecting
 	case status.KeyErr != nil && !newBases && b.leads(record.MetadataShard):
 		return status.KeyErr
 	case !needsOperator(status.Err) && !needsOperator(tier.Err):

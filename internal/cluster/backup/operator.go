@@ -21,6 +21,8 @@ var (
 	ErrNoCut = errors.New("no cut was found")
 	// ErrUnknownTimeline refuses TakeOver.
 	ErrUnknownTimeline = errors.New("this cluster has never used the timeline")
+	// ErrInspecting refuses whatever would let a copy with Options.Inspecting change the bucket or run jobs.
+	ErrInspecting = errors.New("this copy was restored with --restore-mode inspect, so it stays paused and never changes the bucket")
 	// ErrNotPaused refuses Resume.
 	ErrNotPaused = state.ErrNotPaused
 )
@@ -49,6 +51,10 @@ type Status struct {
 	Overdue bool
 	// Paused is set from a restore until Resume.
 	Paused bool
+	// Inspecting is Options.Inspecting.
+	Inspecting bool
+	// Foreign, unless it is empty, says that the bucket holds another cluster's backup, and what to do.
+	Foreign string
 	// Stopped lists the timelines in which nothing is deleted until TakeOver.
 	Stopped []uint64
 	// Disowned lists the cluster's earlier timelines that another cluster owns.
@@ -87,6 +93,7 @@ func (b *Backup) Status() Status {
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	status.Inspecting, status.Foreign = b.o.Inspecting, b.foreign
 	if b.behind && b.behindCut == s.Kept.Sequence {
 		status.Behind = b.o.Clock.Mono() - b.behindSince
 		status.Overdue = status.Behind > overdueIntervals*b.o.Interval
@@ -193,13 +200,20 @@ func (b *Backup) awaitBucket(ctx context.Context) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer b.o.Clock.AfterFunc(bucketWait, cancel).Stop()
-	_ = b.await(ctx, func(*state.Snapshot) bool { return b.enabled() }) // the caller's next step reports the cause
+	_ = b.awaitEnabled(ctx) // the caller's next step reports the cause
+}
+
+func (b *Backup) awaitEnabled(ctx context.Context) error {
+	return b.await(ctx, func(*state.Snapshot) bool { return b.enabled() })
 }
 
 // change proposes an operator's command and waits until this node has applied it.
 func (b *Backup) change(ctx context.Context, cmd state.Command) (record.Index, error) {
 	if !b.enabled() {
 		return 0, b.noBackup()
+	}
+	if b.o.Inspecting {
+		return 0, ErrInspecting
 	}
 	var index record.Index
 	done := make(chan error, 1)
@@ -253,7 +267,7 @@ func (b *Backup) Now(ctx context.Context, newBases bool) (Cut, error) {
 	return cut, err
 }
 
-// Resume ends the pause after a restore. Errors: ErrNoBackup, ErrNotPaused.
+// Resume ends the pause after a restore. Errors: ErrNoBackup, ErrNotPaused, ErrInspecting.
 func (b *Backup) Resume(ctx context.Context) error {
 	_, err := b.change(ctx, &state.Resume{})
 	return err
@@ -268,6 +282,9 @@ func (b *Backup) AwaitResumed(ctx context.Context) error {
 // them. If only is not 0, it takes that timeline from whichever cluster owns it. Other clusters
 // that use a timeline may then lose its objects. Errors: ErrNoBackup, ErrUnknownTimeline.
 func (b *Backup) TakeOver(ctx context.Context, only uint64) (taken []uint64, err error) {
+	if b.o.Inspecting {
+		return nil, ErrInspecting
+	}
 	t, err := b.retryingTarget()
 	if err != nil {
 		return nil, err

@@ -26,6 +26,8 @@ type leader struct {
 	// hasCut is set once this leader has made a cut. Until then it cannot tell whether the
 	// metadata has changed.
 	hasCut bool
+	// lineageOf is the generation in which this leader has recorded the lineage.
+	lineageOf uint64
 
 	// The round in progress waits for a command or a read barrier (waiting) or for an attempt (cutting), or
 	// continues with next. It began with l.target, and found l.cuts in the bucket.
@@ -142,6 +144,9 @@ func (b *Backup) startRound(ctx context.Context, t *target) (err error) {
 		return nil
 	}
 	if err := t.stopDeleting(ctx); err != nil {
+		return err
+	}
+	if err := l.recordLineage(ctx, t); err != nil {
 		return err
 	}
 	if l.cuts, err = t.listCuts(ctx); err != nil {

@@ -99,13 +99,14 @@ type Backup struct {
 	LogBytes      int64 `json:"logBytes" yaml:"logBytes" doc:"The log that it downloads and replays."`
 	UploadedBytes int64 `json:"uploadedBytes" yaml:"uploadedBytes" doc:"By this node, since it started."`
 
-	BehindMs  int64    `json:"behindMs" yaml:"behindMs" doc:"For how long this node has had a change that is in no cut."`
-	Overdue   bool     `json:"overdue" yaml:"overdue" doc:"Whether that is more than five times backup.interval."`
-	Encrypted bool     `json:"encrypted" yaml:"encrypted" doc:"Whether this node has backup.key-file."`
-	Key       string   `json:"key,omitempty" yaml:"key,omitempty" doc:"The fingerprint of that key."`
-	Paused    bool     `json:"paused" yaml:"paused" doc:"Set from a restore until the cluster is resumed."`
-	Error     string   `json:"error,omitempty" yaml:"error,omitempty" doc:"This node's present failures."`
-	Warnings  []string `json:"warnings" yaml:"warnings" doc:"The findings of the health check backup. Their wording may change."`
+	BehindMs   int64    `json:"behindMs" yaml:"behindMs" doc:"For how long this node has had a change that is in no cut."`
+	Overdue    bool     `json:"overdue" yaml:"overdue" doc:"Whether that is more than five times backup.interval."`
+	Encrypted  bool     `json:"encrypted" yaml:"encrypted" doc:"Whether this node has backup.key-file."`
+	Key        string   `json:"key,omitempty" yaml:"key,omitempty" doc:"The fingerprint of that key."`
+	Paused     bool     `json:"paused" yaml:"paused" doc:"Set from a restore until the cluster is resumed."`
+	Inspecting bool     `json:"inspecting,omitempty" yaml:"inspecting,omitempty" doc:"Set for a copy that was restored in the mode inspect, and cannot be resumed."`
+	Error      string   `json:"error,omitempty" yaml:"error,omitempty" doc:"This node's present failures."`
+	Warnings   []string `json:"warnings" yaml:"warnings" doc:"The findings of the health check backup. Their wording may change."`
 }
 
 // Cut is a moment to which a cluster can be restored.

@@ -14,11 +14,12 @@ type Backup struct {
 }
 
 // Restore holds the settings restore.*.
-type Restore struct{ From, Mode, At, Timeline string }
+type Restore struct{ From, Mode, At, Timeline, IgnoreTimeline string }
 
 // The values of restore.mode.
 const (
 	RestoreCopy     = "copy"
+	RestoreInspect  = "inspect"
 	RestoreTakeOver = "take-over"
 )
 
@@ -35,13 +36,20 @@ func (r *Restore) Time() (time.Time, error) {
 }
 
 // TimelineID returns restore.timeline, or 0 if it is empty.
-func (r *Restore) TimelineID() (uint64, error) {
-	if r.Timeline == "" {
+func (r *Restore) TimelineID() (uint64, error) { return parseTimeline("restore.timeline", r.Timeline) }
+
+// IgnoredID returns restore.ignore-timeline, or 0 if it is empty.
+func (r *Restore) IgnoredID() (uint64, error) {
+	return parseTimeline("restore.ignore-timeline", r.IgnoreTimeline)
+}
+
+func parseTimeline(setting, text string) (uint64, error) {
+	if text == "" {
 		return 0, nil
 	}
-	id, err := strconv.ParseUint(r.Timeline, 16, 64)
+	id, err := strconv.ParseUint(text, 16, 64)
 	if err != nil || id == 0 {
-		return 0, fmt.Errorf("restore.timeline: %q is not a timeline, which has 16 hexadecimal digits", r.Timeline)
+		return 0, fmt.Errorf("%s: %q is not a timeline, which has 16 hexadecimal digits", setting, text)
 	}
 	return id, nil
 }
@@ -50,12 +58,13 @@ func (r *Restore) check() error {
 	switch {
 	case r.From == "" && *r != Restore{}:
 		return errors.New("restore.from: the other restore settings need the URL of the bucket")
-	case r.From != "" && r.Mode != RestoreCopy && r.Mode != RestoreTakeOver:
-		return errors.New("restore.mode: choose copy for a drill, which leaves the original's objects alone, or take-over if the original is lost")
+	case r.From != "" && r.Mode != RestoreCopy && r.Mode != RestoreInspect && r.Mode != RestoreTakeOver:
+		return errors.New("restore.mode: choose copy for a drill, which leaves the original's objects alone, inspect to read from the backup, or take-over if the original is lost")
 	}
 	_, badTime := r.Time()
 	_, badTimeline := r.TimelineID()
-	return errors.Join(badTime, badTimeline)
+	_, badIgnored := r.IgnoredID()
+	return errors.Join(badTime, badTimeline, badIgnored)
 }
 
 func durationBetween(low, high time.Duration) func(any) error {
@@ -85,7 +94,7 @@ var backupSettings = []setting{
 		func(c *Config) any { return &c.Restore.From }, nil,
 	},
 	{
-		"restore.mode", "copy: never change the original cluster's objects; take-over: own them, because the original is lost. restore.from needs it",
+		"restore.mode", "copy: never change the original cluster's objects; inspect: a copy that never writes to the bucket and cannot be resumed; take-over: own the objects, because the original is lost. restore.from needs it",
 		func(c *Config) any { return &c.Restore.Mode }, nil,
 	},
 	{
@@ -95,5 +104,9 @@ var backupSettings = []setting{
 	{
 		"restore.timeline", "the timeline to restore, if the bucket has several",
 		func(c *Config) any { return &c.Restore.Timeline }, nil,
+	},
+	{
+		"restore.ignore-timeline", "the newest timeline that has superseded restore.timeline; confirms a restore that lacks its changes",
+		func(c *Config) any { return &c.Restore.IgnoreTimeline }, nil,
 	},
 }
