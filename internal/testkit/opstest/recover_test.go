@@ -14,13 +14,15 @@ import (
 	"github.com/polylog-mq/polylog/internal/server/config"
 )
 
-// recipe returns the commands of a page of the manual, without the program's name.
-func recipe(t *testing.T, path string) (commands []string) {
+// recipe returns the commands of a section of the manual, without the program's name.
+func recipe(t *testing.T, path, heading string) (commands []string) {
 	page, err := os.ReadFile("../../../docs/" + path)
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, line := range regexp.MustCompile(`(?m)^polylog (.*)$`).FindAllStringSubmatch(string(page), -1) {
+	_, section, _ := strings.Cut(string(page), "\n## "+heading)
+	section, _, _ = strings.Cut(section, "\n## ")
+	for _, line := range regexp.MustCompile(`(?m)^polylog (.*)$`).FindAllStringSubmatch(section, -1) {
 		commands = append(commands, line[1])
 	}
 	return commands
@@ -55,7 +57,7 @@ func TestGettingOneTopicAndOneQueueBack(t *testing.T) {
 	expand := func(command string) string {
 		return os.Expand(command, func(name string) string { return values[name] })
 	}
-	commands := recipe(t, "operate/recover-from-backup.md")
+	commands := recipe(t, "operate/backup.md", "Get one topic or queue back")
 	opened := startNode(t, "", func(c *config.Config) { c.Restore = restoreSettings(t, strings.Fields(expand(commands[0]))[1:]) })
 	values["COPY_KAFKA"], values["COPY_AMQP"] = opened.Address("kafka", false), opened.Address("amqp", false)
 	for range 3 { // work for the copy's sink, and enough for an upload
