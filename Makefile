@@ -223,3 +223,8 @@ lifecycle-planted: lifecycle-test ## shows that `lifecycle` catches a dropped ro
 lifecycle-test:
 	cd test && $(GO) test -vet=off -tags lifecycle -c -o $(LIFECYCLE)/test ./lifecycle
 	@$(LIFECYCLE)/test -test.run TestPrograms
+
+.PHONY: released-tests
+COMMITS ?= e10f93a 2fcfbc7 11a9b49f
+released-tests: build ## each released commit's own end-to-end tests against this build; COMMITS=2fcfbc7 and ONLY=kafka/ choose
+	cd test && $(GO) run ./released -binary $(CURDIR)/bin/polylog -only '$(ONLY)' $(COMMITS)
