@@ -23,12 +23,19 @@ const (
 // aws calls an operation that must succeed, with a JSON body, and decodes the answer.
 func (w *world) aws(target string, answer any, format string, args ...any) {
 	w.t.Helper()
-	request := fmt.Appendf(nil, format, args...)
+	service := map[byte]string{sqs[0]: "sqs", kinesis[0]: "kinesis", dynamoDB[0]: "dynamodb"}[target[0]]
+	header := http.Header{"X-Amz-Target": {target}, "Content-Type": {"application/x-amz-json-1.0"}}
+	if body := w.signed(service, header, fmt.Appendf(nil, format, args...)); answer != nil {
+		w.must(json.Unmarshal(body, answer))
+	}
+}
+
+// signed sends a signed request that must succeed, and returns the answer.
+func (w *world) signed(service string, header http.Header, request []byte) []byte {
+	w.t.Helper()
 	req, err := http.NewRequestWithContext(w.ctx, http.MethodPost, "http://"+w.server.Address("aws"), bytes.NewReader(request))
 	w.must(err)
-	req.Header.Set("X-Amz-Target", target)
-	req.Header.Set("Content-Type", "application/x-amz-json-1.0")
-	service := map[byte]string{sqs[0]: "sqs", kinesis[0]: "kinesis", dynamoDB[0]: "dynamodb"}[target[0]]
+	req.Header = header
 	key := aws.Credentials{AccessKeyID: accessKeyID("ALL"), SecretAccessKey: accessKeySecret}
 	w.must(v4.NewSigner().SignHTTP(w.ctx, key, req, fmt.Sprintf("%x", sha256.Sum256(request)), service, "us-east-1", time.Now()))
 	resp, err := http.DefaultClient.Do(req)
@@ -36,11 +43,9 @@ func (w *world) aws(target string, answer any, format string, args ...any) {
 	body, err := io.ReadAll(resp.Body)
 	w.must(err, resp.Body.Close())
 	if resp.StatusCode != http.StatusOK {
-		w.t.Fatalf("%s: %s", target, body)
+		w.t.Fatalf("%s: %s", request, body)
 	}
-	if answer != nil {
-		w.must(json.Unmarshal(body, answer))
-	}
+	return body
 }
 
 func (w *world) sqsQueue(name, attributes string) (url string) {

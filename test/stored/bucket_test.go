@@ -9,9 +9,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// TestWriteBucket writes a bucket and its key. In the newest cut, the first set of objects is in the
+// TestWriteBucket writes a bucket, its key and its node's folder. In the newest cut, the first set of objects is in the
 // bases and in tiered objects, and the second in the log.
 func TestWriteBucket(t *testing.T) {
+	t.Parallel()
 	all := t.TempDir()
 	bucket, key := filepath.Join(all, "bucket"), filepath.Join(all, "backup.key")
 	if err := os.Mkdir(bucket, 0o755); err != nil {
@@ -28,6 +29,7 @@ func TestWriteBucket(t *testing.T) {
 	w.fill("new")
 	w.cli("backup", "now")
 	w.server.Kill()
+	w.must(os.Rename(w.server.Data(), filepath.Join(all, "node")))
 	w.pack(all, "bucket")
 }
 

@@ -14,6 +14,7 @@ import (
 // TestWriteCluster writes the folders of three nodes. Node 3 is stopped half way, so it has
 // to catch up when they are opened; the others are killed.
 func TestWriteCluster(t *testing.T) {
+	t.Parallel()
 	// The folders remember these addresses, so the test that opens them needs the same ports.
 	peer := func(id int) string { return fmt.Sprint("127.0.0.1:", 15730+id) }
 	if *write == "" {

@@ -7,7 +7,7 @@ import (
 )
 
 // redisKeys fills a stream that was trimmed and has a deleted entry, a group with pending
-// entries, and strings with and without an expiry.
+// entries, a sorted set, and strings with and without an expiry.
 func (w *world) redisKeys(era string) {
 	w.t.Helper()
 	c := redis.NewClient(&redis.Options{Addr: w.server.Address("redis")})
@@ -20,6 +20,7 @@ func (w *world) redisKeys(era string) {
 		"XACK KEY:events workers 2-0", "XCLAIM KEY:events workers bob 0 5-5",
 		"XGROUP CREATE KEY:empty idle $ MKSTREAM",
 		"SET KEY:kept value", "SET KEY:expiring value EX 1800", "SET KEY:deleted value", "DEL KEY:deleted",
+		"ZADD KEY:due 3 c 1.5 a 2 removed -inf first", "ZREM KEY:due removed", "ZADD KEY:due 4 a",
 	} {
 		var args []any
 		for word := range strings.FieldsSeq(strings.ReplaceAll(line, "KEY", era+"-redis")) {

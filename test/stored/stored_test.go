@@ -1,7 +1,7 @@
 // Package stored writes data folders that later releases must open without loss. It uses real
 // clients to fill a server with every kind of stored object, twice: the first set ends up in
 // the checkpoint, and the second only in the WAL. The server is then stopped cleanly in one
-// run, and killed with SIGKILL in another. The same is done with three nodes, and with a
+// run, and killed with SIGKILL in another. The same is done with three nodes, a standby, and a
 // bucket that holds tiered records and the backup.
 //
 //	cd test && POLYLOG_BINARY=/path/to/the/release go test ./stored -write ../../internal/testkit/upgrade/testdata/RELEASE
@@ -36,6 +36,7 @@ var write = flag.String("write", "", "folder to put the packed data folders into
 const limit = 5 * time.Minute
 
 func TestWrite(t *testing.T) {
+	t.Parallel()
 	for _, end := range []struct {
 		name string
 		by   func(*harness.Server)
@@ -44,6 +45,7 @@ func TestWrite(t *testing.T) {
 		{"killed", (*harness.Server).Kill},
 	} {
 		t.Run(end.name, func(t *testing.T) {
+			t.Parallel()
 			w := begin(t)
 			w.fill("old")
 			w.checkpoint()
@@ -90,17 +92,29 @@ func begin(t *testing.T, flags ...string) *world {
 // prefix.
 func (w *world) fill(era string) {
 	w.t.Helper()
+	w.fillMirrored(era)
+	w.sql(era)
+	w.connectors(era)
+	w.transactions(era)
+}
+
+// fillMirrored is fill without the jobs, which a standby does not copy, and without the open
+// transactions, which would hold it back.
+func (w *world) fillMirrored(era string) {
+	w.t.Helper()
 	w.table(era) // first: compaction may ask for a checkpoint
 	w.define(era)
 	w.topics(era)
 	w.groups(era)
-	w.transactions(era)
 	w.queues(era)
 	w.shareGroup(era)
 	w.sqsQueues(era)
 	w.kinesisStream(era)
 	w.redisKeys(era)
 	w.access(era)
+	w.schemas(era)
+	w.snsTopics(era)
+	w.authored(era)
 }
 
 // must ends the test if anything went wrong.

@@ -23,15 +23,35 @@ func TestBucketsOfEarlierReleases(t *testing.T) {
 		t.Run(filepath.Base(release), func(t *testing.T) {
 			t.Parallel()
 			f := unpacked(t, path, time.Second)
-			n := f.client(f.start(filepath.Join(f.dir, "data"), func(c *config.Config) {
+			n := f.open("data", func(c *config.Config) {
 				c.Restore = config.Restore{From: "file://" + filepath.ToSlash(filepath.Join(f.dir, "bucket")), Mode: config.RestoreCopy}
 				c.Backup.KeyFile = filepath.Join(f.dir, "backup.key")
-			}))
-			t.Cleanup(n.s.Stop)
+			})
 			compare(t, filepath.Join(release, "bucket.json"), withoutTransient(n.contents()), *rewrite == filepath.Base(release))
 			if n.s.Broker().Cold().Status().Loads == 0 {
 				t.Error("no tiered object was read")
 			}
+			if hasLevel2(release) {
+				n.do("POST /v1/backup/resume", object{}, nil)
+				n.continueWork(release)
+			}
 		})
+		if hasLevel2(release) {
+			t.Run(filepath.Base(release)+"/node", func(t *testing.T) {
+				t.Parallel()
+				continueWithBucket(t, path)
+			})
+		}
 	}
+}
+
+// continueWithBucket opens the node that has written a bucket. It must read its tiered records, and back itself up.
+func continueWithBucket(t *testing.T, path string) {
+	t.Helper()
+	f := unpacked(t, path, time.Second)
+	n := f.open("node", func(c *config.Config) {
+		c.Tier.URL, c.Backup.KeyFile = "file://"+filepath.ToSlash(filepath.Join(f.dir, "bucket")), filepath.Join(f.dir, "backup.key")
+	})
+	n.until("POST", "/v1/backup/cuts")
+	compare(t, filepath.Join(filepath.Dir(path), "bucket.json"), withoutTransient(n.contents()), false)
 }

@@ -32,12 +32,15 @@ func TestClustersOfEarlierReleases(t *testing.T) { //nolint:tparallel // the cas
 			if level := n.s.Broker().FeatureLevel(); level >= member.HighestLevel {
 				t.Errorf("the feature level is %d although nobody finished the upgrade", level)
 			}
-			checkPasswordReplacement(t, n.s.Broker(), follower.Broker())
+			if n.continueWork(release); !hasLevel2(release) {
+				checkPasswordReplacement(t, n.s.Broker(), follower.Broker())
+			}
 		})
 		t.Run(filepath.Base(release)+"/later", func(t *testing.T) {
 			n, _ := openCluster(t, path, latest)
 			n.until("POST", "/v1/cluster/finish-upgrade")
 			compare(t, filepath.Join(release, "later.json"), n.afterwards(), false)
+			n.continueWork(release)
 		})
 	}
 }

@@ -21,16 +21,16 @@ func (n *node) contents() object {
 	return map[string]any{
 		"definitions": definitions, "logins": n.logins(),
 		"sqs": n.sqsQueues(), "kinesis": n.kinesisStreams(), "dynamodb": n.tables(), "redis": n.redisKeys(),
-		"share groups": n.shareGroups(), "access": n.access(),
+		"share groups": n.shareGroups(), "access": n.access(), "schemas": n.schemas(),
 		"topics": n.topics(func(name string) bool { return !queues[name] && !readElsewhere(name) }, by),
 		"groups": n.groups(), "transactions": transactions,
 		"schedules": n.schedules(), "messages": n.messages(),
 	}
 }
 
-// readElsewhere reports whether an object is read through SQS, Kinesis or Redis.
+// readElsewhere reports whether an object is read through SQS, Kinesis, Redis or SQL.
 func readElsewhere(name string) bool {
-	return strings.Contains(name, "-sqs") || strings.Contains(name, "-kinesis") || strings.Contains(name, "-redis")
+	return strings.Contains(name, "-sqs") || strings.Contains(name, "-kinesis") || strings.Contains(name, "-redis") || strings.Contains(name, "-sql")
 }
 
 // afterwards waits for the time-driven changes and returns the result: scheduled messages are
@@ -66,6 +66,7 @@ func (n *node) call(user, method, path string, body, answer any) (status int) {
 	}
 	name, password, _ := strings.Cut(user, ":")
 	req.SetBasicAuth(name, password)
+	req.Header.Set("Accept", "application/json")
 	resp, err := http.DefaultClient.Do(req)
 	if err != nil {
 		n.t.Fatal(err)

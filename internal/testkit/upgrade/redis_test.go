@@ -29,6 +29,10 @@ func (n *node) redisKeys() object {
 			all[key] = object{"value": do("GET", key), "expires": do("TTL", key) != "-1"}
 			continue
 		}
+		if do("TYPE", key) == "zset" {
+			all[key] = do("ZRANGE", key, "0 -1 WITHSCORES")
+			continue
+		}
 		groups := object{}
 		for _, group := range do("XINFO GROUPS", key).([]any) {
 			name := group.([]any)[1].(string)

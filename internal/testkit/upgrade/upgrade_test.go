@@ -23,6 +23,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/clock"
 	"github.com/polylog-mq/polylog/internal/server"
 	"github.com/polylog-mq/polylog/internal/server/config"
+	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/testkit/testlog"
 )
 
@@ -41,7 +42,7 @@ func TestStoredByEarlierReleases(t *testing.T) {
 		t.Fatal("there are no folders:", err)
 	}
 	for _, path := range folders {
-		if name := filepath.Base(path); name == clusterArchive || name == bucketArchive {
+		if name := filepath.Base(path); name == clusterArchive || name == bucketArchive || name == standbyArchive {
 			continue
 		}
 		release := filepath.Dir(path)
@@ -50,6 +51,9 @@ func TestStoredByEarlierReleases(t *testing.T) {
 			t.Parallel()
 			n := open(t, path, time.Second)
 			compare(t, filepath.Join(release, "contents.json"), n.contents(), write)
+			if n.continueWork(release); n.s.Store().Format() >= member.HighestLevel {
+				t.Error("the release can no longer open its folder, although nothing new was used")
+			}
 		})
 		t.Run(filepath.Base(release)+"/"+strings.TrimSuffix(filepath.Base(path), ".tar.zst")+"/later", func(t *testing.T) {
 			t.Parallel()
@@ -117,9 +121,14 @@ func (f *folder) client(s *server.Server) *node {
 // open starts a single node on an archive, the given time after it was written.
 func open(t *testing.T, path string, after time.Duration) *node {
 	t.Helper()
-	f := unpacked(t, path, after)
-	n := f.client(f.start(f.dir))
-	t.Cleanup(n.s.Stop)
+	return unpacked(t, path, after).open(".")
+}
+
+// open starts a single node on a folder of the archive.
+func (f *folder) open(name string, adjust ...func(*config.Config)) *node {
+	f.t.Helper()
+	n := f.client(f.start(filepath.Join(f.dir, name), adjust...))
+	f.t.Cleanup(n.s.Stop)
 	return n
 }
 
