@@ -1,9 +1,11 @@
 package web
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 
+	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/ops"
 )
 
@@ -15,22 +17,59 @@ func alive(n ops.Node) string {
 	return ""
 }
 
+// audience is the kind of client that a readiness probe asks for.
+type audience string
+
+const (
+	anyClients audience = ""
+	consumers  audience = "consumers"
+	producers  audience = "producers"
+)
+
+// answerReadiness answers /readyz.
+func answerReadiness(w http.ResponseWriter, r *http.Request, n ops.Node) {
+	switch clients := audience(r.URL.Query().Get("for")); clients {
+	case anyClients, consumers, producers:
+		answerProbe(w, ready(n, clients))
+	default:
+		http.Error(w, "the query parameter 'for' must be consumers or producers", http.StatusBadRequest)
+	}
+}
+
 // ready returns the reason why clients should not be routed to this node, or "" if the node is
 // ready.
-func ready(n ops.Node) string {
+func ready(n ops.Node, clients audience) string {
 	if state := n.State(); state != ops.Serving {
 		return "the server is " + state.String()
 	}
 	if n.Broker().Metadata.CutOff() {
 		return "the node has no contact with a majority of its cluster"
 	}
-	// A memory limit of one byte stands for 0%, which an operator sets to block publishers. The
-	// node then stays ready, so that consumers can still connect.
-	if m := n.Broker().Health().Memory; m.Low && m.Limit > 1 {
-		return "the server is low on memory and refuses messages: see memory.refuse-above"
+	if why := alarm(n.Broker(), clients); why != "" {
+		return why
 	}
 	status := n.Members().Status()
 	return status.Lag(n.Broker().NodeID())
+}
+
+// alarm describes the alarm that should keep the clients away, or returns "".
+func alarm(b *broker.Broker, clients audience) string {
+	switch clients {
+	case consumers: // they end an alarm by draining the queues
+	case producers:
+		if err := b.Alarm(); errors.Is(err, broker.ErrStorage) {
+			return broker.ErrStorage.Error() // the cause may name files, and probes need no login
+		} else if err != nil {
+			return err.Error()
+		}
+	case anyClients:
+		// A memory limit of one byte stands for 0%, which an operator sets to block publishers. The
+		// node then stays ready, so that consumers can still connect.
+		if m := b.Health().Memory; m.Low && m.Limit > 1 {
+			return "the server is low on memory and refuses messages: see memory.refuse-above"
+		}
+	}
+	return ""
 }
 
 // answerProbe answers a probe.

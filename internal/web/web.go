@@ -71,7 +71,7 @@ func routes(n ops.Node, meter *ops.Meter, home http.Handler) map[string]http.Han
 		index(w, r)
 	})
 	all["GET /livez"] = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { answerProbe(w, alive(n)) })
-	all["GET /readyz"] = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { answerProbe(w, ready(n)) })
+	all["GET /readyz"] = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { answerReadiness(w, r, n) })
 	all["GET /healthz"] = api.Health(n, meter, http.StatusServiceUnavailable)
 	for pattern, h := range metrics.Pages(n, meter) {
 		all[pattern] = api.RequireMonitor(n, h)

@@ -52,6 +52,9 @@ func TestServing(t *testing.T) {
 	}{
 		{"/livez", 200, []string{"ok\n"}},
 		{"/readyz", 200, []string{"ok\n"}},
+		{"/readyz?for=consumers", 200, []string{"ok\n"}},
+		{"/readyz?for=producers", 200, []string{"ok\n"}},
+		{"/readyz?for=consumer", 400, []string{"consumers or producers"}},
 		{"/v1/node", 200, []string{`"version": "v1"`, `"state": "serving"`, `"kafka": "127.0.0.1:`, `"node": 1`, `"state": "ok"`}},
 		{"/v1/nothing", 404, []string{"there is no GET /v1/nothing"}},
 		{"/nothing", 404, nil},
@@ -72,8 +75,10 @@ func TestServing(t *testing.T) {
 		}
 	}
 	s.Stop()
-	if status, body := get(t, h, "/readyz"); status != 503 || body != "the server is stopping\n" {
-		t.Errorf("/readyz of a stopped server: %d %q", status, body)
+	for _, path := range []string{"/readyz", "/readyz?for=consumers", "/readyz?for=producers"} {
+		if status, body := get(t, h, path); status != 503 || body != "the server is stopping\n" {
+			t.Errorf("%s of a stopped server: %d %q", path, status, body)
+		}
 	}
 	if status, _ := get(t, h, "/livez"); status != 200 {
 		t.Errorf("/livez of a server that stops: %d", status)

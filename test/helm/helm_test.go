@@ -310,7 +310,7 @@ func TestThreePodsFormACluster(t *testing.T) {
 	client := &http.Client{Transport: &http.Transport{TLSClientConfig: ca.Client()}}
 	for i := range pods {
 		pod := fmt.Sprint("mq-polylog-", i)
-		await(t, client, "http://"+k.address(pod, "15672")+"/readyz", http.StatusOK, "ok")
+		await(t, client, "http://"+k.address(pod, "15672")+"/readyz?for=consumers", http.StatusOK, "ok")
 		await(t, client, "https://ann:pass%3Aword@"+k.address(pod, "15671")+"/v1/cluster", http.StatusOK, `"health": "ok"`)
 		await(t, client, "https://"+k.address(pod, "15671")+"/v1/queues", http.StatusUnauthorized, "")
 	}

@@ -235,5 +235,12 @@ func TestLargePublishers(t *testing.T) {
 		if _, err := ask(ctx, "GET", s.HTTP()+"/readyz", "", ""); (err == nil) != ready {
 			t.Errorf("/readyz with a limit of %s: %v", limit, err)
 		}
+		harness.Eventually(t, func() error {
+			_, consumers := ask(ctx, "GET", s.HTTP()+"/readyz?for=consumers", "", "")
+			if _, err := ask(ctx, "GET", s.HTTP()+"/readyz?for=producers", "", ""); (err == nil) != (limit == "307MiB") {
+				return fmt.Errorf("with a limit of %s, ready for producers is %t", limit, err == nil)
+			}
+			return consumers
+		})
 	}
 }

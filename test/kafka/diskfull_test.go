@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"net/http"
 	"os"
 	"os/exec"
 	"testing"
@@ -25,6 +26,15 @@ func TestDiskFull(t *testing.T) {
 	refused := fill(t, p)
 	if !errors.Is(refused, kerr.KafkaStorageError) {
 		t.Fatalf("a full disk answers %v", refused)
+	}
+	for clients, want := range map[string]int{"": http.StatusOK, "consumers": http.StatusOK, "producers": http.StatusServiceUnavailable} {
+		resp, err := http.Get(s.HTTP() + "/readyz?for=" + clients)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _ = resp.Body.Close(); resp.StatusCode != want {
+			t.Errorf("/readyz?for=%s answers %s on a full disk", clients, resp.Status)
+		}
 	}
 
 	reader := func() *kgo.Client {

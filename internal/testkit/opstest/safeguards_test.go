@@ -139,6 +139,8 @@ func emptySelectors(n *node) {
 	n.answers("DELETE", "/v1/groups/selector?stream=", "", 400, "'stream' is empty")
 	n.answers("DELETE", "/v1/queues/a?if-empty=", "", 400, "'if-empty' is empty")
 	n.answers("DELETE", "/v1/topics/selected?tenant=", "", 400, "'tenant' is empty")
+	n.api("PUT", "/v1/queues/unselected?tenant=", "{}") // as in commit 2fcfbc7, which had this route
+	n.cli("queue", "delete", "unselected")
 	n.cli("topic", "create", "unread")
 	n.exits(4, "", "group delete selector --topic unread", "no offsets")
 	n.wantLag("selector", "", 1)

@@ -35,7 +35,8 @@ var mayBeEmpty = []string{"key", "name", "reason"}
 
 // checkQuery returns an Invalid error if the request has a query parameter that the route does
 // not read, or if a change has an empty one.
-// The routes in lenientChanges refuse only parameters that are unsafe to ignore.
+// The routes in lenientChanges refuse only parameters that are unsafe to ignore, and take an empty
+// tenant for the default vhost.
 func (c *call) checkQuery(rt *endpoint) error {
 	if slices.Contains(lenientReads, rt.pattern) {
 		return nil
@@ -56,7 +57,8 @@ func (c *call) checkQuery(rt *endpoint) error {
 		if !slices.Contains(known, name) && (!lenient || c.unsafeToIgnore(name, query.Get(name))) {
 			return wrong("%s has no query parameter '%s'; it takes: %s. The parameter tenant chooses the vhost", rt.pattern, name, strings.Join(known, ", "))
 		}
-		if c.Method != http.MethodGet && slices.Contains(known, name) && !slices.Contains(mayBeEmpty, name) && slices.Contains(query[name], "") {
+		needsValue := !slices.Contains(mayBeEmpty, name) && (!lenient || name != "tenant")
+		if c.Method != http.MethodGet && slices.Contains(known, name) && needsValue && slices.Contains(query[name], "") {
 			return wrong("the query parameter '%s' is empty: give it a value, or leave it out", name)
 		}
 	}

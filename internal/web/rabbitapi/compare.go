@@ -38,6 +38,7 @@ func (a *api) compareDefinitions(q *request) {
 	for _, part := range slices.Sorted(maps.Keys(parts)) {
 		im.checkPart(part, parts[part])
 	}
+	im.dropRepeatedSQSQueues(parts)
 	c := apitypes.Comparison{NotCompared: map[string]int64{}}
 	listed := listedObjects{}
 	for i := range kinds {

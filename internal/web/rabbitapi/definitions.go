@@ -23,7 +23,7 @@ type definitions struct {
 	Parameters       []parameterInfo       `json:"parameters"`
 	GlobalParameters []globalInfo          `json:"global_parameters,omitempty"`
 	Policies         []policyInfo          `json:"policies"`
-	Queues           []queueInfo           `json:"queues"`
+	Queues           []exportedQueue       `json:"queues"`
 	Exchanges        []exchangeInfo        `json:"exchanges"`
 	Bindings         []bindingInfo         `json:"bindings"`
 	objects
@@ -36,7 +36,7 @@ func (a *api) exportDefinitions(q *request) {
 	}
 	d := definitions{
 		RabbitVersion: amqp.DefaultVersion, RabbitMQVersion: amqp.DefaultVersion, ProductName: "Polylog", ProductVersion: a.node.Version(),
-		Queues: []queueInfo{}, Exchanges: []exchangeInfo{}, Bindings: []bindingInfo{},
+		Queues: []exportedQueue{}, Exchanges: []exchangeInfo{}, Bindings: []bindingInfo{},
 	}
 	redis, err := surveyRedis(q.broker)
 	if err != nil {
@@ -58,11 +58,13 @@ func (a *api) exportDefinitions(q *request) {
 			return
 		}
 		for t := range q.broker.Metadata.TopicsOf(vhost) {
-			switch info, exclusive, _ := describeQueue(q.broker.QueueOf(t.Partitions[0])); {
+			switch info, exclusive, declared := describeQueue(q.broker.QueueOf(t.Partitions[0])); {
 			case exclusive:
 				continue
 			case !d.add(q.broker, t, said):
-				d.Queues = append(d.Queues, info)
+				d.Queues = append(d.Queues, exportedQueue{info, false})
+			case declared:
+				d.Queues = append(d.Queues, exportedQueue{info, true})
 			}
 			d.addRedis(redis, t, said)
 			d.addKafka(q.broker, t, said)

@@ -235,6 +235,7 @@ func (im *importing) run(parts map[string]json.RawMessage) {
 	for _, part := range slices.Sorted(maps.Keys(parts)) {
 		im.checkPart(part, parts[part])
 	}
+	im.dropRepeatedSQSQueues(parts)
 	im.readKafkaNames(parts[partKafkaNames])
 	for i := range kinds {
 		k := &kinds[i]

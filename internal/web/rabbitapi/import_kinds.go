@@ -73,7 +73,7 @@ var kinds = []kind{
 		reader(topicInfo{}),
 	}, {
 		"queues", "queue", importsAtOnce, false,
-		[]string{"name", "vhost", "durable", "auto_delete", "arguments", "type", "exclusive"},
+		[]string{"name", "vhost", "durable", "auto_delete", "arguments", "type", "exclusive", "polylog_sqs"},
 		reader(queueInfo{Durable: true}),
 	}, {
 		"kinesis_streams", "Kinesis stream", importsAtOnce, false,

@@ -15,8 +15,11 @@ import (
 // topic "tagged" have settings of two protocols.
 const everyKind = `{
 "queues": [
+  {"name":"a.fifo","durable":true,"auto_delete":false,"arguments":{},"polylog_sqs":true},
   {"name":"chat:eu","durable":true,"auto_delete":false,"arguments":{"x-queue-type":"stream"}},
-  {"name":"declared","durable":true,"auto_delete":false,"arguments":{"x-max-length":5}}],
+  {"name":"declared","durable":true,"auto_delete":false,"arguments":{"x-max-length":5}},
+  {"name":"plain","durable":true,"auto_delete":false,"arguments":{},"polylog_sqs":true},
+  {"name":"z.fifo","durable":true,"auto_delete":false,"arguments":{},"polylog_sqs":true}],
 "topics": [
   {"name":"latest","partitions":3,"config":{"cleanup.policy":"compact","max.message.bytes":"2000"}},
   {"name":"tagged","partitions":1}],
@@ -72,6 +75,36 @@ func TestDefinitionsOfEveryKind(t *testing.T) {
 	}
 	if s := b.Queue("222222222222", "declared").Settings(); s.Age != 0 || s.MaxLength != 5 {
 		t.Errorf("the queue of AMQP has the settings %+v", s)
+	}
+}
+
+// Commit 2fcfbc7 exported an SQS queue only under queues, and commit 11a9b49f only under sqs_queues.
+func TestSQSQueuesInEitherList(t *testing.T) {
+	const (
+		plain  = `"queues":[{"name":"q"}]`
+		marked = `"queues":[{"name":"q","polylog_sqs":true}]`
+		edited = `"queues":[{"name":"q","polylog_sqs":true,"arguments":{"x-max-length":5}}]`
+		ofSQS  = `"sqs_queues":[{"name":"q","attributes":{"VisibilityTimeout":"5"}}]`
+	)
+	m := start(t)
+	for lists, createdBySQS := range map[string]bool{
+		plain: false, marked: false, ofSQS: true, marked + "," + ofSQS: true, plain + "," + ofSQS: false, edited + "," + ofSQS: false,
+	} {
+		files := []string{"{" + lists + "}"}
+		for i := range 2 {
+			m.ok(201, "PUT", "/api/vhosts/111111111111", "")
+			if report := m.imported("/api/definitions/111111111111", files[i]); len(report.LeftOut) > 0 {
+				t.Fatalf("%s: %+v", files[i], report)
+			}
+			if s := m.node.Broker().Queue("111111111111", "q").OwnSettings(); s.Fair != createdBySQS {
+				t.Errorf("%s creates a queue with %+v", files[i], s)
+			}
+			files = append(files, m.ok(200, "GET", "/api/definitions/111111111111", ""))
+			m.ok(204, "DELETE", "/api/vhosts/111111111111", "")
+		}
+		if files[1] != files[2] || !strings.Contains(files[1], `"queues":[{"name":"q"`) {
+			t.Errorf("a file and its two exports: %s", files)
+		}
 	}
 }
 

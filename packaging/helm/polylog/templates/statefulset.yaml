@@ -72,7 +72,8 @@ spec:
             httpGet: {path: /livez, port: http}
             failureThreshold: 6
           readinessProbe:
-            httpGet: {path: /readyz, port: http}
+            # A pod stays in the service during an alarm, because its consumers end the alarm.
+            httpGet: {path: "/readyz?for=consumers", port: http}
             periodSeconds: 2
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
           resources: {{- toYaml .Values.resources | nindent 12 }}
