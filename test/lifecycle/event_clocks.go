@@ -47,6 +47,9 @@ func wrongClock(w *world) {
 	n.run("group delete %s", topic)
 	n.run("topic delete %s", topic)
 	n.run("queue delete %s", queue)
+	if w.single() {
+		n.restartSourceAfterRewind()
+	}
 }
 
 // longStop stops both sites, and starts them two hours later.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/polylog-mq/polylog/test/lifecycle/judge"
 )
@@ -58,6 +59,17 @@ func (w *world) requireKnownFailures(event string, excused []judge.Difference) {
 			w.Fatalf("%s is exact: if this is fixed, delete it from knownFailures: %s", k.result, k.cause)
 		}
 		w.Logf("  KNOWN FAILURE: %s\n%s", k.cause, excused[i])
+	}
+}
+
+// restartSourceAfterRewind works around a known failure that only sometimes occurs: if log time goes
+// back after a source has stamped a record, the topic refuses the timestamp, and the
+// connector fails. Health reports that, and after a restart all results must be exact.
+func (n *node) restartSourceAfterRewind() {
+	problems, err := n.problems("connectors")
+	if n.w.check(err); len(problems) > 0 && strings.Contains(problems[0], `"orders" refuses the write: timestamp out of range`) {
+		n.w.Logf("  KNOWN FAILURE: a source fails when log time goes back: %s", problems[0])
+		n.run("connector restart orders")
 	}
 }
 

@@ -62,7 +62,13 @@ func (w *world) newNode(administrator string) *node {
 func (n *node) install(binary string, more ...string) {
 	n.w.Helper()
 	n.w.check(os.RemoveAll(filepath.Join(n.disk, "data")))
-	flags := []string{"--data-shards=3", fmt.Sprintf("--memory-refuse-above=%dB", memoryLimit*6/10), "--memory-cache=64MiB"}
+	// The WAL files in the cache are not rewritten, so disk use grows until the cache is full. In a
+	// soak that must happen during the warm-up.
+	cache := "64MiB"
+	if n.w.options.Soak > 0 {
+		cache = "8MiB"
+	}
+	flags := []string{"--data-shards=3", fmt.Sprintf("--memory-refuse-above=%dB", memoryLimit*6/10), "--memory-cache", cache}
 	for protocol, address := range n.tls {
 		flags = append(flags, n.w.authority.Flags(protocol, false)...)
 		flags = append(flags, "--"+protocol+"-tls-listen="+address)
@@ -121,9 +127,8 @@ func (n *node) url() string { return "https://" + n.tls["http"] }
 // gets the password.
 func (n *node) try(command string) (string, error) {
 	out, errs, code := n.CLIWith([]string{
-		"POLYLOG_BROKERS=" + n.tls["kafka"], "POLYLOG_HTTP=" + n.url(),
-		"POLYLOG_TLS_CA=" + n.w.authority.Path("ca"), "POLYLOG_USER=" + n.administrator + ":" + password,
-	}, password+"\n", strings.Fields(command)...)
+		"POLYLOG_BROKERS=" + n.tls["kafka"], "POLYLOG_HTTP=" + n.url(), "POLYLOG_TLS_CA=" + n.w.authority.Path("ca"),
+	}, password+"\n", append(strings.Fields(command), "--user", n.administrator+":"+password)...)
 	if code != 0 {
 		return "", fmt.Errorf("polylog %s at %s: exit code %d: %s%s", command, n, code, out, errs)
 	}
