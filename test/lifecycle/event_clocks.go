@@ -26,7 +26,9 @@ func wrongClock(w *world) {
 	n.run("group seek %s --topic %[1]s --to end", topic)
 
 	ahead := year
-	if !w.single() {
+	if w.single() {
+		n.acceptFutureTimestamps()
+	} else {
 		ahead = []time.Duration{year, 50 * time.Minute, -62 * time.Minute}[w.random.IntN(3)]
 	}
 	n.setClockError(ahead)
@@ -47,9 +49,6 @@ func wrongClock(w *world) {
 	n.run("group delete %s", topic)
 	n.run("topic delete %s", topic)
 	n.run("queue delete %s", queue)
-	if w.single() {
-		n.restartSourceAfterRewind()
-	}
 }
 
 // longStop stops both sites, and starts them two hours later.

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/polylog-mq/polylog/test/lifecycle/judge"
 )
@@ -62,15 +61,12 @@ func (w *world) requireKnownFailures(event string, excused []judge.Difference) {
 	}
 }
 
-// restartSourceAfterRewind works around a known failure that only sometimes occurs: if log time goes
-// back after a source has stamped a record, the topic refuses the timestamp, and the
-// connector fails. Health reports that, and after a restart all results must be exact.
-func (n *node) restartSourceAfterRewind() {
-	problems, err := n.problems("connectors")
-	if n.w.check(err); len(problems) > 0 && strings.Contains(problems[0], `"orders" refuses the write: timestamp out of range`) {
-		n.w.Logf("  KNOWN FAILURE: a source fails when log time goes back: %s", problems[0])
-		n.run("connector restart orders")
-	}
+// acceptFutureTimestamps works around a known failure. Records that a single node has stamped while
+// its clock was ahead pass their timestamps on to the output of jobs, which topics refuse once the
+// clock is corrected. A table then loses those keys' rows while health is ok, and a source fails.
+func (n *node) acceptFutureTimestamps() {
+	n.w.Log("  KNOWN FAILURE, worked around: after a clock is set back, topics refuse the output of jobs for its timestamps")
+	n.run("topic alter orders page_views stock_levels -c message.timestamp.after.max.ms=%d", (2 * year).Milliseconds())
 }
 
 // lacksExactly returns an error unless every wrong window of takings is too small, and together
