@@ -39,7 +39,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/security/oauth"
 	"github.com/polylog-mq/polylog/internal/server/config"
 	"github.com/polylog-mq/polylog/internal/sql"
-	"github.com/polylog-mq/polylog/internal/sql/diskstore"
 	sqlstore "github.com/polylog-mq/polylog/internal/sql/store"
 	"github.com/polylog-mq/polylog/internal/sql/task"
 	"github.com/polylog-mq/polylog/internal/state/access"
@@ -105,7 +104,7 @@ type Server struct {
 	sql        atomic.Pointer[sql.Engine]  // likewise
 	connectors atomic.Pointer[connectors]  // likewise
 	sqlMemory  *sqlstore.Memory
-	sqlStore   *diskstore.Store
+	sqlStore   sqlStore
 	sqlTasks   *task.Kind
 	mirrors    atomic.Pointer[mirror.Kind]
 	shovels    *shovel.Shovels

@@ -24,6 +24,13 @@ func (s *Server) newSQLMemory() *store.Memory {
 // sqlFolder holds the local store of SQL state, in the data folder.
 const sqlFolder = "sql"
 
+// sqlStore is a diskstore.Store. The interface keeps Go from compiling Pebble's generic types
+// again in every package that can reach a Server.
+type sqlStore interface {
+	task.LocalStore
+	Close()
+}
+
 // prepareSQL creates what persistent queries need. It creates no file.
 func (s *Server) prepareSQL() {
 	s.sqlMemory = s.newSQLMemory()

@@ -22,7 +22,7 @@ var ErrConflict = errors.New("the import overlaps with records that came meanwhi
 type Import struct {
 	s     *Store
 	group record.ShardID
-	pages *checkpoint.Staged // nil until first used
+	pages checkpoint.Staged // nil until first used
 	out   *output
 	runs  []Run // runs written to Import.out
 	done  []*finished

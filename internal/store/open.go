@@ -87,8 +87,12 @@ func (s *Store) openCheckpoint(used bool) (err error) {
 		s := self.Value()
 		return s != nil && s.makeRoom()
 	}
-	s.db, err = checkpoint.Open(osfs.Insist(s.o.FS, makeRoom), s.stateDir(), s.o.Logger, !used && len(segments) == 0)
-	return s.explain(err)
+	db, err := checkpoint.Open(osfs.Insist(s.o.FS, makeRoom), s.stateDir(), s.o.Logger, !used && len(segments) == 0)
+	if err != nil {
+		return s.explain(err)
+	}
+	s.db = db
+	return nil
 }
 
 // plantLoss holds the deliberately planted bugs that lose entries at a restart; see package

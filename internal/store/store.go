@@ -99,7 +99,7 @@ type Store struct {
 	sizing sizing
 	lock   io.Closer
 	format format
-	db     *checkpoint.DB
+	db     checkpointDB
 	wal    *wal.Log
 	cache  *cache.Cache
 	reader *segment.Reader

@@ -20,7 +20,7 @@ func TestFrom(t *testing.T) {
 				if v, _ := m.Get(hash(k), k); v != k+1 {
 					t.Fatalf("%s, %d entries: key %d has %d", name, size, k, v)
 				}
-				m = m.Delete(hash(k), k)
+				m = Delete(m, hash(k), k)
 			}
 			if m.Len() != 0 {
 				t.Errorf("%s, %d entries: %d are left", name, size, m.Len())

@@ -19,10 +19,10 @@ func TestMapWithPoorHashes(t *testing.T) {
 		for i := range rapid.IntRange(1, 80).Draw(rt, "steps") {
 			k := rapid.IntRange(0, 40).Draw(rt, "key")
 			if rapid.IntRange(0, 2).Draw(rt, "delete") == 0 {
-				m = m.Delete(hash(k), k)
+				m = Delete(m, hash(k), k)
 				delete(want, k)
 			} else {
-				m = m.Put(hash(k), k, i)
+				m = Put(m, hash(k), k, i)
 				want[k] = i
 			}
 			versions[m.Len()] = m
@@ -92,11 +92,11 @@ func TestSet(t *testing.T) {
 			gone := func(e number) bool { return slices.Contains(list, e) }
 			next := slices.DeleteFunc(slices.Clone(v.want), gone)
 			if rapid.IntRange(0, 2).Draw(rt, "remove") > 0 {
-				v.set = v.set.With(list...)
+				v.set = With(v.set, list...)
 				next = append(next, list...)
 				slices.Sort(next)
 			} else {
-				v.set = v.set.Without(list...)
+				v.set = Without(v.set, list...)
 			}
 			v.want = next
 			v.check(rt)
@@ -118,13 +118,13 @@ func BenchmarkSet(b *testing.B) {
 	for _, n := range []int{1, 1000, 100_000} {
 		var s Set[number]
 		for i := range n {
-			s = s.With(number(2 * i))
+			s = With(s, number(2*i))
 		}
 		b.Run(cmp.Or(map[int]string{1: "one", 1000: "thousand"}[n], "hundred thousand"), func(b *testing.B) {
 			b.ReportAllocs()
 			for i := 0; b.Loop(); i++ {
 				e := number(2*(i%n) + 1)
-				s = s.With(e).Without(e)
+				s = Without(With(s, e), e)
 			}
 		})
 	}

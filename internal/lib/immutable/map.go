@@ -100,8 +100,8 @@ func Find[V any](m Map[string, V], hash uint64, key []byte) (v V, ok bool) {
 }
 
 // Put returns a copy of the map with key set to v.
-func (m Map[K, V]) Put(hash uint64, key K, v V) Map[K, V] {
-	root, added := m.root.put(slot[K, V]{hash: hash, key: key, value: v}, 0)
+func Put[K comparable, V any](m Map[K, V], hash uint64, key K, v V) Map[K, V] {
+	root, added := put(m.root, slot[K, V]{hash: hash, key: key, value: v}, 0)
 	if added {
 		m.size++
 	}
@@ -109,7 +109,7 @@ func (m Map[K, V]) Put(hash uint64, key K, v V) Map[K, V] {
 	return m
 }
 
-func (n *level[K, V]) put(e slot[K, V], shift uint) (_ *level[K, V], added bool) {
+func put[K comparable, V any](n *level[K, V], e slot[K, V], shift uint) (_ *level[K, V], added bool) {
 	if n == nil {
 		n = &level[K, V]{}
 	}
@@ -118,7 +118,7 @@ func (n *level[K, V]) put(e slot[K, V], shift uint) (_ *level[K, V], added bool)
 		if i < 0 {
 			return &level[K, V]{slots: append(slices.Clone(n.slots), e)}, true
 		}
-		return n.with(i, e), false
+		return withSlot(n, i, e), false
 	}
 	bit, i := n.at(e.hash, shift)
 	if n.bitmap&bit == 0 {
@@ -127,51 +127,51 @@ func (n *level[K, V]) put(e slot[K, V], shift uint) (_ *level[K, V], added bool)
 	old := n.slots[i]
 	if old.sub == nil {
 		if old.hash == e.hash && old.key == e.key {
-			return n.with(i, e), false
+			return withSlot(n, i, e), false
 		}
-		sub, _ := (*level[K, V])(nil).put(old, shift+levelBits)
-		sub, _ = sub.put(e, shift+levelBits)
-		return n.with(i, slot[K, V]{sub: sub}), true
+		sub, _ := put(nil, old, shift+levelBits)
+		sub, _ = put(sub, e, shift+levelBits)
+		return withSlot(n, i, slot[K, V]{sub: sub}), true
 	}
-	sub, added := old.sub.put(e, shift+levelBits)
-	return n.with(i, slot[K, V]{sub: sub}), added
+	sub, added := put(old.sub, e, shift+levelBits)
+	return withSlot(n, i, slot[K, V]{sub: sub}), added
 }
 
-// with returns a copy of the level with slot i replaced by s.
-func (n *level[K, V]) with(i int, s slot[K, V]) *level[K, V] {
+// withSlot returns a copy of the level with slot i replaced by s.
+func withSlot[K comparable, V any](n *level[K, V], i int, s slot[K, V]) *level[K, V] {
 	next := &level[K, V]{n.bitmap, slices.Clone(n.slots)}
 	next.slots[i] = s
 	return next
 }
 
 // Delete returns the map without a key, which need not be in it.
-func (m Map[K, V]) Delete(hash uint64, key K) Map[K, V] {
+func Delete[K comparable, V any](m Map[K, V], hash uint64, key K) Map[K, V] {
 	if _, ok := m.Get(hash, key); !ok {
 		return m
 	}
-	return Map[K, V]{m.root.del(hash, key, 0), m.size - 1}
+	return Map[K, V]{del(m.root, hash, key, 0), m.size - 1}
 }
 
 // del removes an existing entry. It returns nil if the level becomes empty.
-func (n *level[K, V]) del(hash uint64, key K, shift uint) *level[K, V] {
+func del[K comparable, V any](n *level[K, V], hash uint64, key K, shift uint) *level[K, V] {
 	if shift > lastShift {
 		i := slices.IndexFunc(n.slots, func(s slot[K, V]) bool { return s.key == key })
-		return n.without(0, i)
+		return withoutSlot(n, 0, i)
 	}
 	bit, i := n.at(hash, shift)
 	if n.slots[i].sub != nil {
-		switch sub := n.slots[i].sub.del(hash, key, shift+levelBits); {
+		switch sub := del(n.slots[i].sub, hash, key, shift+levelBits); {
 		case sub == nil:
 		case len(sub.slots) == 1 && sub.slots[0].sub == nil: // move the only entry up
-			return n.with(i, sub.slots[0])
+			return withSlot(n, i, sub.slots[0])
 		default:
-			return n.with(i, slot[K, V]{sub: sub})
+			return withSlot(n, i, slot[K, V]{sub: sub})
 		}
 	}
-	return n.without(bit, i)
+	return withoutSlot(n, bit, i)
 }
 
-func (n *level[K, V]) without(bit uint32, i int) *level[K, V] {
+func withoutSlot[K comparable, V any](n *level[K, V], bit uint32, i int) *level[K, V] {
 	if len(n.slots) == 1 {
 		return nil
 	}

@@ -160,18 +160,18 @@ func seekKid[T Ordered[T]](kids []*node[T], e T) int {
 
 // With returns a set that also contains the given elements. Elements that are already in the
 // set are not replaced.
-func (s Set[T]) With(more ...T) Set[T] { return s.change(more, true) }
+func With[T Ordered[T]](s Set[T], more ...T) Set[T] { return change(s, more, true) }
 
 // Without returns the set without some elements, which need not be in it.
-func (s Set[T]) Without(gone ...T) Set[T] { return s.change(gone, false) }
+func Without[T Ordered[T]](s Set[T], gone ...T) Set[T] { return change(s, gone, false) }
 
-func (s Set[T]) change(elements []T, add bool) Set[T] {
+func change[T Ordered[T]](s Set[T], elements []T, add bool) Set[T] {
 	if len(elements) > 1 {
 		elements = slices.SortedFunc(slices.Values(elements), T.Compare)
 	}
 	var next []*node[T]
 	if s.root != nil {
-		next = s.root.change(elements, add)
+		next = changeNode(s.root, elements, add)
 	} else if page := changed(s.page, elements, add); len(page) <= maxPage {
 		return Set[T]{page: page}
 	} else {
@@ -192,8 +192,8 @@ func (s Set[T]) change(elements []T, add bool) Set[T] {
 	return Set[T]{root: next[0]}
 }
 
-// change adds or removes sorted elements and returns the nodes that replace n.
-func (n *node[T]) change(elements []T, add bool) []*node[T] {
+// changeNode adds or removes sorted elements and returns the nodes that replace n.
+func changeNode[T Ordered[T]](n *node[T], elements []T, add bool) []*node[T] {
 	if n.kids == nil {
 		page := changed(n.page, elements, add)
 		return appendNode(nil, &node[T]{page: page, size: len(page)})
@@ -206,7 +206,7 @@ func (n *node[T]) change(elements []T, add bool) []*node[T] {
 			count = seek(elements, kids[k+1].first())
 		}
 		next = append(next, kids[:k]...)
-		for _, kid := range kids[k].change(elements[:count], add) {
+		for _, kid := range changeNode(kids[k], elements[:count], add) {
 			next = appendNode(next, kid)
 		}
 		kids, elements = kids[k+1:], elements[count:]

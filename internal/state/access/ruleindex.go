@@ -64,9 +64,9 @@ func (x ruleIndex) changed(list []Rule, derived, add bool) ruleIndex {
 		principals[i], names[i] = principalOrder{e}, nameOrder{e}
 	}
 	if add {
-		return ruleIndex{x.byPrincipal.With(principals...), x.byName.With(names...)}
+		return ruleIndex{immutable.With(x.byPrincipal, principals...), immutable.With(x.byName, names...)}
 	}
-	return ruleIndex{x.byPrincipal.Without(principals...), x.byName.Without(names...)}
+	return ruleIndex{immutable.Without(x.byPrincipal, principals...), immutable.Without(x.byName, names...)}
 }
 
 // stores reports whether a rule is stored, and not only derived.

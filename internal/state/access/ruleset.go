@@ -106,9 +106,9 @@ func (s *ruleSet) count(r *Rule, by int) {
 	}
 	at := place{r.Type, r.Matching, r.Name}
 	if grants := s.grants(at).changed(g, by); len(grants) > 0 {
-		s.places = s.places.Put(hashOf(at.name), at, grants)
+		s.places = immutable.Put(s.places, hashOf(at.name), at, grants)
 	} else {
-		s.places = s.places.Delete(hashOf(at.name), at)
+		s.places = immutable.Delete(s.places, hashOf(at.name), at)
 	}
 }
 

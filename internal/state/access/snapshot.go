@@ -50,9 +50,9 @@ func (s *Snapshot) withRules(of principal, list []Rule, add bool) *Snapshot {
 	next.index = s.index.changed(list, false, add)
 	set := s.ruleSet(of).changed(list, add)
 	if set == nil {
-		next.rules = s.rules.Delete(hashOf(of.name), of)
+		next.rules = immutable.Delete(s.rules, hashOf(of.name), of)
 	} else {
-		next.rules = s.rules.Put(hashOf(of.name), of, set)
+		next.rules = immutable.Put(s.rules, hashOf(of.name), of, set)
 	}
 	if of == (principal{name: Any}) {
 		next.everybody = set
@@ -64,9 +64,9 @@ func (s *Snapshot) withRules(of principal, list []Rule, add bool) *Snapshot {
 // false.
 func replaced[V any](m immutable.Map[string, V], name string, v V, there bool) immutable.Map[string, V] {
 	if !there {
-		return m.Delete(hashOf(name), name)
+		return immutable.Delete(m, hashOf(name), name)
 	}
-	return m.Put(hashOf(name), name, v)
+	return immutable.Put(m, hashOf(name), name, v)
 }
 
 // Users returns all users, sorted by name.

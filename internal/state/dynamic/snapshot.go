@@ -121,9 +121,9 @@ func (s *Snapshot) table(r Resource) (*kafkaconfig.Table, error) {
 func (s *Snapshot) with(r Resource, config []kafkaconfig.Pair) *Snapshot {
 	next := *s
 	if len(config) == 0 {
-		next.values = s.values.Delete(r.hash(), r)
+		next.values = immutable.Delete(s.values, r.hash(), r)
 	} else {
-		next.values = s.values.Put(r.hash(), r, config)
+		next.values = immutable.Put(s.values, r.hash(), r, config)
 	}
 	next.brokers = kafkaconfig.Overlay(next.Of(Resource{Level: Broker}), next.Of(Resource{Level: Cluster}))
 	return &next

@@ -312,7 +312,7 @@ func (s *State) add(e *entry) {
 		e.key = old.key // share the name's memory with the ordered set
 		s.uncount(old)
 	} else {
-		s.orders[t] = s.orders[t].With(positionOf(e.key.Name))
+		s.orders[t] = immutable.With(s.orders[t], positionOf(e.key.Name))
 	}
 	s.tables[t][e.key.Name] = e
 	s.sizes[t] += len(e.Value)
@@ -332,7 +332,7 @@ func (s *State) remove(e *entry) {
 	s.dropMembers(e.key)
 	s.uncount(e)
 	t := e.key.table()
-	s.orders[t] = s.orders[t].Without(positionOf(e.key.Name))
+	s.orders[t] = immutable.Without(s.orders[t], positionOf(e.key.Name))
 	if delete(s.tables[t], e.key.Name); len(s.tables[t]) == 0 {
 		delete(s.tables, t)
 		delete(s.sizes, t)

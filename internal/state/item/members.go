@@ -85,7 +85,7 @@ func (m Members) with(added []*stored) Members {
 		return m
 	}
 	scores, digests, size := inBothOrders(added)
-	return Members{m.byScore.With(scores...), m.byDigest.With(digests...), m.bytes + size}
+	return Members{immutable.With(m.byScore, scores...), immutable.With(m.byDigest, digests...), m.bytes + size}
 }
 
 // without returns the set without some of its members, which are distinct.
@@ -94,7 +94,7 @@ func (m Members) without(removed []*stored) Members {
 		return m
 	}
 	scores, digests, size := inBothOrders(removed)
-	return Members{m.byScore.Without(scores...), m.byDigest.Without(digests...), m.bytes - size}
+	return Members{immutable.Without(m.byScore, scores...), immutable.Without(m.byDigest, digests...), m.bytes - size}
 }
 
 func inBothOrders(list []*stored) (scores []scoreOrder, digests []digestOrder, size int64) {

@@ -152,11 +152,11 @@ func (p *Parameter) limit() (n int64, is bool, err error) {
 // with returns a snapshot with a parameter changed; a nil value takes it away.
 func (s *Snapshot) with(p Parameter) *Snapshot {
 	if p.Value == nil {
-		return &Snapshot{s.values.Delete(p.hash(), p.Key)}
+		return &Snapshot{immutable.Delete(s.values, p.hash(), p.Key)}
 	}
 	v := value{json: p.Value, author: p.Author}
 	if n, is, err := p.limit(); is && err == nil {
 		v.limit, v.isLimit = n, true
 	}
-	return &Snapshot{s.values.Put(p.hash(), p.Key, v)}
+	return &Snapshot{immutable.Put(s.values, p.hash(), p.Key, v)}
 }

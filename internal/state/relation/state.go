@@ -108,7 +108,7 @@ func (t *tenant) put(r *Relation) {
 }
 
 func (s *State) store(name string, t tenant) {
-	s.snapshot = &Snapshot{s.snapshot.tenants.Put(immutable.Hash(name), name, t)}
+	s.snapshot = &Snapshot{immutable.Put(s.snapshot.tenants, immutable.Hash(name), name, t)}
 }
 
 // TenantGone deletes the relations of a deleted tenant.
@@ -121,7 +121,7 @@ func (s *State) TenantGone(name string) {
 		s.pages.Touch(pageKey{pageRelation, name, r.Key()})
 		s.count--
 	}
-	s.snapshot = &Snapshot{s.snapshot.tenants.Delete(immutable.Hash(name), name)}
+	s.snapshot = &Snapshot{immutable.Delete(s.snapshot.tenants, immutable.Hash(name), name)}
 }
 
 // UserGone sets OwnerDeleted in the relations of a deleted user.

@@ -45,9 +45,9 @@ func spread(h uint64) uint64 {
 	return h ^ h>>33
 }
 
-func (r ring) add(b *Binding) ring { return ring{r.points.With(points(b)...)} }
+func (r ring) add(b *Binding) ring { return ring{immutable.With(r.points, points(b)...)} }
 
-func (r ring) remove(b *Binding) ring { return ring{r.points.Without(points(b)...)} }
+func (r ring) remove(b *Binding) ring { return ring{immutable.Without(r.points, points(b)...)} }
 
 // of returns the destination for a key, or false if the ring has no bindings.
 func (r *ring) of(key []byte) (Dest, bool) {

@@ -56,15 +56,15 @@ func (t *table) add(b *Binding) {
 	}
 	switch t.exchange.Kind {
 	case Headers:
-		t.headers = t.headers.With(b)
+		t.headers = immutable.With(t.headers, b)
 	case Hash:
 		t.ring = t.ring.add(b)
 	case Direct:
 		h := immutable.Hash(b.Key)
 		dests, _ := t.keys.Get(h, b.Key)
-		t.keys = t.keys.Put(h, b.Key, dests.With(b.Dest))
+		t.keys = immutable.Put(t.keys, h, b.Key, immutable.With(dests, b.Dest))
 	case Fanout, Random, Modulus, Federation:
-		t.all = t.all.With(b.Dest)
+		t.all = immutable.With(t.all, b.Dest)
 	case Topic:
 		t.topics = t.topics.bind(words(b.Key), b.Dest)
 	}
@@ -80,7 +80,7 @@ func (t *table) remove(b *Binding, last bool) {
 	}
 	switch t.exchange.Kind {
 	case Headers:
-		t.headers = t.headers.Without(b)
+		t.headers = immutable.Without(t.headers, b)
 	case Hash:
 		t.ring = t.ring.remove(b)
 	case Direct:
@@ -89,7 +89,7 @@ func (t *table) remove(b *Binding, last bool) {
 		}
 	case Fanout, Random, Modulus, Federation:
 		if last {
-			t.all = t.all.Without(b.Dest)
+			t.all = immutable.Without(t.all, b.Dest)
 		}
 	case Topic:
 		if last {
@@ -101,10 +101,10 @@ func (t *table) remove(b *Binding, last bool) {
 func (t *table) removeKey(b *Binding) {
 	h := immutable.Hash(b.Key)
 	dests, _ := t.keys.Get(h, b.Key)
-	if dests = dests.Without(b.Dest); dests.Len() == 0 {
-		t.keys = t.keys.Delete(h, b.Key)
+	if dests = immutable.Without(dests, b.Dest); dests.Len() == 0 {
+		t.keys = immutable.Delete(t.keys, h, b.Key)
 	} else {
-		t.keys = t.keys.Put(h, b.Key, dests)
+		t.keys = immutable.Put(t.keys, h, b.Key, dests)
 	}
 }
 
@@ -116,25 +116,25 @@ func (s *Snapshot) tenant(name string) *tenantTables {
 // with returns a copy of the snapshot with an exchange's table replaced.
 func (s *Snapshot) with(t *table) *Snapshot {
 	next := *s
-	next.byID = s.byID.Put(immutable.HashNumber(uint64(t.exchange.ID)), t.exchange.ID, t)
+	next.byID = immutable.Put(s.byID, immutable.HashNumber(uint64(t.exchange.ID)), t.exchange.ID, t)
 	return next.withName(t.exchange, func(names immutable.Map[string, *table]) immutable.Map[string, *table] {
-		return names.Put(immutable.Hash(t.exchange.Name), t.exchange.Name, t)
+		return immutable.Put(names, immutable.Hash(t.exchange.Name), t.exchange.Name, t)
 	})
 }
 
 // without returns the snapshot without an exchange.
 func (s *Snapshot) without(x *Exchange) *Snapshot {
 	next := *s
-	next.byID = s.byID.Delete(immutable.HashNumber(uint64(x.ID)), x.ID)
+	next.byID = immutable.Delete(s.byID, immutable.HashNumber(uint64(x.ID)), x.ID)
 	return next.withName(x, func(names immutable.Map[string, *table]) immutable.Map[string, *table] {
-		return names.Delete(immutable.Hash(x.Name), x.Name)
+		return immutable.Delete(names, immutable.Hash(x.Name), x.Name)
 	})
 }
 
 func (s *Snapshot) withName(x *Exchange, change func(immutable.Map[string, *table]) immutable.Map[string, *table]) *Snapshot {
 	t := *s.tenant(x.Tenant)
 	t.byName = change(t.byName)
-	s.tenants = s.tenants.Put(immutable.Hash(x.Tenant), x.Tenant, &t)
+	s.tenants = immutable.Put(s.tenants, immutable.Hash(x.Tenant), x.Tenant, &t)
 	return s
 }
 
@@ -147,13 +147,13 @@ func (s *Snapshot) withTenant(name string, info *TenantInfo) *Snapshot {
 	}
 	t.queueType, _ = ParseQueueType(info.QueueType) // older logs may have unvalidated values
 	next := *s
-	next.tenants = s.tenants.Put(immutable.Hash(name), name, &t)
+	next.tenants = immutable.Put(s.tenants, immutable.Hash(name), name, &t)
 	return &next
 }
 
 func (s *Snapshot) withoutTenant(name string) *Snapshot {
 	next := *s
-	next.tenants = s.tenants.Delete(immutable.Hash(name), name)
+	next.tenants = immutable.Delete(s.tenants, immutable.Hash(name), name)
 	return &next
 }
 

@@ -203,8 +203,8 @@ func (b *Binding) pair(k Kind) pair {
 func (s *State) addBinding(b *Binding) {
 	s.bindings[b.Number] = b
 	s.byKey[b.key()] = b
-	s.from[b.Source] = s.from[b.Source].With(b)
-	s.to[b.Dest] = s.to[b.Dest].With(b)
+	s.from[b.Source] = immutable.With(s.from[b.Source], b)
+	s.to[b.Dest] = immutable.With(s.to[b.Dest], b)
 	t := s.edit(b.Source)
 	s.pairs[b.pair(t.exchange.Kind)]++
 	t.add(b)
@@ -249,7 +249,7 @@ func runs[K comparable](list iter.Seq[*Binding], end func(*Binding) K) iter.Seq[
 func leave[K comparable](lists map[K]immutable.Set[*Binding], end K, gone ...*Binding) {
 	list := lists[end]
 	if list.Len() > len(gone) {
-		lists[end] = list.Without(gone...)
+		lists[end] = immutable.Without(list, gone...)
 	} else {
 		delete(lists, end)
 	}

@@ -34,7 +34,7 @@ func (n *trie) bind(path []string, d Dest) *trie {
 		next = *n
 	}
 	if len(path) == 0 {
-		next.dests = next.dests.With(d)
+		next.dests = immutable.With(next.dests, d)
 		return &next
 	}
 	switch w := path[0]; w {
@@ -46,7 +46,7 @@ func (n *trie) bind(path []string, d Dest) *trie {
 	default:
 		h := immutable.Hash(w)
 		kid, _ := next.words.Get(h, w)
-		next.words = next.words.Put(h, w, kid.bind(path[1:], d))
+		next.words = immutable.Put(next.words, h, w, kid.bind(path[1:], d))
 	}
 	return &next
 }
@@ -59,7 +59,7 @@ func (n *trie) unbind(path []string, d Dest) *trie {
 	}
 	next := *n
 	if len(path) == 0 {
-		next.dests = next.dests.Without(d)
+		next.dests = immutable.Without(next.dests, d)
 		return next.orNil()
 	}
 	switch w := path[0]; w {
@@ -71,9 +71,9 @@ func (n *trie) unbind(path []string, d Dest) *trie {
 		h := immutable.Hash(w)
 		kid, _ := next.words.Get(h, w)
 		if kid = kid.unbind(path[1:], d); kid == nil {
-			next.words = next.words.Delete(h, w)
+			next.words = immutable.Delete(next.words, h, w)
 		} else {
-			next.words = next.words.Put(h, w, kid)
+			next.words = immutable.Put(next.words, h, w, kid)
 		}
 	}
 	return next.orNil()

@@ -42,7 +42,7 @@ func (s *Snapshot) after(cmd *Command) (*Snapshot, []pageKey, Result, error) {
 	}
 	next, changed := *s, e.Registry
 	next.revision = e.revision
-	next.tenants.put(text(cmd.Tenant), &changed)
+	putEntry(&next.tenants, text(cmd.Tenant), &changed)
 	next.usage.add(before.usage, -1)
 	next.usage.add(changed.usage, 1)
 	if what, used, limit := next.usage.Fullest(); used > limit {
@@ -78,7 +78,7 @@ func (c *Register) apply(e *edit, name Name) (Result, error) {
 		s.Versions = inserted(s.Versions, i, Version{Number: number, ID: schema.ID})
 		at, _ := slices.BinarySearchFunc(schema.Uses, use, VersionName.compare)
 		schema = &Schema{schema.SchemaID, schema.Content, inserted(schema.Uses, at, use)}
-		e.schemas.put(schema.SchemaID, schema)
+		putEntry(&e.schemas, schema.SchemaID, schema)
 	case s.Versions[i].ID != schema.ID:
 		return Result{}, fmt.Errorf("%w: %s already has id %d, not %d", ErrNotPermitted, use, s.Versions[i].ID, schema.ID)
 	default:
@@ -148,11 +148,11 @@ func (e *edit) findOrAddSchema(id SchemaID, c *Content) (*Schema, error) {
 		if last == 0 {
 			e.usage.Contexts++
 		}
-		e.lastIDs.put(text(id.Context), id.ID)
+		putEntry(&e.lastIDs, text(id.Context), id.ID)
 		e.touch(pageKey{kind: pageContext, name: Name{Context: id.Context}})
 	}
 	s := &Schema{SchemaID: id, Content: e.withUniqueGUID(c)}
-	e.schemas.put(id, s)
+	putEntry(&e.schemas, id, s)
 	e.indexSchema(s)
 	return s, nil
 }
@@ -183,10 +183,10 @@ func (e *edit) indexSchema(s *Schema) {
 // last version.
 func (e *edit) removeUse(s *Schema, use VersionName) {
 	if len(s.Uses) > 1 {
-		e.schemas.put(s.SchemaID, &Schema{s.SchemaID, s.Content, without(s.Uses, use)})
+		putEntry(&e.schemas, s.SchemaID, &Schema{s.SchemaID, s.Content, without(s.Uses, use)})
 		return
 	}
-	e.schemas.remove(s.SchemaID)
+	removeEntry(&e.schemas, s.SchemaID)
 	removeID(&e.byHash, s.Hash, s.SchemaID)
 	removeID(&e.byGUID, s.GUID, s.SchemaID)
 	for _, ref := range s.References {
@@ -202,11 +202,11 @@ func (e *edit) putSubject(s Subject) {
 	e.usage.add(s.usage(), 1)
 	e.touch(pageKey{kind: pageSubject, name: s.Name})
 	if s.empty() {
-		e.subjects.remove(s.Name)
+		removeEntry(&e.subjects, s.Name)
 		return
 	}
 	s.Revision = e.revision
-	e.subjects.put(s.Name, &s)
+	putEntry(&e.subjects, s.Name, &s)
 }
 
 func (s Subject) empty() bool { return len(s.Versions) == 0 && s.Config == "" && s.Mode == "" }

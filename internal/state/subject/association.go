@@ -217,7 +217,7 @@ func (c *SetResource) removeSubjects(e *edit, old Resource) error {
 
 func (r *Registry) addResource(added *Resource) {
 	id := text(added.ID)
-	r.resources.put(id, added)
+	putEntry(&r.resources, id, added)
 	addID(&r.byResourceName, text(added.Name), id)
 	for _, a := range added.Associations {
 		addID(&r.associated, a.Subject, id)
@@ -227,7 +227,7 @@ func (r *Registry) addResource(added *Resource) {
 
 func (r *Registry) removeResource(removed Resource) {
 	id := text(removed.ID)
-	r.resources.remove(id)
+	removeEntry(&r.resources, id)
 	removeID(&r.byResourceName, text(removed.Name), id)
 	for _, a := range removed.Associations {
 		removeID(&r.associated, a.Subject, id)

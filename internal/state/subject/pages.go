@@ -147,7 +147,7 @@ func (s *State) Restored() error {
 		if err != nil {
 			return fmt.Errorf("restoring the schema registry of tenant '%s': %w: %w", tenant, codec.ErrMalformed, err)
 		}
-		s.snapshot.tenants.put(text(tenant), r)
+		putEntry(&s.snapshot.tenants, text(tenant), r)
 		s.snapshot.usage.add(r.usage, 1)
 	}
 	clear(s.restoring)

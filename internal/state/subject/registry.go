@@ -212,9 +212,14 @@ func (t *table[K, V]) get(k K) V {
 	return v
 }
 
-func (t *table[K, V]) put(k K, v V) { t.Map = t.Put(k.hash(), k, v) }
+// putEntry and removeEntry are not methods, for the reason that package immutable gives.
+func putEntry[K hashable, V any](t *table[K, V], k K, v V) {
+	t.Map = immutable.Put(t.Map, k.hash(), k, v)
+}
 
-func (t *table[K, V]) remove(k K) { t.Map = t.Delete(k.hash(), k) }
+func removeEntry[K hashable, V any](t *table[K, V], k K) {
+	t.Map = immutable.Delete(t.Map, k.hash(), k)
+}
 
 // tableOf builds a table in one pass.
 func tableOf[K hashable, V any](m map[K]V) table[K, V] {
@@ -224,16 +229,16 @@ func tableOf[K hashable, V any](m map[K]V) table[K, V] {
 // addID adds an id to the sorted list under a key.
 func addID[K hashable, ID ordered[ID]](t *table[K, []ID], k K, id ID) {
 	if i, found := slices.BinarySearchFunc(t.get(k), id, ID.compare); !found {
-		t.put(k, inserted(t.get(k), i, id))
+		putEntry(t, k, inserted(t.get(k), i, id))
 	}
 }
 
 // removeID removes an id from the list under a key.
 func removeID[K hashable, ID comparable](t *table[K, []ID], k K, id ID) {
 	if rest := without(t.get(k), id); len(rest) > 0 {
-		t.put(k, rest)
+		putEntry(t, k, rest)
 	} else {
-		t.remove(k)
+		removeEntry(t, k)
 	}
 }
 

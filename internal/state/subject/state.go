@@ -62,7 +62,7 @@ func (s *State) TenantGone(tenant string) {
 	}
 	slices.SortFunc(e.touched, pageKey.compare)
 	next := *s.snapshot
-	next.tenants.remove(text(tenant))
+	removeEntry(&next.tenants, text(tenant))
 	next.usage.add(r.usage, -1)
 	s.replace(&next, e.touched)
 }

@@ -46,7 +46,7 @@ type GroupCut struct {
 	Pages []Page
 	// Staged, if not nil, replaces all of the group's pages. Staged.Finish must have been
 	// called.
-	Staged *Staged
+	Staged Staged
 }
 
 // FileID names a data file: a WAL file (level 0) or a level 1 file.

@@ -177,7 +177,7 @@ func (d *DB) Commit(c *Cut) (written int, err error) {
 	for i := range c.Groups {
 		putGroup(b, &c.Groups[i])
 		if s := c.Groups[i].Staged; s != nil {
-			staged = append(staged, s.path)
+			staged = append(staged, s.file())
 		}
 	}
 	for _, f := range c.Removed {

@@ -22,7 +22,26 @@ const stagedPrefix = "STAGED-"
 // Staged holds all pages of a group in a table file outside the database. Committing a
 // checkpoint that refers to it replaces the group's pages without loading them into memory. It
 // is not safe for concurrent use.
-type Staged struct {
+//
+// It is an interface so that Pebble's types cannot be reached through a Cut; see
+// checkpointDB in package store.
+type Staged interface {
+	// Add copies a page into the table. Keys must ascend, and neither Pages nor Commit may
+	// have been called.
+	Add(key, value []byte) error
+	// Finish completes the table and syncs it. Later calls return the same result.
+	Finish() error
+	// Pages finishes the table and walks over its pages in the order of their keys. The
+	// slices are valid only during the call of yield.
+	Pages(yield func(key, value []byte) error) error
+	// Remove deletes the table's file unless a Commit has taken it. If that fails, the next
+	// Open deletes it.
+	Remove()
+
+	file() string
+}
+
+type stagedTable struct {
 	d    *DB
 	fs   vfs.FS
 	path string
@@ -34,12 +53,12 @@ type Staged struct {
 // Stage creates an empty set of staged pages. fs must be the file system that holds the
 // database, but unlike the database's own it may return an error on a full disk instead of
 // waiting. Call Remove when done, even after a Commit.
-func (d *DB) Stage(fs vfs.FS, g record.ShardID) (*Staged, error) {
+func (d *DB) Stage(fs vfs.FS, g record.ShardID) (Staged, error) {
 	path, w, err := d.createTable(fs)
 	if err != nil {
 		return nil, fmt.Errorf("staging pages: %w", err)
 	}
-	s := &Staged{d: d, fs: fs, path: path, key: pagePrefix(g), w: w}
+	s := &stagedTable{d: d, fs: fs, path: path, key: pagePrefix(g), w: w}
 	// A range deletion does not affect the keys that are ingested with it.
 	if err := w.DeleteRange(pagePrefix(g), pageEnd(g)); err != nil {
 		s.Remove()
@@ -57,9 +76,9 @@ func (d *DB) createTable(fs vfs.FS) (path string, w *sstable.Writer, err error) 
 	return path, sstable.NewWriter(objstorageprovider.NewFileWritable(f), d.options.MakeWriterOptions(0, d.db.TableFormat())), nil
 }
 
-// Add copies a page into the table. Keys must ascend, and neither Pages nor Commit may
-// have been called.
-func (s *Staged) Add(key, value []byte) error {
+func (s *stagedTable) file() string { return s.path }
+
+func (s *stagedTable) Add(key, value []byte) error {
 	s.key = append(s.key[:pagePrefixLen], key...)
 	if err := s.w.Set(s.key, value); err != nil {
 		return fmt.Errorf("staging a page: %w", err)
@@ -67,8 +86,7 @@ func (s *Staged) Add(key, value []byte) error {
 	return nil
 }
 
-// Finish completes the table and syncs it. Later calls return the same result.
-func (s *Staged) Finish() error {
+func (s *stagedTable) Finish() error {
 	if s.w != nil {
 		if err := s.w.Close(); err != nil {
 			s.err = fmt.Errorf("completing staged pages: %w", err)
@@ -78,9 +96,7 @@ func (s *Staged) Finish() error {
 	return s.err
 }
 
-// Pages finishes the table and walks over its pages in the order of their keys. The
-// slices are valid only during the call of yield.
-func (s *Staged) Pages(yield func(key, value []byte) error) (err error) {
+func (s *stagedTable) Pages(yield func(key, value []byte) error) (err error) {
 	if err := s.Finish(); err != nil {
 		return err
 	}
@@ -119,9 +135,7 @@ func (d *DB) openTable(fs vfs.FS, path string) (*sstable.Reader, error) {
 	return r, nil
 }
 
-// Remove deletes the table's file unless a Commit has taken it. If that fails, the next
-// Open deletes it.
-func (s *Staged) Remove() {
+func (s *stagedTable) Remove() {
 	_ = s.Finish() // Finish closes the file
 	_ = s.fs.Remove(s.path)
 }

@@ -16,7 +16,7 @@ import (
 )
 
 // mustStage stages alternating keys and values, and finishes the table.
-func mustStage(t *testing.T, d *DB, g record.ShardID, pairs ...string) *Staged {
+func mustStage(t *testing.T, d *DB, g record.ShardID, pairs ...string) Staged {
 	t.Helper()
 	s, err := d.Stage(d.options.FS, g)
 	for i := 0; i < len(pairs) && err == nil; i += 2 {
