@@ -53,7 +53,7 @@ e2e-gateway: build ## real clients of every protocol, the console and the comman
 	cd test && POLYLOG_TEST_GATEWAY=1 POLYLOG_BINARY=$(CURDIR)/bin/polylog $(GO) test -count=1 ./kafka ./amqp ./aws ./redis ./sql ./mapping ./console
 
 scale: build ## real processes under all protocols: three nodes become nine and three again, and one of six is lost; recovery, restore and a paced move
-	cd test && POLYLOG_BINARY=$(CURDIR)/bin/polylog $(GO) test -count=1 -timeout 30m -v ./cluster -run 'TestScalesUpAndDown|TestRepairsALostNode|TestMoveRate|TestRecoversShards|TestBackupOfSpreadShards' -scale
+	cd test && POLYLOG_BINARY=$(CURDIR)/bin/polylog $(GO) test -count=1 -timeout 30m -v ./cluster -run 'TestScalesUpAndDown|TestRepairsALostNode|TestRepairsAFullNode|TestRecoversFromAFullDisk|TestMoveRate|TestRecoversShards|TestBackupOfSpreadShards' -scale
 
 race: ## the packages with goroutines, under the race detector
 	CGO_ENABLED=1 CGO_CFLAGS=-O0 $(GO) test -race -short -vet=off $(UNRACED) $(RACED)

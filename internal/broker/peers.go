@@ -73,3 +73,6 @@ func (b *Broker) Received(from record.NodeID, body []byte) error {
 func (b *Broker) HandOver(id record.ShardID, to record.NodeID, done func(error)) {
 	b.node.HandOver(id, to, done)
 }
+
+// SetFullNodes names the nodes that lack disk space; see shard.Node.SetFullNodes.
+func (b *Broker) SetFullNodes(nodes []record.NodeID) { b.node.SetFullNodes(nodes) }

@@ -45,7 +45,7 @@ func DescribeCluster(node Node) apitypes.Cluster {
 		answer.Nodes = append(answer.Nodes, apitypes.ClusterNode{
 			ID: uint64(n.ID), Address: n.Peers, Rack: n.Rack, Gateway: n.Gateway, Alive: n.Reachable(), State: string(n.State), Version: n.Version,
 			Leads: n.Leads, Keeps: n.Keeps, Replaces: uint64(n.Replaces), DiskStalled: n.Stalled,
-			Retiring: n.Retiring, DiskUsed: n.DiskUsed, DiskTotal: n.DiskTotal,
+			Retiring: n.Retiring, DiskUsed: n.DiskUsed, DiskTotal: n.DiskTotal, DiskWriteTime: n.WriteTime.Microseconds(), DiskSlow: n.Slow,
 			SafeToStop: &apitypes.SafeToStop{Safe: why == "", Why: why}, Advice: status.NodeAdvice(n),
 		})
 	}

@@ -144,10 +144,14 @@ func checkDisk(h shard.Health) (status, message string) {
 	switch {
 	case h.State == store.Dead:
 		return critical, fmt.Sprintf("the storage has failed: %v", h.Err)
+	case h.Forwards:
+		return critical, free + ": the disk is full, so only the other nodes store new messages; enlarge it, or delete data"
 	case h.State == store.DiskFull && h.ResumeAt > h.Free:
 		return critical, free + ": messages are refused until " + size(h.ResumeAt) + " are free"
 	case h.State == store.DiskFull:
 		return critical, free + ": messages are refused"
+	case h.FollowersFull:
+		return critical, free + ", but messages are refused because the disks of other nodes are full; see 'polylog cluster status'"
 	case h.Unreadable:
 		return critical, fmt.Sprintf("data in %s is damaged and cannot be read (damaged files: %d); see docs/operate/damage.md", h.FirstDamaged, h.Damaged)
 	case h.Damaged > 0:

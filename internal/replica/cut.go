@@ -102,7 +102,7 @@ func (h *Host) Checkpoint(ctx context.Context) error {
 func (l *loop) startCuts() {
 	l.cuts = loopCuts{active: true}
 	for _, g := range l.groups {
-		if !g.stopped && !g.installing() && (g.Applied() > g.cut.durable || g.compactTo() > g.cut.compacted) {
+		if !g.stopped && !g.installing() && (g.Applied() > g.cut.durable || g.compactTo() > g.cut.compacted || g.full.surplus != nil) {
 			l.cuts.queue = append(l.cuts.queue, g)
 		}
 	}
@@ -156,6 +156,7 @@ func (g *Group) freeze() (store.GroupCut, error) {
 	if g.sharesHistory() {
 		meta.history = g.history
 	}
+	meta.mark = g.markAt(g.Applied())
 	conf, err := meta.append(nil)
 	if err != nil {
 		return store.GroupCut{}, err
@@ -229,10 +230,11 @@ func (c *groupCutting) durable() {
 // compactTo returns how far a checkpoint taken now may compact the log. The sole member of a
 // group keeps no entries. A member of a replicated group keeps a few, for members that lag
 // briefly, and a leader keeps a bounded amount more for members that it knows to lag. Entries
-// that the store must discard for a repair are never kept. The backup may keep more (backup.go).
+// that the store must discard for a repair are never kept. Nor are any kept by a follower without disk
+// space, because they pin WAL files that all groups share. The backup may keep more (backup.go).
 func (g *Group) compactTo() record.Index {
 	to := g.Applied()
-	if !g.alone() {
+	if !g.alone() && (g.isLeader || g.host.store.TakesEntries()) {
 		to = min(to, g.cut.log.before(g.host.tune.keepBytes))
 		if g.isLeader {
 			to = min(to, max(g.slowest(), g.cut.log.before(g.host.tune.keepLeaderBytes)))

@@ -1,6 +1,13 @@
 package replica
 
-import "time"
+import (
+	"cmp"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/record"
+)
 
 // A slow or hung disk must not stall groups whose other members are healthy. Loops with
 // replicated groups never block on the disk (Host.Run), so heartbeats continue. If no write
@@ -31,7 +38,7 @@ func (l *loop) watchDisk() {
 	}
 	for _, g := range l.groups {
 		if g.isLeader && g.handing == nil && !g.stopped {
-			g.handOver(g.successor(func(MemberID) bool { return true }), func(error) {})
+			g.handOver(cmp.Or(g.successor(l.host.disk.mayLead), g.successor(func(MemberID) bool { return true })), func(error) {})
 		}
 	}
 	if n >= hungDiskTicks && l.left() {
@@ -59,4 +66,45 @@ func (h *Host) Stalled() time.Duration {
 		most = max(most, l.stalled.Load())
 	}
 	return time.Duration(most) * tickInterval
+}
+
+// diskWatch holds what a host knows about its own disk and the other nodes'. It is safe for concurrent use.
+type diskWatch struct {
+	mu sync.Mutex
+	// writes counts the appends since TakeWriteTime, and total is the sum of their durations.
+	writes  int
+	total   time.Duration
+	avoided []record.NodeID
+}
+
+func (d *diskWatch) wrote(took time.Duration) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.writes++
+	d.total += took
+}
+
+func (d *diskWatch) mayLead(m MemberID) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return !slices.Contains(d.avoided, m.Node())
+}
+
+// TakeWriteTime returns the mean time from an append until it was durable, among the appends since the
+// last call, or 0 if there were none. It is measured only while there are replicated groups.
+func (h *Host) TakeWriteTime() time.Duration {
+	d := &h.disk
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	mean := d.total / time.Duration(max(d.writes, 1))
+	d.writes, d.total = 0, 0
+	return mean
+}
+
+// AvoidSuccessors names the nodes that get the leaderships of a stalled disk only if there is no other
+// voter. It takes ownership of the slice. Any goroutine may call it.
+func (h *Host) AvoidSuccessors(nodes []record.NodeID) {
+	h.disk.mu.Lock()
+	defer h.disk.mu.Unlock()
+	h.disk.avoided = nodes
 }

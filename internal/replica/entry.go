@@ -23,6 +23,7 @@ const (
 	flagHold        = 1 << 0
 	flagSelf        = 1 << 1 // only in a cutMeta
 	flagHistory     = 1 << 2 // only in a cutMeta, from feature level 2
+	flagMark        = 1 << 6 // only in a cutMeta, from feature level 3
 )
 
 var errEntry = errors.New("unknown entry format")
@@ -47,6 +48,8 @@ type cutMeta struct {
 	conf *raftpb.ConfState
 	// history is nil below feature level 2.
 	history history
+	// mark is fullness.mark, or 0. It is encoded last.
+	mark record.Index
 }
 
 func (m cutMeta) append(dst []byte) ([]byte, error) {
@@ -64,11 +67,22 @@ func (m cutMeta) append(dst []byte) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("encoding the members: %w", err)
 	}
+	if m.mark > 0 {
+		dst[flags] |= flagMark
+		dst = binary.LittleEndian.AppendUint64(dst, uint64(m.mark))
+	}
 	return dst, nil
 }
 
 func parseCutMeta(b []byte) (m cutMeta, err error) {
 	m.conf = &raftpb.ConfState{}
+	if end := len(b) - 8; end >= entryHeaderSize && b[1]&flagMark != 0 {
+		if m.mark = record.Index(binary.LittleEndian.Uint64(b[end:])); m.mark == 0 {
+			return m, errEntry
+		}
+		b = bytes.Clone(b[:end])
+		b[1] &^= flagMark
+	}
 	if len(b) >= entryHeaderSize+8 && b[1]&flagSelf != 0 {
 		b = bytes.Clone(b)
 		b[1] &^= flagSelf
@@ -93,13 +107,13 @@ func parseCutMeta(b []byte) (m cutMeta, err error) {
 	return m, proto.Unmarshal(conf, m.conf)
 }
 
-// asSelf rewrites another member's encoded cutMeta with this member's id.
-func asSelf(conf []byte, self MemberID) ([]byte, error) {
+// asSelf rewrites another member's encoded cutMeta with this member's id and mark.
+func asSelf(conf []byte, self MemberID, mark record.Index) ([]byte, error) {
 	m, err := parseCutMeta(conf)
 	if err != nil {
 		return nil, err
 	}
-	m.self = self
+	m.self, m.mark = self, mark
 	return m.append(nil)
 }
 

@@ -78,6 +78,7 @@ type Group struct {
 	members        memberChange
 	replicated     replicated
 	cut            groupCut
+	full           fullness
 	offers         []offer
 	openBases      int // BaseReaders that are not closed
 	incoming
@@ -132,6 +133,7 @@ func (g *Group) start() error {
 	}
 	g.applied.Store(uint64(applied))
 	g.latestTime.Store(int64(g.last.logTime()))
+	g.restoreMark(meta.mark)
 	g.cut.durable, g.cut.compacted = applied, log.log.FirstIndex()-1
 	g.saved = hard{record.Term(log.hard.GetTerm()), log.hard.GetVote()}
 	g.commit, g.startIndex, g.unsaved = record.Index(log.hard.GetCommit()), record.Index(log.hard.GetCommit()), false
@@ -259,6 +261,7 @@ func (g *Group) tick() {
 		g.tickReads()
 		g.tickOffers()
 		g.tickFetch()
+		g.tickStarved()
 		g.tickConflicts()
 		return nil
 	})
@@ -277,9 +280,10 @@ func (g *Group) receive(from record.NodeID, m Message) {
 		// The message is for an earlier replica on this node, or its sender id is wrong.
 	case m.Raft != nil && g.node != nil && !g.screen(from, &m):
 		// The sender has committed other entries (diverge.go).
-	case len(m.Raft.GetEntries()) > 0 && m.Raft.GetType() == raftpb.MsgApp && !g.host.store.TakesEntries():
+	case len(m.Raft.GetEntries()) > 0 && m.Raft.GetType() == raftpb.MsgApp && !g.hasRoomFor(m.Raft):
 		// The disk is full: this member lags while the others continue. The leader resends the
 		// entries.
+		g.starve(record.Index(m.Raft.GetCommit()))
 	case m.Raft != nil && m.Raft.GetType() == raftpb.MsgSnap:
 		g.offered(from, m.Raft)
 	case m.Raft != nil && g.node == nil:

@@ -64,6 +64,7 @@ type Host struct {
 	tune      tuning
 	alone     bool        // see Options
 	histories func() bool // see AllowHistories
+	discards  func() bool // see AllowDiscards
 	backup    Backup      // nil until SetBackup
 	time      hostTime
 
@@ -79,6 +80,7 @@ type Host struct {
 	cuts      cutter
 	pages     pageSessions
 	moves     pace
+	disk      diskWatch
 	repairs   *repairer // nil without a real store
 
 	// The counters that Host.Installed and Host.Fetched return.

@@ -60,6 +60,8 @@ const (
 	// hungDiskTicks is how long they may stall before the process exits (disk.go).
 	slowDiskTicks = 10
 	hungDiskTicks = 200
+	// retainedTicks is how often a starved member asks its leader which records are retained.
+	retainedTicks = 20
 	// peerTicks is how often Status.Peers is refreshed.
 	peerTicks = 10
 

@@ -3,6 +3,7 @@ package replica
 import (
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
 
@@ -285,6 +286,7 @@ type write struct {
 	entries []store.Entry
 	parts   []store.Append // slots and entries in the store's format
 	bytes   int
+	began   time.Duration // monotonic time of the append; 0 on a loop without replicated groups
 	err     error
 	done    func(error)
 }
@@ -307,7 +309,9 @@ func (l *loop) newWrite() *write {
 	}
 	w := &write{}
 	w.done = func(err error) {
-		w.err = err
+		if w.err = err; w.began > 0 {
+			l.host.disk.wrote(l.host.clock.Mono() - w.began)
+		}
 		l.put(event{kind: evAppended, w: w})
 	}
 	return w
@@ -371,6 +375,9 @@ func (l *loop) submit() {
 	}
 	l.unflushed += w.bytes + 1
 	l.writing++
+	if w.began = 0; l.ticking {
+		w.began = l.host.clock.Mono()
+	}
 	l.host.store.Append(w.parts, w.done)
 	l.considerCut()
 }

@@ -230,6 +230,12 @@ func (s *memStore) HasRoom(int) bool { return true }
 
 func (s *memStore) TakesEntries() bool { return !s.full }
 
+func (s *memStore) TakesVitalEntries() bool { return true }
+
+func (s *memStore) SetLocalStart(record.ShardID, record.Index, record.PartitionID, record.Offset) {
+	panic("the store in memory does not evict")
+}
+
 func (s *memStore) Ready() <-chan struct{} { return s.ready }
 
 func (s *memStore) NeedsCheckpoint() bool {

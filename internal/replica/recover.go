@@ -145,6 +145,7 @@ func (g *Group) applyChange(change raftpb.ConfChangeI) *raftpb.ConfState {
 	if !bytes.Equal(c.GetContext(), soleVoter) {
 		return g.node.ApplyConfChange(change)
 	}
+	g.forgetLostEntries()
 	// Raft changes only one voter at a time, unless it goes through a joint configuration.
 	keeper, conf := c.GetChanges()[0].GetNodeId(), g.conf
 	if g.joint() {

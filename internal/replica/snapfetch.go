@@ -215,6 +215,9 @@ func (g *Group) askSnapshot() {
 	if f.asked || f.adding || !g.host.moves.ready(g.host.clock.Mono()) {
 		return
 	}
+	if !g.hasRoom(false) && g.starve(f.least) {
+		return // the fetch continues once there is room
+	}
 	m := &SnapshotMessage{At: f.at, Least: f.least}
 	switch f.phase {
 	case fetchPages:
@@ -454,7 +457,7 @@ func (g *Group) tryInstall() {
 		g.stepRaft(f.offer)
 		return
 	}
-	conf, err := asSelf(f.conf, g.self)
+	conf, err := asSelf(f.conf, g.self, g.markAt(f.at))
 	if err != nil { // findMissing has already validated f.conf
 		g.refetch()
 		return

@@ -97,7 +97,7 @@ func (g *Group) receiveSnapshot(from record.NodeID, m *SnapshotMessage) {
 		}
 	case WantData:
 		g.signOfLife(from)
-		if g.Applied() >= m.At {
+		if g.Applied() >= m.At && !g.marked() {
 			g.host.work.addIfFew(func() { g.serveData(from, m) })
 		}
 	case Fetching:
@@ -107,9 +107,15 @@ func (g *Group) receiveSnapshot(from record.NodeID, m *SnapshotMessage) {
 	case SendData:
 		g.takeData(from, m)
 	case WantRepair:
-		g.host.work.addIfFew(func() { g.host.repairs.serve(g, from, m) })
+		if !g.marked() {
+			g.host.work.addIfFew(func() { g.host.repairs.serve(g, from, m) })
+		}
 	case SendRepair:
 		g.host.work.add(func() { g.host.repairs.take(g, from, m) })
+	case WantRetained:
+		g.serveRetained(from)
+	case SendRetained:
+		g.takeRetained(from, m)
 	}
 }
 

@@ -60,8 +60,8 @@ type Opener interface{ Opened(g *Group) }
 
 // Movable is a StateMachine whose replica can leave the node. Its methods run on the group's loop.
 type Movable interface {
-	// MembersChanged is called when Group.Status may have other members, possibly in the middle of
-	// applying entries.
+	// MembersChanged is called when Group.Status may have other members, or Group.Starved has changed,
+	// possibly in the middle of applying entries.
 	MembersChanged()
 	// Stopping is called when Group.Dropped has become true, before the pending requests fail.
 	Stopping()

@@ -14,6 +14,7 @@ type storage interface {
 	Pending() bool
 	HasRoom(entryBytes int) bool
 	TakesEntries() bool
+	TakesVitalEntries() bool
 	Ready() <-chan struct{}
 
 	NeedsCheckpoint() bool
@@ -25,6 +26,7 @@ type storage interface {
 	Bounds(p record.PartitionID) (first, next record.Offset, err error)
 	LocalStart(p record.PartitionID) record.Offset
 	SetLogStart(g record.ShardID, i record.Index, p record.PartitionID, level uint8, o record.Offset)
+	SetLocalStart(g record.ShardID, i record.Index, p record.PartitionID, o record.Offset)
 	Read(dst *store.Result, p record.PartitionID, from, limit record.Offset, maxBytes int, minOne bool) error
 	newImport(g record.ShardID) importer
 }

@@ -97,6 +97,11 @@ const (
 	// index, and the field Least its compaction epoch for the partition. The field Last is set
 	// if the sender has no good copy.
 	SendRepair
+	// WantRetained asks the leader which records the group retains. It needs feature level 3.
+	WantRetained
+	// SendRetained answers WantRetained with a list of Retained in Body, as of the entry that the
+	// fields At and Term name.
+	SendRetained
 )
 
 // SnapshotMessage carries a snapshot to a member that is too far behind for the log (ADR 4, "A

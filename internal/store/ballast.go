@@ -89,3 +89,7 @@ func (s *Store) dropBallast() bool {
 	s.wakeRewriter() // the rewriter recreates the ballast
 	return true
 }
+
+// lacksBallast reports whether the ballast file is missing although Run maintains it. Unlike
+// ballast.spent, that also holds after a restart on a full disk.
+func (s *Store) lacksBallast() bool { return !s.ballast.whole.Load() && s.running.Load() != nil }

@@ -104,17 +104,31 @@ func (s *Store) HasRoom(entryBytes int) bool {
 	return err != nil || u.TotalBytes == 0 || u.AvailBytes >= s.o.fullBelow(u.TotalBytes)+largeRoom*uint64(entryBytes)
 }
 
-// TakesEntries reports whether this node should accept replicated entries. It returns false in
-// three cases: writes are failing for lack of space; the WAL has used half of the last file
-// that it can allocate; or free space is below half the threshold for a full disk. Refusing is
+// TakesEntries reports whether this node should accept replicated entries. It returns false if
+// TakesVitalEntries does, or if free space is below half the threshold for a full disk. Refusing is
 // safer, because a follower can catch up later, but a blocked write would stall all groups.
 func (s *Store) TakesEntries() bool {
-	if sp := s.wal.Space(); s.short.Load() || sp.Full && sp.Pool+sp.Reserve == 0 && sp.Active < s.o.WALFileSize/2 {
+	if !s.TakesVitalEntries() {
 		return false
 	}
 	s.disk.mu.Lock()
 	defer s.disk.mu.Unlock()
-	return s.disk.total == 0 || s.disk.free >= s.o.fullBelow(s.disk.total)/2
+	least := s.o.fullBelow(s.disk.total) / 2
+	if s.lacksBallast() { // its space is for the checkpoints that free files
+		least += uint64(s.sizing.ballast)
+	}
+	return s.disk.total == 0 || s.disk.free >= least
+}
+
+// TakesVitalEntries is TakesEntries for the few entries that may use the disk's reserve. It returns
+// false if writes are failing for lack of space, or if the WAL has used half of the last file that it
+// can allocate.
+func (s *Store) TakesVitalEntries() bool {
+	if s.stats.Appended.Load() > s.disk.staleAt.Load() {
+		s.LookAtDisk()
+	}
+	sp := s.wal.Space()
+	return !s.short.Load() && (!sp.Full || sp.Pool+sp.Reserve > 0 || sp.Active >= s.o.WALFileSize/2)
 }
 
 // Health returns the store's health. It is cheap. Its disk figures are refreshed every

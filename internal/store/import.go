@@ -28,6 +28,8 @@ type Import struct {
 	done  []*finished
 	next  map[record.PartitionID]record.Offset
 	ended bool
+	// unchecked counts the bytes added since the free space was last checked.
+	unchecked int
 	// localStarts holds the offsets of SetLocalStart.
 	localStarts map[record.PartitionID]record.Offset
 }
@@ -114,6 +116,10 @@ func (im *Import) Add(run Run, data []byte) error {
 	run.Pos = im.out.data.Append(body)
 	run.Flags &^= segment.Shared
 	im.runs = append(im.runs, run)
+	if im.unchecked += len(body); im.unchecked >= minStaleBytes {
+		im.unchecked = 0
+		im.s.LookAtDisk()
+	}
 	return nil
 }
 

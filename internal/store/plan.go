@@ -89,6 +89,24 @@ func (r *Rewriting) plan(files []candidate) (chosen []int) {
 	return slices.Clip(chosen)
 }
 
+// fitting returns the chosen files if their rewrite takes at most room bytes. Otherwise it returns as many
+// mostly dead files as fit, whose rewrite makes room for the next.
+func fitting(files []candidate, chosen []int, room int64) (fewer []int) {
+	var size int64
+	for _, i := range chosen {
+		size += files[i].wanted()
+	}
+	if size <= room {
+		return chosen
+	}
+	for i := range files {
+		if f := &files[i]; f.live > 0 && f.ready && f.dead() && f.wanted() <= room && len(fewer) < len(chosen) {
+			fewer, room = append(fewer, i), room-f.wanted()
+		}
+	}
+	return fewer
+}
+
 // debt returns the size of the files worth rewriting as a fraction of MaxDebt, not
 // counting those still accumulating toward MinFiles.
 func (r *Rewriting) debt(files []candidate) float64 {

@@ -45,3 +45,12 @@ func TestPlan(t *testing.T) {
 		}
 	}
 }
+
+func TestARewriteShrinksToTheFreeSpace(t *testing.T) {
+	files := []candidate{{size: 100, live: 90, ready: true}, {size: 100, live: 40, ready: true}, {size: 100, live: 10, ready: true}}
+	for room, want := range map[int64][]int{140: {0, 1, 2}, 139: {1, 2}, 45: {1}, 39: {2}, 9: nil} {
+		if got := fitting(files, []int{0, 1, 2}, room); !slices.Equal(got, want) {
+			t.Errorf("with %d bytes: %v, want %v", room, got, want)
+		}
+	}
+}

@@ -168,11 +168,7 @@ func (s *Store) newJob() (*job, error) {
 		return nil, nil
 	}
 	j := &job{s: s, old: map[*file]bool{}, many: map[chainKey]bool{}, moved: map[bodyKey]uint32{}}
-	var live int64
-	for _, i := range chosen {
-		live += cs[i].wanted()
-	}
-	if uint64(live) > s.roomLeft(s.segmentDir())/2 {
+	if chosen = fitting(cs, chosen, int64(s.roomLeft(s.segmentDir())/2)); len(chosen) == 0 {
 		return nil, nil // wait for space; until then only files without live data are freed
 	}
 	for _, i := range chosen {
@@ -481,7 +477,19 @@ func (j *job) finish() error {
 		s.since.dead.Add(j.left)
 	}
 	s.weigh()
+	s.freeRewritten()
 	return nil
+}
+
+// freeRewritten frees the files that a rewrite has emptied, if the disk is full: no appends will then make
+// a checkpoint due. If it fails, the next checkpoint frees them. The caller holds s.cutting.
+func (s *Store) freeRewritten() {
+	if s.room() != DiskFull && s.TakesEntries() {
+		return
+	}
+	if c, err := s.newCut(nil, nil); err == nil {
+		_ = s.commit(c)
+	}
 }
 
 // abort removes the files that the job has written.

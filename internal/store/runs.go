@@ -73,6 +73,17 @@ func (s *Store) SetLogStart(g record.ShardID, i record.Index, p record.Partition
 	}
 }
 
+// LogStart returns the highest offset that SetLogStart has set for all priorities of a partition, or 0.
+func (s *Store) LogStart(p record.PartitionID) record.Offset {
+	part := s.partitions.get(p)
+	if part == nil {
+		return 0
+	}
+	part.mu.RLock()
+	defer part.mu.RUnlock()
+	return part.logStart.now
+}
+
 // DropPartition deletes a partition, as of entry i of group g. Its id is never reused.
 func (s *Store) DropPartition(g record.ShardID, i record.Index, p record.PartitionID) {
 	part := s.partitions.make(p)

@@ -141,7 +141,7 @@ func (p *Partition) admit(a *Append, anywhere bool) error {
 			return err
 		}
 	}
-	if err := p.shard.node.health.get().refusal(); err != nil {
+	if err := p.shard.appendRefusal(); err != nil {
 		return err
 	}
 	a.proposal.spliced = a.NoCopy && !settings.LogAppendTime && len(a.proposal.batch) >= minSpliceBytes

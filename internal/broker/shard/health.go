@@ -19,7 +19,18 @@ type Memory struct {
 type Health struct {
 	store.Health
 	Memory Memory
+	// Forwards means that the node accepts records although its disk is full, because other nodes lead
+	// all shards and store the records without it.
+	Forwards bool
+	// FollowersFull means that a shard which this node leads refuses records, because too few of its
+	// voters have disk space.
+	FollowersFull bool
 }
+
+func (h *Health) ownDiskRefuses() bool { return h.State == store.DiskFull && !h.Forwards }
+
+// diskRefuses reports whether the node refuses the records of any shard for lack of disk space.
+func (h *Health) diskRefuses() bool { return h.ownDiskRefuses() || h.FollowersFull }
 
 // Low lists the resources that block appends, by RabbitMQ's names: "memory", "disk". A
 // store failure is not listed.
@@ -27,18 +38,19 @@ func (h *Health) Low() (resources []string) {
 	if h.Memory.Low {
 		resources = append(resources, "memory")
 	}
-	if h.State == store.DiskFull {
+	if h.diskRefuses() {
 		resources = append(resources, "disk")
 	}
 	return resources
 }
 
-// refusal returns the error with which a node in this state refuses records, or nil.
-func (h *Health) refusal() error {
+// refusal returns the error with which a node in this state refuses records, or nil. diskFull says
+// whether a disk that those records need is full.
+func (h *Health) refusal(diskFull bool) error {
 	switch {
 	case h.State == store.Dead:
 		return fmt.Errorf("%w: %w", ErrStorage, h.Err)
-	case h.State == store.DiskFull:
+	case diskFull:
 		return ErrDiskFull
 	case h.Memory.Low:
 		return ErrMemoryLow
@@ -52,5 +64,6 @@ func (n *Node) Health() Health {
 	if n.Memory != nil {
 		h.Memory = n.Memory()
 	}
+	n.addFullDisks(&h)
 	return h
 }

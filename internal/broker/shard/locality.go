@@ -19,7 +19,8 @@ import (
 //	             DropReplica                no longer to vote
 //
 // A remote replica applies entries like any other, but a learner may be hours behind, and a removed
-// replica gets no more entries. So clients see it no more than they would see a missing one.
+// replica gets no more entries. So clients see it no more than they would see a missing one. The same
+// holds for a replica that is starved of disk space (ADR 69).
 
 // layout is what a node derives from the cluster's members. It is immutable.
 type layout struct {
@@ -90,6 +91,8 @@ func (s *Shard) belongsHere() bool {
 	switch {
 	case s.Leads(), fault.On(fault.LearnerIsLocal):
 		return true
+	case g.Starved() && !fault.On(fault.FullStaysLocal):
+		return false
 	case !l.spread && !s.Remote():
 		// Every node is to have every shard. One that joined below feature level 2 cannot ask the
 		// leader, and waits for its copy.
@@ -111,6 +114,7 @@ func (s *Shard) belongsHere() bool {
 
 // reconsider makes the shard local or remote, as it should be. It is called on the shard's loop.
 func (s *Shard) reconsider() {
+	s.noteStarved()
 	here := s.belongsHere()
 	switch s.away.returning = here && s.Remote(); {
 	case s.away.returning:

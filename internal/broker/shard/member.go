@@ -182,14 +182,14 @@ func (m *Member) Submit(p replica.Proposal) {
 }
 
 // MayBeRemote reports whether the shard may be remote at another node, which then depends on the
-// leader for results and settings. This node must have a replica.
+// leader for results and settings. This node must have a replica. Only the group's loop may call it.
 func (m *Member) MayBeRemote(node record.NodeID) bool {
 	g := m.Group()
 	if g == nil || !g.HasMember(node) {
 		return true
 	}
 	l := m.node.layout.Load()
-	return l.spread || l.movable && !g.HasVoter(node)
+	return l.spread || l.movable && (!g.HasVoter(node) || m.mayBeStarved(node))
 }
 
 // Others returns the other nodes whose clients use the group: its voters and learners and, for a

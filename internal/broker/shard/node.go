@@ -78,6 +78,7 @@ type Node struct {
 	dedupKeys   atomic.Int64 // deduplication keys in all shards
 	elections   atomic.Int64 // elections won by this node
 	announcing  atomic.Bool  // set while the timer of startAnnouncing runs
+	fullNodes   atomic.Pointer[[]record.NodeID]
 	randMu      sync.Mutex
 	level       featureLevel
 	queries     queries
@@ -102,6 +103,9 @@ type Node struct {
 	// ProducersMustWait reports whether producers outrun the uploads to the bucket. It is nil or set
 	// before the first write, and is safe for concurrent use.
 	ProducersMustWait func(*store.Health) bool
+	// MayEvict reports whether this node may remove its copy of a partition's tiered records. It is nil or
+	// set before the host runs, and is called on the partition's loop.
+	MayEvict func(*Partition) bool
 	// NeedsTombstones reports whether compaction must keep a topic's tombstones whatever their age.
 	// It is nil or set before a shard is opened, and is safe for concurrent use.
 	NeedsTombstones func(record.TopicID) bool

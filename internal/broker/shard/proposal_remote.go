@@ -105,7 +105,7 @@ func (m *Member) proposeRemote(v *remoteProposalQueue, x *peerMessage) {
 		if p.shard = m.node.Shard(m.id); !p.decodePublish() {
 			return
 		}
-		if err := m.node.health.get().refusal(); err != nil {
+		if err := m.appendRefusal(); err != nil {
 			p.refusal = refusalOf(err)
 		} else if v.resultsFrom != 0 && m.node.lacksDedupKeys(&p.pub.conds) { // the sender cannot count them
 			p.refusal = refusedLate

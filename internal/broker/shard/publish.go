@@ -142,7 +142,7 @@ func (s *Shard) admitPublish(a *appendProposal) error {
 	if !s.Shared() && !s.leads.Load() {
 		return replica.ErrNotLeader
 	}
-	if err := s.node.health.get().refusal(); err != nil {
+	if err := s.appendRefusal(); err != nil {
 		return err
 	}
 	if s.node.lacksDedupKeys(&a.conds) {

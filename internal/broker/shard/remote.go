@@ -28,6 +28,8 @@ type remoteState struct {
 	// returning is set while the shard only waits for its replica to catch up before it is local.
 	// rechecking is set while a timer checks that.
 	returning, rechecking bool
+	// starved is the last value seen of replica.Group.Starved.
+	starved bool
 }
 
 // propose hands a proposal to the Raft group. A remote shard refuses it, as a follower does.

@@ -166,5 +166,5 @@ func (s *Shard) handleResults(seq uint64, r *codec.Reader) {
 // node's commands, so that it will compute the result itself.
 func (s *Shard) willApply(seq uint64) bool {
 	g := s.Group()
-	return g != nil && !g.Dropped() && g.Status().Member && seq >= s.nextSenderSeq()
+	return g != nil && !g.Dropped() && !g.Starved() && g.Status().Member && seq >= s.nextSenderSeq()
 }

@@ -357,6 +357,8 @@ func (s *Shard) LeaderChanged(self bool, leader record.NodeID, term record.Term)
 		led := s.Leads()
 		if s.changeLeader(self, leader, term); led && !self {
 			s.MembersChanged() // only its leadership may have kept the shard local
+		} else if self {
+			s.repeatLostDeletions()
 		}
 	case leader != 0:
 		s.handleAnnouncement(leader, term, true)

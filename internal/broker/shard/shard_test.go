@@ -506,3 +506,5 @@ func TestPublishToAMissingQueue(t *testing.T) {
 }
 
 func (*recordingStore) Hold(record.PartitionID, record.Offset) *store.Hold { return new(store.Hold) }
+
+func (*recordingStore) LogStart(record.PartitionID) record.Offset { return 0 }

@@ -10,6 +10,7 @@ type Storage interface {
 	AddRuns(g record.ShardID, i record.Index, runs []store.Run)
 	SetLogStart(g record.ShardID, i record.Index, p record.PartitionID, priority uint8, o record.Offset)
 	SetLocalStart(g record.ShardID, i record.Index, p record.PartitionID, o record.Offset)
+	LogStart(p record.PartitionID) record.Offset
 	LocalStart(p record.PartitionID) record.Offset
 	LocalBytes(p record.PartitionID, from, limit record.Offset) int64
 	SetCompaction(g record.ShardID, i record.Index, p record.PartitionID, c *store.Compaction)

@@ -179,7 +179,10 @@ func (p *Partition) MaxPublishBytes() int {
 
 // Alarm returns why the node refuses to store more, or nil: ErrMemoryLow, ErrDiskFull,
 // ErrStorage. It is cheap, and may be maxHealthAge old.
-func (n *Node) Alarm() error { return n.health.get().refusal() }
+func (n *Node) Alarm() error {
+	h := n.health.get()
+	return h.refusal(h.diskRefuses())
+}
 
 // MemoryLimit returns the bytes above which the memory alarm goes off, 0 if it never does.
 func (n *Node) MemoryLimit() uint64 { return n.health.get().Memory.Limit }

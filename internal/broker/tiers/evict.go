@@ -144,3 +144,9 @@ func (t *Tiers) limitCache() {
 		cold.LimitCache(-t.usedAbove(shortPercent))
 	}
 }
+
+// mayEvict is shard.Node.MayEvict.
+func (t *Tiers) mayEvict(p *shard.Partition) bool {
+	c := t.conditions()
+	return !c.keepLocal && c.tieringOf(p).Evict
+}

@@ -96,7 +96,7 @@ func New(n *shard.Node, s *store.Store, m Metadata, o Options) *Tiers {
 	}
 	t := &Tiers{opts: o, node: n, store: s, metadata: m, watch: bucket.NewWatch(n.Clock.Mono)}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
-	n.ProducersMustWait = t.producersMustWait
+	n.ProducersMustWait, n.MayEvict = t.producersMustWait, t.mayEvict
 	n.RegisterQuery(func() shard.Query { return new(usageQuery) })
 	n.RegisterQuery(func() shard.Query { return new(objectsQuery) })
 	return t

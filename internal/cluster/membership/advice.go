@@ -10,7 +10,7 @@ import (
 
 // This file tells the operator what to do next about a node or a shard.
 
-// NodeAdvice returns what to do about a node that is lost or retiring, or "" for any other.
+// NodeAdvice returns what to do about a node that is lost, retiring or full, or "" for any other.
 func (s *Status) NodeAdvice(n *NodeStatus) string {
 	retire := fmt.Sprintf("'polylog cluster retire %d'", n.ID)
 	replace := fmt.Sprintf("replace it with a new node that joins with --cluster-replace %d", n.ID)
@@ -20,6 +20,8 @@ func (s *Status) NodeAdvice(n *NodeStatus) string {
 		return replace
 	case n.Reachable() && n.Retiring:
 		return fmt.Sprintf("it exits once its replicas have moved; 'polylog cluster retire %d --cancel' keeps it", n.ID)
+	case n.State == DiskFull:
+		return s.fullDiskAdvice(n)
 	case n.Reachable():
 		return ""
 	case n.Gateway:

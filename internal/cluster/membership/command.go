@@ -24,6 +24,7 @@ const (
 	sayCall    = 5 // call number, service name, request body; see Calls
 	sayReturn  = 6 // call number, service name, reply body
 	sayReport2 = 7 // a report in binary form, since feature level 2
+	sayReport3 = 8 // the same with further fields, since feature level 3
 )
 
 // answer is a command's result.
@@ -189,7 +190,7 @@ func (m *Manager) Received(from record.NodeID, _ uint64, body []byte) {
 	switch kind, rest := body[0], body[1:]; {
 	case kind >= sayBroker:
 		err = m.broker.Received(from, body)
-	case kind == sayReport || kind == sayReport2:
+	case kind == sayReport || kind == sayReport2 || kind == sayReport3:
 		err = m.reports.take(from, kind, rest)
 	case kind == sayCall || kind == sayReturn:
 		err = m.o.Calls.received(from, kind, rest)

@@ -145,11 +145,13 @@ func (s *Status) retired(old *member.Node) string {
 }
 
 // Lag returns a message with the number of shards in which a node is not in sync, or "" if
-// there are none.
-func (s *Status) Lag(id record.NodeID) string {
+// there are none. It leaves out this node's starved replicas, whose clients are served by the leaders.
+func (s *Status) Lag(id record.NodeID) string { return s.lag(id, false) }
+
+func (s *Status) lag(id record.NodeID, withStarved bool) string {
 	lagging := 0
 	for i := range s.Shards {
-		if shard := &s.Shards[i]; !shard.creating && slices.Contains(shard.Lagging, id) {
+		if shard := &s.Shards[i]; !shard.creating && slices.Contains(shard.Lagging, id) && (withStarved || shard.starved != id) {
 			lagging++
 		}
 	}
@@ -235,7 +237,7 @@ func (s *Status) listCauses(withLag bool) string {
 		}
 		if !n.State.counts() {
 			troubled = append(troubled, fmt.Sprintf("node %d %s", n.ID, troubles[n.State]))
-		} else if lag := s.Lag(n.ID); lag != "" && withLag {
+		} else if lag := s.lag(n.ID, true); lag != "" && withLag {
 			troubled = append(troubled, lag)
 		}
 		if slices.ContainsFunc(s.Shards, func(shard ShardStatus) bool { return slices.Contains(shard.Unreadable, n.ID) }) {

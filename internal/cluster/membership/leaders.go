@@ -10,7 +10,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/state/member"
-	"github.com/polylog-mq/polylog/internal/store"
 )
 
 // Each node decides from the status reports whether to transfer the leadership of the groups
@@ -30,7 +29,7 @@ func (r *report) rank() int {
 		return 0
 	case r.Starting:
 		return 1
-	case r.Partial || r.NoBucket:
+	case r.Partial || r.NoBucket || r.Slow:
 		return 2
 	case r.Loopback:
 		return 3
@@ -131,7 +130,8 @@ func (m *Manager) handOver(id record.ShardID, to record.NodeID) {
 // condition returns the facts that decide how suited this node is to lead. reaches lists the peers
 // that it hears.
 func (m *Manager) condition(s *member.Snapshot, reaches []record.NodeID) condition {
-	c := condition{Draining: m.draining.Load(), Starting: !m.ready.Load(), Full: m.broker.Health().State >= store.DiskFull}
+	c := condition{Draining: m.draining.Load(), Starting: !m.ready.Load(), Full: m.diskFull()}
+	c.Starved, c.Slow = slices.ContainsFunc(m.broker.Shards(), m.starved), m.diskSlow(s)
 	if n := s.Node(m.broker.NodeID()); n != nil {
 		kafka := kafkaAddresses(n.Addresses)
 		c.Loopback = len(kafka) > 0 && !slices.ContainsFunc(kafka, func(a member.Address) bool { return !isLoopback(a.Address) })

@@ -36,6 +36,15 @@ const (
 	partialAfter = 900 * time.Millisecond
 	steadyAfter  = 10 * time.Second
 	handOverRest = 5 * time.Second
+	// A disk is steadily slow if its writes of the last writeWindow have typically taken more than slowWrite,
+	// and slowFactor times as long as the other nodes'. That takes leastWriteSamples seconds with writes.
+	// Its node leads again after a wait, which each relapse doubles from minSlowWait up to maxSlowWait.
+	writeWindow       = 30 * time.Second
+	leastWriteSamples = 10
+	slowWrite         = 100 * time.Millisecond
+	slowFactor        = 5
+	minSlowWait       = time.Minute
+	maxSlowWait       = 30 * time.Minute
 	// lagTime is how long a replica may lag behind its leader and still count as in sync.
 	lagTime = 3 * time.Second
 	// adviceAfter is how long a problem must last before it is logged. Brief problems are

@@ -50,6 +50,8 @@ type Broker interface {
 	// HandOver transfers the leadership of a group to another node.
 	HandOver(id record.ShardID, to record.NodeID, done func(error))
 	Health() shard.Health
+	// SetFullNodes names the nodes that are full, or have replicas that are behind because they were.
+	SetFullNodes(nodes []record.NodeID)
 	// BucketUnreachable reports whether this node cannot upload to the cluster's object storage.
 	BucketUnreachable() bool
 }
@@ -173,7 +175,8 @@ type Manager struct {
 	// The latest configuration warning, divergence advice and split advice; see logFindings.
 	warning, advice, split finding
 	// missing has the peers that this node has lost contact with, and that other nodes still reach.
-	missing gaps
+	missing  gaps
+	slowness slowness
 	// began is when the process started. troubledAt is when this node was last unfit to lead.
 	began, troubledAt time.Time
 }
@@ -263,6 +266,7 @@ func (m *Manager) Attach(h *replica.Host, b Broker, meta Metadata, l net.Listene
 	m.attachClock()
 	m.open.Store(true)
 	h.AllowHistories(func() bool { return m.members().FeatureLevel() >= member.Level2 })
+	h.AllowDiscards(func() bool { return m.members().FeatureLevel() >= member.Level3 })
 	f := m.o.Folder
 	if !f.Member() {
 		return nil
@@ -357,6 +361,7 @@ func (m *Manager) step(ctx context.Context, s *member.Snapshot) {
 	m.followUpgrade(s)
 	m.report(s)
 	m.watchNodes(s)
+	m.watchDisks(s)
 	if s.Size() <= member.Replicas || m.env.since(m.examined) >= reportEvery {
 		status := m.status(s)
 		m.logFindings(&status)

@@ -81,7 +81,10 @@ func (m *Manager) facts(s *member.Snapshot) member.Facts {
 	for _, n := range s.Nodes() {
 		facts := member.NodeFacts{Unfit: true}
 		if r := m.reports.get(n.ID); r != nil {
-			facts = member.NodeFacts{Unfit: r.rank() == 0 || r.Damaged, Used: r.DiskUsed, Total: r.DiskTotal}
+			facts = member.NodeFacts{Unfit: r.rank() == 0 || r.Damaged || r.Starved, Used: r.DiskUsed, Total: r.DiskTotal}
+			if r.Full {
+				facts.Full = m.watch.fullFor(n.ID, m.env.Now()).Milliseconds()
+			}
 		}
 		silent, freeing := m.watch.of(n.ID, m.env.Now())
 		facts.Silent, facts.Freeing = silent.Milliseconds(), freeing

@@ -31,6 +31,8 @@ type report struct {
 	Uptime int64  `json:"uptime"`
 	// Stalled is how long the node's disk has been stuck on a write, in milliseconds.
 	Stalled int64 `json:"stalled,omitempty"`
+	// WriteTime is slowness.writeTime. It is reported from feature level 3 on.
+	WriteTime time.Duration `json:"-"`
 	// DiskUsed and DiskTotal are the results of diskShare. Copied has the bytes that the node
 	// has received of each shard that moves to it. Manual is Options.Manual. All are reported from
 	// feature level 2 on.
@@ -55,6 +57,10 @@ type condition struct {
 	Starting bool `json:"starting,omitempty"`
 	// Full means that the node's disk is too full to accept records.
 	Full bool `json:"full,omitempty"`
+	// Starved means that some of the node's replicas are behind for lack of disk space, and Slow that its
+	// disk is steadily slow. Both are reported from feature level 3 on.
+	Starved bool `json:"-"`
+	Slow    bool `json:"-"`
 	// Damaged means that the node has files that are not repaired yet. Unreadable means that it
 	// cannot read some records in them; report.UnreadableGroups lists the affected groups.
 	Damaged    bool `json:"damaged,omitempty"`
@@ -199,6 +205,7 @@ func (m *Manager) report(members *member.Snapshot) {
 	}
 	r := &report{Version: m.o.Version, Leads: leads, condition: now, Reaches: reaches, Stalled: m.host.Stalled().Milliseconds()}
 	r.Level, r.Uptime = m.env.Level, m.env.since(m.began).Milliseconds()
+	r.WriteTime = m.slowness.writeTime()
 	r.upgrade, r.UnreadableGroups = m.upgrade(members), m.host.Unreadable()
 	if members.FeatureLevel() >= member.Level2 {
 		r.divergence = m.ownDivergence()
@@ -230,8 +237,8 @@ func (m *Manager) addSizes(r *report, members *member.Snapshot) {
 	}
 }
 
-// diskShare returns the bytes of a node's replicas, and those that they could have with all free
-// space; both are 0 if that is unknown. Other files count as neither, because no move frees them: a
+// diskShare returns the bytes of a node's replicas, and those that they could have before the disk is
+// full; both are 0 if that is unknown. Other files count as neither, because no move frees them: a
 // node on a large disk that other programs have mostly filled still has room for replicas.
 func diskShare(disk store.Health, replicas []broker.ReplicaInfo) (used, total uint64) {
 	if disk.Total == 0 {
@@ -240,7 +247,11 @@ func diskShare(disk store.Health, replicas []broker.ReplicaInfo) (used, total ui
 	for _, r := range replicas {
 		used += uint64(max(r.Bytes, r.Copied))
 	}
-	return used, used + disk.Free + disk.Reusable
+	room := disk.Free + disk.Reusable
+	if room -= min(room, disk.FullBelow); disk.State >= store.DiskFull {
+		room = 0
+	}
+	return used, max(used+room, 1)
 }
 
 // hears reports whether a node is alive and data is arriving on its connection. It detects a

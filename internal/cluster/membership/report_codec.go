@@ -18,6 +18,9 @@ import (
 
 // encode returns the message that carries the report at a feature level.
 func (r *report) encode(level uint32) []byte {
+	if level >= member.Level3 {
+		return codec.AppendFields(codec.AppendFields([]byte{sayReport3}, r.fields), r.fields3)
+	}
 	if level >= member.Level2 {
 		return codec.AppendFields([]byte{sayReport2}, r.fields)
 	}
@@ -31,7 +34,9 @@ func decodeReport(kind byte, body []byte) (r *report, err error) {
 		err = json.Unmarshal(body, r)
 	} else {
 		in := codec.NewReader(body)
-		in.Fields(r.fields)
+		if in.Fields(r.fields); kind == sayReport3 {
+			in.Fields(r.fields3)
+		}
 		err = in.Close()
 	}
 	if err != nil {
@@ -71,6 +76,13 @@ func (r *report) fields(f *codec.Fields) {
 		nodeFields(f, &l.Learners)
 		nodeFields(f, &l.Holds)
 	})
+}
+
+// fields3 are the fields that follow from feature level 3 on.
+func (r *report) fields3(f *codec.Fields) {
+	f.Bool(&r.Starved)
+	f.Bool(&r.Slow)
+	codec.Int(f, &r.WriteTime)
 }
 
 // nodeFields is codec.List for nodes, with one allocation.

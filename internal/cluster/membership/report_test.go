@@ -14,7 +14,7 @@ import (
 func fullReport() *report {
 	return &report{
 		Version: "v", Level: 2, Uptime: 3, Stalled: 4, DiskUsed: 5, DiskTotal: 6, Manual: true, Reaches: nodeIDs{1, 3},
-		condition:        condition{true, true, true, true, true, true, true, true, true},
+		condition:        condition{true, true, true, false, false, true, true, true, true, true, true},
 		upgrade:          upgrade{7, 8, 9},
 		divergence:       divergence{nodeIDs{4}, nodeIDs{5}, []transport.Outsider{{Node: 6, Address: "a:1"}}},
 		UnreadableGroups: []record.ShardID{0, 2},
@@ -25,21 +25,25 @@ func fullReport() *report {
 
 func TestReportsArriveWholeAtEachLevel(t *testing.T) {
 	for level := range uint32(member.HighestLevel) {
-		message := fullReport().encode(level + 1)
-		if got, err := decodeReport(message[0], message[1:]); err != nil || !reflect.DeepEqual(got, fullReport()) {
+		want := fullReport()
+		if level+1 >= member.Level3 {
+			want.Starved, want.Slow, want.WriteTime = true, true, 16
+		}
+		message := want.encode(level + 1)
+		if got, err := decodeReport(message[0], message[1:]); err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("level %d: %+v, %v", level+1, got, err)
 		}
 	}
 }
 
 func FuzzReport(f *testing.F) {
-	f.Add(fullReport().encode(member.Level2)[1:])
+	f.Add(fullReport().encode(member.Level3)[1:])
 	f.Fuzz(func(t *testing.T, body []byte) {
-		r, err := decodeReport(sayReport2, body)
+		r, err := decodeReport(sayReport3, body)
 		if err != nil {
 			return
 		}
-		if again, err := decodeReport(sayReport2, r.encode(member.Level2)[1:]); err != nil || !reflect.DeepEqual(again, r) {
+		if again, err := decodeReport(sayReport3, r.encode(member.Level3)[1:]); err != nil || !reflect.DeepEqual(again, r) {
 			t.Errorf("%+v is read back as %+v, %v", r, again, err)
 		}
 	})
@@ -56,6 +60,7 @@ func TestDiskShare(t *testing.T) {
 		{"other programs fill most of the disk", store.Health{Total: 10_000, Used: 9_040, Free: 960}, 40, 1000},
 		{"empty WAL files are free space", store.Health{Total: 100, Used: 90, Free: 10, Reusable: 50}, 40, 100},
 		{"a full disk", store.Health{Total: 10_000, Used: 10_000}, 40, 40},
+		{"the reserve is not for replicas", store.Health{Total: 100, Used: 40, Free: 60, FullBelow: 50}, 40, 50},
 		{"an unknown disk", store.Health{}, 0, 0},
 	} {
 		if used, total := diskShare(c.disk, replicas); used != c.used || total != c.total {

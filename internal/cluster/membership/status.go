@@ -37,10 +37,14 @@ type NodeStatus struct {
 	State   State
 	Version string
 	Stalled int64 // ms
+	// WriteTime is the typical time of a write to its disk, 0 if unknown. Slow means that the disk is
+	// steadily slower than the other nodes'; the node still counts toward majorities.
+	WriteTime time.Duration
+	Slow      bool
 	// Leads is the number of groups that the node leads. Keeps is the number of groups of which
 	// it has a replica.
 	Leads, Keeps int
-	// DiskUsed is the bytes of its replicas, and DiskTotal that plus its free disk space, or 0 if unknown.
+	// DiskUsed is the bytes of its replicas, and DiskTotal that plus its usable disk space, or 0 if unknown.
 	DiskUsed, DiskTotal uint64
 	// Silent is how long no node has heard from it, as far as this process has seen.
 	Silent time.Duration
@@ -125,6 +129,8 @@ type ShardStatus struct {
 	ledLately, createdLately bool
 	// keeper is the node that has yet to carry out the shard's recovery, or 0.
 	keeper record.NodeID
+	// starved is this node's id if its replica is starved of disk space, and otherwise 0.
+	starved record.NodeID
 }
 
 func newShardStatus(id record.ShardID, leader record.NodeID, r *replicas) ShardStatus {
@@ -178,6 +184,9 @@ func (m *Manager) shardStatus(members *member.Snapshot, id record.ShardID, l lea
 	if !members.Founded() {
 		return shard
 	}
+	if m.starved(id) {
+		shard.starved = self
+	}
 	shard.Bytes, shard.move, shard.creating = l.Bytes, p.Move, p.Initial && !p.Done()
 	shard.ledLately = spread && (shard.Leader != 0 || m.reports.ledLately(id))
 	if at := m.creatingAt.Load(); at != nil && p.Initial {
@@ -216,6 +225,7 @@ func (m *Manager) describeNode(s *Status, n *NodeStatus) {
 		return
 	}
 	n.Version, n.Stalled, n.DiskUsed, n.DiskTotal = r.Version, r.Stalled, r.DiskUsed, r.DiskTotal
+	n.WriteTime, n.Slow = r.WriteTime, r.Slow
 	if len(r.UnreadableGroups) > 0 {
 		s.addUnreadable(n.ID, r.UnreadableGroups)
 	}

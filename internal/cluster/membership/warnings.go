@@ -11,8 +11,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
-// Warning describes a mistake in the nodes' settings that Health does not cover, "" if there is
-// none.
+// Warning describes a mistake in the nodes' settings or a slow disk, which Health does not cover. It is
+// "" if there is none.
 func (s *Status) Warning() string {
 	// An unreachable node's replacement may use the same address, and a starting node's addresses
 	// may be left from its previous start.
@@ -39,7 +39,7 @@ func (s *Status) Warning() string {
 			}
 		}
 	}
-	return ""
+	return s.slowDiskWarning()
 }
 
 // kafkaAddresses selects the addresses that are advertised to Kafka's clients, with and without TLS.

@@ -15,6 +15,8 @@ type watch struct {
 	// silentSince has the nodes that no node hears from. exited is when a node was last seen as the
 	// source of a move.
 	silentSince, exited map[record.NodeID]time.Time
+	// fullSince has the nodes that are full or starved.
+	fullSince map[record.NodeID]time.Time
 }
 
 // watchNodes updates the watch. A node that is itself cut off cannot tell who else is silent.

@@ -189,7 +189,7 @@ func readEntries(r *codec.Reader, data *[]byte) []*raftpb.Entry {
 }
 
 // maxSnapshotKind is the last kind that this version knows.
-const maxSnapshotKind = replica.SendRepair
+const maxSnapshotKind = replica.SendRetained
 
 func appendSnapshot(dst []byte, m *replica.SnapshotMessage) []byte {
 	dst = codec.AppendBool(append(dst, byte(m.Kind)), m.Last)

@@ -303,6 +303,16 @@ const (
 	PromiseAfterDrop
 	// ServeAfterDrop reads a dropped replica's records as if they had been deleted (replica).
 	ServeAfterDrop
+	// DiscardBeforeMark lets a starved replica discard records without a durable mark (replica).
+	DiscardBeforeMark
+	// MarkedReplicaServes uses a replica that has discarded records ahead of its log (replica).
+	MarkedReplicaServes
+	// FullStaysLocal keeps a node's clients on its starved replica (broker/shard).
+	FullStaysLocal
+	// RepairFillsTarget moves a full node's replica to a node that has no room for it (state/member).
+	RepairFillsTarget
+	// SlowLeaderFlaps does not lengthen the wait of a disk that is slow again (cluster/membership).
+	SlowLeaderFlaps
 	// TombstoneOnReturn marks a dropped replica's partitions as deleted (store).
 	TombstoneOnReturn
 	// CreateShardTwice begins a new shard again at a node that has dropped it (replica).
@@ -343,7 +353,9 @@ var names = [...]string{
 	"mirror-closes-gaps", "mirror-keeps-epoch", "foreign-producer-in-dedup", "offsets-before-records", "offsets-before-marker",
 	"overwrite-moved-group", "promote-before-drained", "open-transaction-after-failover",
 	"remote-is-empty", "result-on-leader-only", "missing-is-deleted", "await-members-only",
-	"learner-is-local", "promise-after-drop", "serve-after-drop", "tombstone-on-return", "create-shard-twice",
+	"learner-is-local", "promise-after-drop", "serve-after-drop",
+	"discard-before-mark", "marked-replica-serves", "full-stays-local", "repair-fills-target", "slow-leader-flaps",
+	"tombstone-on-return", "create-shard-twice",
 }
 
 // String returns the bug's name.

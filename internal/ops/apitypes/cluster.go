@@ -67,9 +67,13 @@ type ClusterNode struct {
 	Replaces uint64 `json:"replaces,omitempty" yaml:"replaces,omitempty"`
 	// DiskStalled is how long the node's disk has not completed a write, in milliseconds.
 	DiskStalled int64 `json:"diskStalledMs,omitempty" yaml:"diskStalledMs,omitempty"`
+	// DiskWriteTime is the typical time of the node's writes in the last 30 seconds, in microseconds, or 0
+	// if unknown. DiskSlow is set while the node avoids leading because its disk is steadily slow.
+	DiskWriteTime int64 `json:"diskWriteMicros,omitempty" yaml:"diskWriteMicros,omitempty"`
+	DiskSlow      bool  `json:"diskSlow,omitempty" yaml:"diskSlow,omitempty"`
 	// Retiring is set while the node's replicas move away. A retired node is not listed.
 	Retiring bool `json:"retiring,omitempty" yaml:"retiring,omitempty"`
-	// DiskUsed is the bytes of the node's replicas, and DiskTotal that plus its free disk space. Both
+	// DiskUsed is the bytes of the node's replicas, and DiskTotal that plus its free space above disk.refuse-free. Both
 	// are 0 if unknown.
 	DiskUsed  uint64 `json:"diskUsedBytes,omitempty" yaml:"diskUsedBytes,omitempty"`
 	DiskTotal uint64 `json:"diskTotalBytes,omitempty" yaml:"diskTotalBytes,omitempty"`

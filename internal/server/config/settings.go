@@ -68,7 +68,7 @@ var nodeSettings = []setting{
 		func(c *Config) any { return &c.Cluster.Gateway }, nil,
 	},
 	{
-		"cluster.repair-after", "how long a node may be silent before other nodes take over its replicas; 0: as soon as it is silent",
+		"cluster.repair-after", "how long a node may be silent or full before other nodes take over its replicas; 0: at once",
 		func(c *Config) any { return &c.Cluster.RepairAfter }, atMost(365 * 24 * time.Hour),
 	},
 	{

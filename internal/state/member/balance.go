@@ -1,7 +1,6 @@
 package member
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/polylog-mq/polylog/internal/record"
@@ -39,24 +38,8 @@ func (p *planner) balance() {
 // relieveDisks moves the largest shard that fits elsewhere from each disk that is too full.
 func (p *planner) relieveDisks() {
 	for _, from := range p.nodes {
-		if from.fits(0, relieveAbove) || from.leaves != 0 || from.exiting || from.Freeing {
-			continue
-		}
-		held := slices.DeleteFunc(slices.Clone(p.groups[1:]), func(g *group) bool {
-			return g.Bytes == 0 || !slices.Contains(g.Voters, from.ID) || p.hindered(g, from.ID) != ""
-		})
-		slices.SortStableFunc(held, func(a, b *group) int { return cmp.Compare(b.Bytes, a.Bytes) })
-		var o Obstacle
-		for _, g := range held {
-			var to *host
-			q := p.replacing(g, from.ID, balanceBelow)
-			if to, o = p.find(&q); to != nil {
-				p.begin(g, from.ID, to, ForDisk)
-				break
-			}
-		}
-		if !from.exiting && len(held) > 0 && o != NoNode {
-			p.wait(held[len(held)-1], from.ID, ForDisk, o)
+		if !from.fits(0, relieveAbove) && from.leaves == 0 && !from.exiting && !from.Freeing {
+			p.relieve(from, 1)
 		}
 	}
 }

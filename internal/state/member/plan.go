@@ -16,7 +16,7 @@ type Facts struct {
 	// Nodes and Groups describe nodes and groups. A missing entry means healthy and empty.
 	Nodes  map[record.NodeID]NodeFacts
 	Groups map[record.ShardID]GroupFacts
-	// RepairAfter is how many ms a node may be silent before its replicas are replaced.
+	// RepairAfter is how many ms a node may be silent or full before its replicas are replaced.
 	RepairAfter int64
 	// Balance allows moves for disk space and balance, changes of preferred leaders, and new shards.
 	Balance bool
@@ -26,6 +26,8 @@ type Facts struct {
 type NodeFacts struct {
 	// Silent is for how many ms no node has heard from this one, 0 if it is alive.
 	Silent int64
+	// Full is for how many ms its disk has been too full to follow the leaders, 0 if it has room.
+	Full int64
 	// Unfit means that the node is alive but should get no replica now, for example while it stops.
 	Unfit bool
 	// Used is the bytes of its replicas, and Total that plus its free disk space; both are 0 if unknown.
@@ -75,7 +77,7 @@ const (
 // Plan returns the next steps towards the desired placement, and none once that is reached. From
 // feature level 2 on, its priorities are:
 //
-//  1. Replace the replicas of nodes that have a successor, or were silent for Facts.RepairAfter.
+//  1. Replace the replicas of nodes that have a successor, or were silent or full for Facts.RepairAfter.
 //  2. Spread each shard over as many racks as possible.
 //  3. Empty the retiring nodes.
 //  4. Relieve full disks, add shards, and even out the numbers of replicas and of leaders.
@@ -98,6 +100,7 @@ func (s *Snapshot) Plan(f Facts) Plan {
 	}
 	p.evacuate(ForReplace)
 	p.evacuate(ForRepair)
+	p.evacuateFull()
 	p.spreadOverRacks()
 	p.evacuate(ForRetire)
 	p.enlargeMetadata()

@@ -32,6 +32,9 @@ func (w *world) begin() error {
 	if w.o.Grows && w.o.Nodes == 1 {
 		w.after(around(w.faults, 30*time.Second), w.grow)
 	}
+	if w.o.UnequalDisks && !w.o.Mute {
+		w.varyDisks()
+	}
 	if w.o.scales() && w.o.scenario == "" {
 		w.scaleNext()
 	}
@@ -131,6 +134,7 @@ func (w *world) heal() {
 		n.slow, n.stalled, n.cutOpening, n.badOpening = 0, 0, 0, 0
 		n.disk.capacity, n.deafTo = 0, nil
 		n.disk.before = nil
+		n.free.Store(nil)
 		n.resume()
 		n.restart()
 		n.touch()

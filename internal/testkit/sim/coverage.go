@@ -45,6 +45,7 @@ type Coverage struct {
 	Added, Retirements, Losses       int // nodes of a cluster that scales
 	SpreadSeconds, LargestSeconds    int // with more than three nodes, and with the run's most
 	Moves, Repairs, Drops            int // replicas
+	Discarded                        int // times that a partition was seen with records discarded ahead of its log
 	Views                            int // bounds that any node has told
 	Delivered, Lent, Cancelled       int // queue messages
 	Shared                           int // deliveries to the share group
@@ -149,6 +150,7 @@ func (c *Coverage) counters() []counter {
 		{"nodes abandoned", &c.Losses, 0, 0},
 		{"moves", &c.Moves, 0, 0},
 		{"repairs", &c.Repairs, 0, 0},
+		{"discards seen", &c.Discarded, 0, 0},
 		{"rejoins", &c.Rejoins, 0, 0},
 		{"replicas dropped", &c.Drops, 0, 0},
 		{"views", &c.Views, 0, 0},

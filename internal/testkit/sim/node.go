@@ -7,6 +7,7 @@ import (
 	"io"
 	"log/slog"
 	"slices"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -51,6 +52,8 @@ type node struct {
 	// If node.votes is set, the node's power is cut right after its next vote.
 	votes bool
 	slow  time.Duration // added to every sync
+	// free, if set, gives the free space that the disk reports for its stored bytes; see quotaDisk.
+	free atomic.Pointer[func(stored int64) int64]
 	// mayFail is set if disk errors were injected since the node started. node.damaged is set
 	// if bits on its disk were flipped.
 	mayFail, damaged bool
@@ -131,13 +134,13 @@ type process struct {
 func (n *node) storeOptions(ck clock.Clock, logger *slog.Logger) store.Options {
 	o := &n.w.o
 	so := store.Options{
-		FS: n.disk, Dir: "data", WALFileSize: o.WALFile, TailBytes: o.Tail, CheckpointBytes: o.Checkpoint,
+		FS: quotaDisk{n.disk, n, n.disk}, Dir: "data", WALFileSize: o.WALFile, TailBytes: o.Tail, CheckpointBytes: o.Checkpoint,
 		Rewriting: store.Rewriting{MinFiles: 2, MaxFiles: 4, OwnFile: 32 << 10, MaxDebt: 64 << 20},
 		Salt:      n.w.seeded(), Clock: ck, Logger: logger, Replicated: replica.Replicated,
 	}
 	switch v := &n.w.variant; {
 	case o.Crowded:
-		so.FS = crowdedDisk{n.disk}
+		so.FS = quotaDisk{crowdedDisk{n.disk}, n, n.disk}
 	case v.folder != "":
 		so.FS, so.Dir = osfs.New(), v.folder
 	case v.direct:

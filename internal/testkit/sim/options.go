@@ -70,6 +70,7 @@ type Options struct {
 	Survival        float64       // probability that an unsynced sector survives a crash
 	FaultEvery      time.Duration
 	Grows           bool // from one node to three, and back to one
+	UnequalDisks    bool // see varyDisks
 	// Racks is the number of racks, 0 if the nodes name none. RepairAfter and Manual are those of
 	// membership.Options.
 	Racks       int
@@ -129,6 +130,7 @@ func Derive(seed uint64, nodes int) Options {
 	if nodes > 1 && seed%5 == 0 {
 		o.Level, o.Upgrades = 1+uint32(seed/5%(memberstate.HighestLevel-1)), true
 	}
+	o.UnequalDisks = nodes > 1 && seed%17%3 == 2
 	if nodes > 1 && seed%6 == 4 {
 		o.Gateways = 1 + int(seed/6%2)
 	}
@@ -158,6 +160,9 @@ func (o Options) String() string {
 		o.SyncTime, o.Survival, o.FaultEvery, o.Grows, o.Level, o.Pinned)
 	if o.scales() {
 		text += fmt.Sprintf(" start=%d racks=%d repair=%v manual=%v", o.Start, o.Racks, o.RepairAfter, o.Manual)
+	}
+	if o.UnequalDisks {
+		text += " disks=unequal"
 	}
 	if o.Gateways > 0 {
 		text += fmt.Sprintf(" gateways=%d", o.Gateways)

@@ -267,11 +267,12 @@ const settleTime = 2 * time.Second
 // Every group has a leader.
 func (r *roster) unsettled() string {
 	w := r.w
+	demoted := w.leader(record.MetadataShard).seesSlowDisk() // that may outlast the run
 	terms, leads := record.Term(0), map[*node]int{}
 	for g := range w.groupCount() {
 		n := w.leader(g)
 		_, term := n.host.Group(g).Leader()
-		if terms += term; g == record.MetadataShard {
+		if terms += term; g == record.MetadataShard || demoted {
 			continue
 		}
 		if want := r.latest.Placement(g).Preferred(g); n.id != want {

@@ -265,9 +265,16 @@ func (q *request) alarms() (all []string) {
 	case store.Dead:
 		all = append(all, "The disk has failed. All writes are refused. Check the server's log, and restart the server once the disk works.")
 	case store.DiskFull:
-		all = append(all, fmt.Sprintf("The disk is full: %s are free. Messages are refused until space is freed; reading and deleting still work.", size(h.Free)))
+		effect := "Messages are refused"
+		if h.Forwards {
+			effect = "Only the other nodes store new messages"
+		}
+		all = append(all, fmt.Sprintf("The disk is full: %s are free. %s until space is freed; reading and deleting still work.", size(h.Free), effect))
 	case store.DiskWarn:
 		all = append(all, fmt.Sprintf("The disk is filling up: %s are free. Below %s messages are refused.", size(h.Free), size(h.FullBelow)))
+	}
+	if h.FollowersFull && h.State != store.DiskFull {
+		all = append(all, "Messages are refused because the disks of other nodes are full.")
 	}
 	if h.Unreadable {
 		all = append(all, "Stored data is damaged and cannot be read on this node. A cluster repairs it from the other nodes; a single node needs a backup. The log names the file.")

@@ -202,6 +202,21 @@ func writeCluster(s *scrape) {
 	s.one(gauge, "polylog_cluster_behind_entries", "Largest follower lag, in log entries, among the shards that this node leads.", behind)
 	s.one(counter, "polylog_cluster_elections_won_total", "How often this node has become the leader of a shard.", float64(s.broker.ElectionsWon()))
 	s.one(gauge, "polylog_disk_stalled_seconds", "How long other nodes have been waiting for this disk to finish a write.", stalled)
+	writeDisks(s, &status)
+}
+
+func writeDisks(s *scrape, status *membership.Status) {
+	disks, writeTime := map[string]float64{"full": 0, "slow": 0}, 0.0
+	for _, n := range status.Nodes {
+		disks["full"] += truth(n.State == membership.DiskFull)
+		disks["slow"] += truth(n.Slow)
+		if n.ID == s.broker.NodeID() {
+			writeTime = n.WriteTime.Seconds()
+		}
+	}
+	s.by(gauge, "polylog_cluster_disks", "Nodes of the whole cluster whose disk is full or steadily slow.", "state", disks)
+	s.one(gauge, "polylog_cluster_shards_starved", "Replicas on this node that are behind for lack of disk space.", float64(status.StarvedShards()))
+	s.one(gauge, "polylog_disk_write_seconds", "Typical time of this cluster node's writes in the last 30 seconds; 0: too few writes.", writeTime)
 }
 
 // writeMoves writes figures of the whole cluster, which all nodes report alike.
