@@ -95,6 +95,8 @@ func TestRepairsAFullNode(t *testing.T) {
 	first, _, small := withSmallDisk(t, flags...)
 	kept := overfill(t, first, small)
 	join(t, invite(t, first), flags...)
-	until(t, first, "repaired", func(s *status) bool { return s.Health == "ok" && s.Settled && len(s.Nodes) == 4 && s.Nodes[3].Keeps > 1 })
+	until(t, first, "repaired", func(s *status) bool {
+		return s.Health == "ok" && s.Settled && len(s.Nodes) == 4 && s.Nodes[3].Keeps > 1
+	})
 	wantValues(t, small, "kept", kept)
 }
