@@ -97,5 +97,6 @@ func (s *Store) roomToOpen() error {
 			return fmt.Errorf("%w: %d bytes are free and %d needed to open it", syscall.ENOSPC, s.roomLeft(s.stateDir()), int64(checkpointRoom))
 		}
 	}
+	s.short.Store(false) // no write has failed, so the metadata's entries are still accepted
 	return nil
 }
