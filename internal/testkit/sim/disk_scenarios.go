@@ -86,7 +86,7 @@ func (w *world) relieveFullFollower() {
 func (w *world) relieveByTiering() {
 	n, producers := w.nodes[2], w.writeToAll(w.topicPlans()[0])
 	w.tiering.impair(bucketFault{puts: "/data/", failures: 1}, 16*time.Second)
-	w.after(12*time.Second, func() { n.setQuota(-1) })
+	w.after(12*time.Second, func() { n.setQuota(-2 * w.o.WALFile) }) // more than rewrites can free
 	w.after(16*time.Second, func() {
 		for _, s := range producers {
 			s.finish()
