@@ -4,6 +4,7 @@ version: "2"
 
 run:
   timeout: 20m
+  build-tags: [lifecycle]
 
 linters:
   default: none
@@ -125,6 +126,9 @@ linters:
       - path: internal/web/rabbitapi/|internal/bridge/shovel/
         text: error strings should not # RabbitMQ's words are kept as they are
         linters: [revive, staticcheck]
+      - path: internal/testkit/affected/
+        text: G(204|702) # running git, go and make is its purpose
+        linters: [gosec]
       - path: internal/testkit/tidy/
         linters: [noctx]
 

@@ -1,4 +1,4 @@
-# `run`, `test` and `lint` need nothing but Go.
+# `make help` lists the targets. `run`, `test` and `lint` need nothing but Go.
 
 GO       ?= go
 VERSION  ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo devel)
@@ -8,6 +8,9 @@ BENCH    ?= .
 ROUNDS   ?= 200
 PAUSES   ?= 50
 SEED     ?=
+MODULES  := . bench test packaging examples
+PACKAGES := ./...
+E2E      := cd test && POLYLOG_BINARY=$(CURDIR)/bin/polylog $(GO) test -count=1 -vet=off
 # The previous release, which upgrades are tested from.
 RELEASED ?= 11a9b49f
 LINTVERSION := v2.15.0
@@ -26,11 +29,16 @@ RACED := $(addprefix ./internal/,lib/budget store/... replica cluster/membership
 # nodes are tested with full instrumentation.
 UNRACED := -gcflags=github.com/cockroachdb/pebble/v2/vfs=-race=0
 
-# All targets use the same flags, so that they share the build cache.
-export GOFLAGS     ?= -trimpath
+# All targets use the same flags, so that they share the build cache. The linker drops debug
+# information from the binary and from tests, so the compiler need not write it.
+BUILDFLAGS := -trimpath -gcflags=github.com/polylog-mq/polylog/...=-dwarf=false
+export GOFLAGS     := $(BUILDFLAGS) $(filter-out $(BUILDFLAGS),$(GOFLAGS))
 export CGO_ENABLED ?= 0
 
-.PHONY: run build test race lint cover bench bench-kafka bench-amqp bench-aws bench-redis fuzz sim sim-large sim-planted e2e suites registry-pairs sql-cases oracle examples crash chaos rolling-upgrade bench-cluster bench-groups bench-share bench-security bench-scrub bench-sql
+# Every target whose name is not a path.
+.PHONY: $(shell sed -n 's/^\([a-z][a-z0-9-]*\):.*/\1/p' Makefile)
+
+##@ Every day
 
 run: build ## start a server with the defaults
 	./bin/polylog serve
@@ -39,34 +47,153 @@ build: ## the one static binary, in bin/
 	@test -e bin/polylog || echo "building bin/polylog: the first time this takes minutes"
 	$(GO) build -ldflags '$(LDFLAGS)' -o bin/polylog ./cmd/polylog
 
-test: ## every test of the main module; `lint` vets them
-	$(GO) test -vet=off ./...
+check: ## lint and test what has changed since main; BASE=HEAD~1 names another commit
+	@$(GO) run ./internal/testkit/affected/cmd/polylog-check -base '$(BASE)' $(MODULES)
 
-.PHONY: test-gateway
-test-gateway: ## the tests of Redis, SQS, Kinesis, DynamoDB, SQL, the registry and the operator's tools at a gateway, but for three that need local data or no peers
-	POLYLOG_TEST_GATEWAY=1 $(GO) test -vet=off -skip 'TestCostDoesNotGrowWithTheTable|TestShowQueriesWarnsOfNodesThatDoNotAnswer' \
-		./internal/sql $(addprefix ./internal/protocol/,redis sqs kinesis dynamodb)
-	POLYLOG_TEST_GATEWAY=1 $(GO) test -vet=off -skip 'TestObjectStorage' ./internal/web/registry ./internal/testkit/opstest
+# Compiler, linker and tests all spend less time on garbage with this GOGC.
+test: ## every test of the main module; PACKAGES=./internal/store chooses
+	GOGC=400 $(GO) test -vet=off $(PACKAGES)
 
-.PHONY: e2e-gateway scale
-e2e-gateway: build ## real clients of every protocol, the console and the command line at a gateway
-	cd test && POLYLOG_TEST_GATEWAY=1 POLYLOG_BINARY=$(CURDIR)/bin/polylog $(GO) test -count=1 ./kafka ./amqp ./aws ./redis ./sql ./mapping ./console
+lint: rules golangci ## the project's own rules, and golangci-lint on all code and its tests
 
-scale: build ## real processes under all protocols: three nodes become nine and three again, and one of six is lost; recovery, restore and a paced move
-	cd test && POLYLOG_BINARY=$(CURDIR)/bin/polylog $(GO) test -count=1 -timeout 30m -v ./cluster -run 'TestScalesUpAndDown|TestRepairsALostNode|TestRepairsAFullNode|TestRecoversFromAFullDisk|TestMoveRate|TestRecoversShards|TestBackupOfSpreadShards' -scale
+rules:
+	$(GO) test -count=1 -vet=off ./internal/testkit/tidy
 
-race: ## the packages with goroutines, under the race detector
-	CGO_ENABLED=1 CGO_CFLAGS=-O0 $(GO) test -race -short -vet=off $(UNRACED) $(RACED)
-	CGO_ENABLED=1 CGO_CFLAGS=-O0 $(GO) test -race -short -vet=off ./internal/cluster/transport
-
-lint: $(LINTER) ## golangci-lint on all code and its tests, and the project's own checks
-	$(GO) test -count=1 ./internal/testkit/tidy
-	@for module in . bench test packaging examples; do echo "golangci-lint: $$module"; (cd $$module && $(LAZYGC) $(LINTER) run) || exit 1; done
+golangci: $(LINTER)
+	@for module in $(MODULES); do echo "golangci-lint: $$module"; (cd $$module && $(LAZYGC) $(LINTER) run $(PACKAGES)) || exit 1; done
 
 $(LINTER):
 	@echo "building golangci-lint $(LINTVERSION): this takes minutes, once"
 	$(LAZYGC) GOBIN=$(CURDIR)/bin/lint $(GO) install -ldflags=-s github.com/golangci/golangci-lint/v2/cmd/golangci-lint@$(LINTVERSION)
 	@mv bin/lint/golangci-lint $@
+
+help: ## this list
+	@awk -F ':.*## ' '/^##@ / { printf "\n%s\n", substr($$0, 5) } /^[a-z][a-z0-9-]*:.*## / { printf "  %-18s %s\n", $$1, $$2 }' Makefile
+
+##@ Also run by CI
+
+race: ## the packages with goroutines, under the race detector; needs a C compiler
+	GOGC=400 CGO_ENABLED=1 CGO_CFLAGS=-O0 $(GO) test -race -short -vet=off $(UNRACED) $(RACED)
+	GOGC=400 CGO_ENABLED=1 CGO_CFLAGS=-O0 $(GO) test -race -short -vet=off ./internal/cluster/transport
+
+sim: ## clusters under faults in virtual time; SEED=n replays one, SIMARGS="-for 5m" says how much
+	$(GO) run ./internal/testkit/sim/cmd/polylog-sim $(if $(SEED),-seed $(SEED) -trace,$(SIMARGS))
+
+e2e: build ## real client libraries against the real binary, and the manual's examples; needs the programs that .ci/run installs
+	$(E2E) -timeout 20m $(PACKAGES)
+
+LIFECYCLE := $(CURDIR)/bin/lifecycle
+lifecycle: lifecycle-test released ## a shop through upgrades, crashes and restores, judged by DuckDB; SEED=2 NODES=3 EVENT=kill FOR=1h choose
+	$(GO) build -tags shiftclock -ldflags '$(LDFLAGS)' -o $(LIFECYCLE)/polylog ./cmd/polylog
+	@rm -rf $(LIFECYCLE)/_artifacts
+	POLYLOG_BINARY=$(LIFECYCLE)/polylog $(LIFECYCLE)/test -test.run TestLifecycle -test.v -test.parallel 2 -test.artifacts -test.outputdir $(LIFECYCLE) \
+	  -released $(CURDIR)/bin/polylog-$(RELEASED) -seed $(or $(SEED),1) -nodes '$(NODES)' -event '$(EVENT)' -for $(or $(FOR),0)
+
+# Builds the test, and names the missing programs before the longer builds start.
+lifecycle-test:
+	cd test && $(GO) test -vet=off -tags lifecycle -c -o $(LIFECYCLE)/test ./lifecycle
+	@$(LIFECYCLE)/test -test.run TestPrograms
+
+rolling-upgrade: build released ## a node and a cluster of the previous release go to this build under load, and back; RELEASED=2fcfbc7 chooses another
+	$(E2E) -v ./cluster -run TestUpgrade -released $(CURDIR)/bin/polylog-$(RELEASED)
+
+released: bin/polylog-$(RELEASED)
+
+# The binary of a commit.
+bin/polylog-%:
+	@git cat-file -e $* || { echo "this needs the repository's history: git fetch --unshallow"; exit 1; }
+	source=$$(mktemp -d) && trap 'rm -rf "$$source"' EXIT && git archive $* | tar -x -C "$$source" && \
+	  $(GO) -C "$$source" build -ldflags '-s -w -X main.version=$*' -o $(CURDIR)/$@ ./cmd/polylog
+
+examples: ## the programs of examples/, each against a server of its own
+	cd examples && $(GO) test -count=1 -vet=off $(PACKAGES)
+
+##@ Before a release
+
+release-check: ## all of this group, for hours; continues after an interruption; STEPS="sim fuzz" chooses
+	@.ci/release-check $(STEPS)
+
+COMMITS ?= e10f93a 2fcfbc7 11a9b49f
+released-tests: build ## each released commit's own end-to-end tests against this build; COMMITS=2fcfbc7 and ONLY=kafka/ choose
+	cd test && $(GO) run ./released -binary $(CURDIR)/bin/polylog -only '$(ONLY)' $(COMMITS)
+
+suites: build ## third-party test suites against the binary, compared with test/suites/*.txt; SUITES="kgo java" chooses
+	cd test && $(GO) run ./suites -binary $(CURDIR)/bin/polylog $(SUITES)
+
+sql-cases: ## ksqlDB's query validation cases in the folder SQL_SUITE, compared with test/suites/sqlcases/exceptions.txt; CASES="-v avro json#12" chooses and explains
+	cd test && $(GO) run ./suites/$(or $(SQL_ON),sqlnode) -suite "$(abspath $(SQL_SUITE))" $(CASES)
+
+registry-pairs: ## third-party pairs of schemas in the folder REGISTRY_SUITE; see internal/record/schema/testdata/suite-exceptions.txt
+	@test -d "$(REGISTRY_SUITE)" || { echo "set REGISTRY_SUITE to the folder with json/ and protobuf/" >&2; exit 1; }
+	REGISTRY_SUITE=$(abspath $(REGISTRY_SUITE)) $(GO) test -count=1 -v -run TestCompatibilitySuite ./internal/record/schema
+
+oracle: build ## DIALOGUES=300 random AMQP dialogues from SEED=1 on, compared with RabbitMQ: needs Debian's rabbitmq-server
+	$(E2E) -timeout 90m ./oracle -run TestRandom -random $(or $(DIALOGUES),300) -seed $(or $(SEED),1)
+
+rabbitmq: build ## management API, definitions, shovels and federation beside RabbitMQ: needs Debian's rabbitmq-server
+	$(E2E) -timeout 30m -v ./oracle -run 'TestManagementFields|TestDefinitionsMove|TestShovels|TestFederation' -management -definitions -shovels -federation
+
+debezium: build ## Debezium beside the PostgreSQL source, compared field by field; needs PostgreSQL, java and mvn
+	mvn -q -f test/postgres/testdata/pom.xml dependency:copy-dependencies -DincludeScope=runtime -DoutputDirectory=$(CURDIR)/bin/debezium
+	cd test && CI=true POLYLOG_BINARY=$(CURDIR)/bin/polylog $(GO) test -count=1 -v ./postgres -run Debezium -debezium $(CURDIR)/bin/debezium
+
+KAFKA_JARS ?= $(CURDIR)/bin/kafka-jars
+move-from-kafka: build $(KAFKA_JARS) ## the guide of that name against Apache Kafka, with Java clients: needs a JDK and Maven
+	$(E2E) -v ./mirror -run TestMoveFromKafka -kafka $(abspath $(KAFKA_JARS))
+
+$(CURDIR)/bin/kafka-jars:
+	mvn -q -B -f test/mirror/testdata/pom.xml dependency:copy-dependencies -DincludeScope=runtime -DoutputDirectory=$@.part && mv $@.part $@
+
+test-gateway: ## the tests of Redis, SQS, Kinesis, DynamoDB, SQL, the registry and the operator's tools at a gateway, but for three that need local data or no peers
+	POLYLOG_TEST_GATEWAY=1 $(GO) test -vet=off -skip 'TestCostDoesNotGrowWithTheTable|TestShowQueriesWarnsOfNodesThatDoNotAnswer' \
+		./internal/sql $(addprefix ./internal/protocol/,redis sqs kinesis dynamodb)
+	POLYLOG_TEST_GATEWAY=1 $(GO) test -vet=off -skip 'TestObjectStorage' ./internal/web/registry ./internal/testkit/opstest
+
+e2e-gateway: build ## real clients of every protocol, the console and the command line at a gateway
+	cd test && POLYLOG_TEST_GATEWAY=1 POLYLOG_BINARY=$(CURDIR)/bin/polylog $(GO) test -count=1 ./kafka ./amqp ./aws ./redis ./sql ./mapping ./console
+
+crash: build ## kill -9 under load, ROUNDS times, and SIGSTOP, PAUSES times
+	$(E2E) -timeout 90m -v ./crash -rounds $(ROUNDS) -pauses $(PAUSES)
+
+sql-crash: build ## kill -9 while SQL queries run, ROUNDS times on one node and on three
+	$(E2E) -timeout 90m -v ./cluster -run TestSQLSurvivesKills -sql-kills $(ROUNDS)
+
+sql-state: build ## a query with STATE_MIB=1024 of state: a failover on three nodes, and a tenth of that as sql.memory
+	$(E2E) -timeout 90m -v ./cluster -run TestSQLState -sql-state $(or $(STATE_MIB),1024)
+
+postgres-crash: build ## PostgreSQL to a topic and back with 20 kills, the same on three nodes, and a transaction of 1 GB; needs PostgreSQL
+	cd test && CI=true POLYLOG_BINARY=$(CURDIR)/bin/polylog $(GO) test -count=1 -timeout 30m -v -parallel 1 ./postgres -run 'Kills|Large' -kills 20 -cluster-faults 8 -large 1024
+
+mirror-clusters: build ## mirror a cluster whose nodes are killed in turn into one with four nodes and a gateway
+	$(E2E) ./mirror -run TestClusters -clusters
+
+scale: build ## real processes under all protocols: three nodes become nine and three again, and one of six is lost; recovery, restore and a paced move
+	$(E2E) -timeout 30m -v ./cluster -run 'TestScalesUpAndDown|TestRepairsALostNode|TestRepairsAFullNode|TestRecoversFromAFullDisk|TestMoveRate|TestRecoversShards|TestBackupOfSpreadShards' -scale
+
+chaos: build ## three nodes in network namespaces under faults, for FOR=10m from SEED=1: needs root, iproute2, nftables, e2fsprogs
+	$(E2E) -timeout 0 -v ./cluster -run TestChaos -chaos $(or $(FOR),10m) -seed $(or $(SEED),1)
+
+sim-large: ## 100 simulated nodes with 256 shards lose a rack, repair it and take ten new nodes
+	$(GO) run ./internal/testkit/sim/cmd/polylog-sim -scenario hundred-nodes
+
+sim-planted: ## plants one bug after the other and shows that the simulator catches it
+	$(GO) run -tags planted ./internal/testkit/sim/cmd/polylog-sim -planted
+
+lifecycle-planted: lifecycle-test ## shows that `lifecycle` catches a dropped row, a doubled row and a health check that stays ok
+	$(GO) build -tags shiftclock,envfault -ldflags '$(LDFLAGS)' -o $(LIFECYCLE)/polylog-planted ./cmd/polylog
+	POLYLOG_BINARY=$(LIFECYCLE)/polylog-planted $(LIFECYCLE)/test -test.run TestPlantedBugs -test.v -test.parallel 3
+
+fuzz: ## every fuzz target, FUZZTIME seconds all together
+	@FUZZTIME=$(FUZZTIME) .ci/fuzz
+
+bench-test: ## the tests of the benchmarks' own code
+	cd bench && $(GO) test -vet=off $(PACKAGES)
+
+packages: ## build this machine's packages, and install them into empty systems; needs root, debootstrap, rpm
+	packaging/release 0.0.0 linux/$$($(GO) env GOARCH)
+	packaging/check
+
+##@ Benchmarks
 
 bench: ## Go benchmarks; BENCH=regexp chooses
 	$(GO) test -run '^$$' -bench '$(BENCH)' -benchmem ./internal/...
@@ -83,22 +210,15 @@ bench-share: ## compare share groups with Apache Kafka; ARGS="-only REGEXP ..."
 bench-sql: ## compare streaming SQL with Kafka Streams and Flink on Nexmark; ARGS="-group stateless ..."
 	cd bench && $(GO) run ./cmd/bench-sql $(ARGS)
 
-.PHONY: mirror-clusters
-mirror-clusters: build ## mirror a cluster whose nodes are killed in turn into one with four nodes and a gateway
-	cd test && POLYLOG_BINARY=$(CURDIR)/bin/polylog $(GO) test -count=1 ./mirror -run TestClusters -clusters
-
-.PHONY: bench-mirror
 bench-mirror: ## compare a mirror with MirrorMaker 2, with and without 50 ms of delay; ARGS="-only REGEXP ..."
 	cd bench && $(GO) run ./cmd/bench-mirror $(ARGS)
 
-.PHONY: bench-connect
 bench-connect: ## compare the PostgreSQL source with Debezium on Kafka Connect; needs PostgreSQL, java and mvn
 	cd bench && $(GO) run ./cmd/bench-connect $(ARGS)
 
 bench-security: ## measure the cost of SCRAM and TLS for Kafka clients
 	cd bench && $(GO) run ./cmd/bench-security $(ARGS)
 
-.PHONY: bench-overview
 bench-overview: ## draw the manual's plot from bench/results
 	cd bench && $(GO) run ./cmd/bench-overview
 
@@ -111,16 +231,19 @@ bench-amqp: ## compare Polylog with RabbitMQ; ARGS="-only REGEXP ..."
 bench-aws: ## compare Polylog with other SQS and Kinesis servers; ARGS="-service sqs ..."
 	cd bench && $(GO) run ./cmd/bench-aws $(ARGS)
 
-.PHONY: bench-tiers
 bench-tiers: ## measure object storage: producing, cold reads, an outage, a restore; needs root; ARGS="-group reading ..."
 	cd bench && $(GO) run ./cmd/bench-tiers $(ARGS)
 
-.PHONY: bench-monitoring
 bench-monitoring: build ## measure the cost of console and metrics with 10,000 topics and queues; takes two minutes
-	cd test && POLYLOG_BINARY=$(CURDIR)/bin/polylog $(GO) test -count=1 ./monitoring -run Scale -scale $(CURDIR)/bench/results/monitoring.md
+	$(E2E) ./monitoring -run Scale -scale $(CURDIR)/bench/results/monitoring.md
 
 bench-redis: ## compare streams with Redis; ARGS="-only REGEXP ..."
 	cd bench && $(GO) run ./cmd/bench-redis $(ARGS)
+
+bench-cluster: ## compare three nodes with three Kafka brokers; measure losing and adding nodes; ARGS="-only REGEXP ..."
+	cd bench && $(GO) run ./cmd/bench-cluster $(ARGS)
+
+##@ Reports and pictures
 
 cover: ## lines of store, replica and state that tests and simulator run together; bin/cover.txt has each
 	@rm -rf bin/cover && mkdir -p bin/cover
@@ -131,100 +254,5 @@ cover: ## lines of store, replica and state that tests and simulator run togethe
 	@$(GO) tool covdata textfmt -i=bin/cover -o bin/cover.txt
 	@$(GO) tool covdata percent -i=bin/cover
 
-fuzz: ## every fuzz target, FUZZTIME seconds all together
-	@FUZZTIME=$(FUZZTIME) .ci/fuzz
-
-sim: ## clusters under faults in virtual time; SEED=n replays one, SIMARGS="-for 5m" says how much
-	$(GO) run ./internal/testkit/sim/cmd/polylog-sim $(if $(SEED),-seed $(SEED) -trace,$(SIMARGS))
-
-sim-large: ## 100 simulated nodes with 256 shards lose a rack, repair it and take ten new nodes
-	$(GO) run ./internal/testkit/sim/cmd/polylog-sim -scenario hundred-nodes
-
-sim-planted: ## plants one bug after the other and shows that the simulator catches it
-	$(GO) run -tags planted ./internal/testkit/sim/cmd/polylog-sim -planted
-
-e2e: build ## real client libraries against the real binary
-	cd test && POLYLOG_BINARY=$(CURDIR)/bin/polylog $(GO) test -count=1 -timeout 20m ./...
-
-.PHONY: screenshot
 screenshot: build ## retakes the README's picture of the console; needs Chromium
 	cd test && POLYLOG_BINARY=$(CURDIR)/bin/polylog README_SCREENSHOT=$(CURDIR)/docs/images/console.png $(GO) test -count=1 -v ./console -run TestScreenshot
-
-suites: build ## third-party test suites against the binary, compared with test/suites/*.txt; SUITES="kgo java" chooses
-	cd test && $(GO) run ./suites -binary $(CURDIR)/bin/polylog $(SUITES)
-
-registry-pairs: ## third-party pairs of schemas in the folder REGISTRY_SUITE; see internal/record/schema/testdata/suite-exceptions.txt
-	@test -d "$(REGISTRY_SUITE)" || { echo "set REGISTRY_SUITE to the folder with json/ and protobuf/" >&2; exit 1; }
-	REGISTRY_SUITE=$(abspath $(REGISTRY_SUITE)) $(GO) test -count=1 -v -run TestCompatibilitySuite ./internal/record/schema
-
-sql-cases: ## ksqlDB's query validation cases in the folder SQL_SUITE, compared with test/suites/sqlcases/exceptions.txt; CASES="-v avro json#12" chooses and explains
-	cd test && $(GO) run ./suites/$(or $(SQL_ON),sqlnode) -suite "$(abspath $(SQL_SUITE))" $(CASES)
-
-oracle: build ## DIALOGUES=300 random AMQP dialogues from SEED=1 on, compared with RabbitMQ: needs Debian's rabbitmq-server
-	cd test && POLYLOG_BINARY=$(CURDIR)/bin/polylog $(GO) test -count=1 -timeout 90m ./oracle -run TestRandom -random $(or $(DIALOGUES),300) -seed $(or $(SEED),1)
-
-examples: ## the programs of examples/, each against a server of its own
-	cd examples && $(GO) test -count=1 ./...
-
-crash: build ## kill -9 under load, ROUNDS times, and SIGSTOP, PAUSES times
-	cd test && POLYLOG_BINARY=$(CURDIR)/bin/polylog $(GO) test -count=1 -timeout 90m -v ./crash -rounds $(ROUNDS) -pauses $(PAUSES)
-
-.PHONY: sql-crash sql-state
-sql-crash: build ## kill -9 while SQL queries run, ROUNDS times on one node and on three
-	cd test && POLYLOG_BINARY=$(CURDIR)/bin/polylog $(GO) test -count=1 -timeout 90m -v ./cluster -run TestSQLSurvivesKills -sql-kills $(ROUNDS)
-
-sql-state: build ## a query with STATE_MIB=1024 of state: a failover on three nodes, and a tenth of that as sql.memory
-	cd test && POLYLOG_BINARY=$(CURDIR)/bin/polylog $(GO) test -count=1 -timeout 90m -v ./cluster -run TestSQLState -sql-state $(or $(STATE_MIB),1024)
-
-.PHONY: move-from-kafka
-KAFKA_JARS ?= $(CURDIR)/bin/kafka-jars
-move-from-kafka: build $(KAFKA_JARS) ## the guide of that name against Apache Kafka, with Java clients: needs a JDK and Maven
-	cd test && POLYLOG_BINARY=$(CURDIR)/bin/polylog $(GO) test -count=1 -v ./mirror -run TestMoveFromKafka -kafka $(abspath $(KAFKA_JARS))
-
-$(CURDIR)/bin/kafka-jars:
-	mvn -q -B -f test/mirror/testdata/pom.xml dependency:copy-dependencies -DincludeScope=runtime -DoutputDirectory=$@.part && mv $@.part $@
-
-.PHONY: postgres-crash debezium
-postgres-crash: build ## PostgreSQL to a topic and back with 20 kills, the same on three nodes, and a transaction of 1 GB; needs PostgreSQL
-	cd test && CI=true POLYLOG_BINARY=$(CURDIR)/bin/polylog $(GO) test -count=1 -timeout 30m -v -parallel 1 ./postgres -run 'Kills|Large' -kills 20 -cluster-faults 8 -large 1024
-
-debezium: build ## Debezium beside the PostgreSQL source, compared field by field; needs PostgreSQL, java and mvn
-	mvn -q -f test/postgres/testdata/pom.xml dependency:copy-dependencies -DincludeScope=runtime -DoutputDirectory=$(CURDIR)/bin/debezium
-	cd test && CI=true POLYLOG_BINARY=$(CURDIR)/bin/polylog $(GO) test -count=1 -v ./postgres -run Debezium -debezium $(CURDIR)/bin/debezium
-
-chaos: build ## three nodes in network namespaces under faults, for FOR=10m from SEED=1: needs root, iproute2, nftables, e2fsprogs
-	cd test && POLYLOG_BINARY=$(CURDIR)/bin/polylog $(GO) test -count=1 -timeout 0 -v ./cluster -run TestChaos -chaos $(or $(FOR),10m) -seed $(or $(SEED),1)
-
-rolling-upgrade: build bin/polylog-$(RELEASED) ## a node and a cluster of the previous release go to this build under load, and back; RELEASED=2fcfbc7 chooses another
-	cd test && POLYLOG_BINARY=$(CURDIR)/bin/polylog $(GO) test -count=1 -v ./cluster -run TestUpgrade -released $(CURDIR)/bin/polylog-$(RELEASED)
-
-# The binary of a commit.
-bin/polylog-%:
-	@git cat-file -e $* || { echo "this needs the repository's history: git fetch --unshallow"; exit 1; }
-	source=$$(mktemp -d) && trap 'rm -rf "$$source"' EXIT && git archive $* | tar -x -C "$$source" && \
-	  $(GO) -C "$$source" build -ldflags '-s -w -X main.version=$*' -o $(CURDIR)/$@ ./cmd/polylog
-
-bench-cluster: ## compare three nodes with three Kafka brokers; measure losing and adding nodes; ARGS="-only REGEXP ..."
-	cd bench && $(GO) run ./cmd/bench-cluster $(ARGS)
-
-.PHONY: lifecycle lifecycle-planted lifecycle-test
-LIFECYCLE := $(CURDIR)/bin/lifecycle
-lifecycle: lifecycle-test bin/polylog-$(RELEASED) ## a shop through upgrades, crashes and restores, judged by DuckDB; SEED=2 NODES=3 EVENT=kill FOR=1h choose
-	$(GO) build -tags shiftclock -ldflags '$(LDFLAGS)' -o $(LIFECYCLE)/polylog ./cmd/polylog
-	@rm -rf $(LIFECYCLE)/_artifacts
-	POLYLOG_BINARY=$(LIFECYCLE)/polylog $(LIFECYCLE)/test -test.run TestLifecycle -test.v -test.parallel 2 -test.artifacts -test.outputdir $(LIFECYCLE) \
-	  -released $(CURDIR)/bin/polylog-$(RELEASED) -seed $(or $(SEED),1) -nodes '$(NODES)' -event '$(EVENT)' -for $(or $(FOR),0)
-
-lifecycle-planted: lifecycle-test ## shows that `lifecycle` catches a dropped row, a doubled row and a health check that stays ok
-	$(GO) build -tags shiftclock,envfault -ldflags '$(LDFLAGS)' -o $(LIFECYCLE)/polylog-planted ./cmd/polylog
-	POLYLOG_BINARY=$(LIFECYCLE)/polylog-planted $(LIFECYCLE)/test -test.run TestPlantedBugs -test.v -test.parallel 3
-
-# Builds the test, and names the missing programs before the longer builds start.
-lifecycle-test:
-	cd test && $(GO) test -vet=off -tags lifecycle -c -o $(LIFECYCLE)/test ./lifecycle
-	@$(LIFECYCLE)/test -test.run TestPrograms
-
-.PHONY: released-tests
-COMMITS ?= e10f93a 2fcfbc7 11a9b49f
-released-tests: build ## each released commit's own end-to-end tests against this build; COMMITS=2fcfbc7 and ONLY=kafka/ choose
-	cd test && $(GO) run ./released -binary $(CURDIR)/bin/polylog -only '$(ONLY)' $(COMMITS)

@@ -9,7 +9,7 @@
 // A list names the tests that do not pass, each with its reason; see parseList. With -follower
 // or -gateway, the list of the same name in follower/ is added, and with -gateway also that in
 // gateway/. A suite that needs a missing tool is skipped, with a message that says what to
-// install. The exit code is 1 if any outcome is unexpected.
+// install; with the variable CI set, it fails. The exit code is 1 if any outcome is unexpected.
 package main
 
 import (
@@ -72,6 +72,7 @@ func main() {
 	output := flag.String("output", "", "folder for the suites' full output (default: a temporary one)")
 	match := flag.String("run", "", "only the Go tests that this regular expression matches; the lists are not compared")
 	record := flag.String("record", "", "file to put the clients' requests into; the lists are not compared")
+	list := flag.Bool("list", false, "print the names of the suites, and run none")
 	flag.Usage = func() {
 		fmt.Fprintln(flag.CommandLine.Output(), "usage: suites [flags] [suite ...]")
 		flag.PrintDefaults()
@@ -80,6 +81,12 @@ func main() {
 		}
 	}
 	flag.Parse()
+	if *list {
+		for _, s := range all() {
+			fmt.Println(s.name)
+		}
+		return
+	}
 	if err := runSuites(*binary, *cache, *output, *match, *record, flag.Args()); err != nil {
 		fmt.Fprintln(os.Stderr, "suites:", err)
 		os.Exit(1)
@@ -164,6 +171,9 @@ func choose(names []string) ([]suite, error) {
 // runOne runs a suite and prints a summary. The error lists the unexpected outcomes.
 func runOne(s suite, e env, output string) error {
 	if missing := missingTools(s.needs); missing != "" {
+		if os.Getenv("CI") != "" {
+			return fmt.Errorf("not run: %s", missing)
+		}
 		fmt.Printf("%-12s not run: %s\n", s.name, missing)
 		return nil
 	}
