@@ -308,11 +308,11 @@ func (s *Service) expire() {
 }
 
 // removeExpired removes the deleted connectors that no node would create again. It passes the read barrier
-// first, because this node may have missed that one was.
+// first, because this node may have missed that one was. While the time is in doubt, it retries every minute.
 func (s *Service) removeExpired() {
 	s.broker.ReadBarrier(record.MetadataShard, func(err error) {
 		for _, c := range s.All() {
-			if err == nil && c.spec.Deleted != 0 && s.keptFor(c) <= -expiryMargin {
+			if err == nil && c.spec.Deleted != 0 && s.keptFor(c) <= -expiryMargin && !s.broker.TimeInDoubt() {
 				s.broker.Metadata.ChangeJob(shard.NoClient, &jobstate.Delete{ID: c.job.ID}, func(*job.Job, error) {})
 			}
 		}
