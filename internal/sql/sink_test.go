@@ -1,12 +1,16 @@
 package sql
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
 
+	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/sql/exec"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
@@ -198,4 +202,33 @@ func TestPartitionsThatChangeAsAQueryStartsMoveNoKey(t *testing.T) {
 	scale(3)
 	n.put("clicks", n.engine.now(), "k0=1")
 	n.refuses("FLUSH", Invalid, "changed while the query was created")
+}
+
+// The source's setting stands in for a clock that was a year ahead when it dated a record. The
+// results for a queue always pass through an outbox.
+func TestResultsMayBeAheadOfTheClock(t *testing.T) {
+	const year = 365 * 24 * 3_600_000
+	n := startNode(t, plentyOfMemory)
+	n.await(func(done func(error)) {
+		config := []metadata.Config{{Name: "message.timestamp.after.max.ms", Value: fmt.Sprint(2 * year)}}
+		source := metadata.NewTopic{Name: "clicks", Partitions: 1, Replication: -1, Config: config}
+		n.broker.Metadata.CreateTopics(nil, []metadata.NewTopic{source}, false, func(r []metadata.TopicResult) { done(r[0].Err) })
+	})
+	n.await(func(done func(error)) {
+		spec := &broker.QueueSpec{Name: "work", Durable: true, Settings: queues.DefaultQueueSettings()}
+		n.broker.DeclareQueue(nil, spec, func(_ *queues.Queue, _ bool, err error) { done(err) })
+	})
+	n.run("CREATE STREAM clicks (page STRING KEY, n BIGINT) WITH (KAFKA_TOPIC='clicks', VALUE_FORMAT='DELIMITED')")
+	n.run(createSums + "; CREATE STREAM copied WITH (KAFKA_TOPIC='work') AS SELECT * FROM clicks")
+	now := n.engine.now()
+	n.put("clicks", now+year, "a=1")
+	n.put("clicks", now, "a=2")
+	n.run("FLUSH")
+	n.selects("SELECT total FROM sums", "3")
+	n.selects("SELECT n, ROWTIME FROM copied", fmt.Sprint(1, now+year), fmt.Sprint(2, now))
+
+	err := publish(t.Context(), n.broker, n.topic("work"), []record.Record{{Timestamp: now + year, Value: []byte("3")}})
+	if !errors.Is(err, broker.ErrInvalidTimestamp) {
+		t.Errorf("a client's write ends with %v, want %v", err, broker.ErrInvalidTimestamp)
+	}
 }

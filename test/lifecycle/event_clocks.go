@@ -26,9 +26,7 @@ func wrongClock(w *world) {
 	n.run("group seek %s --topic %[1]s --to end", topic)
 
 	ahead := year
-	if w.single() {
-		n.acceptFutureTimestamps()
-	} else {
+	if !w.single() {
 		ahead = []time.Duration{year, 50 * time.Minute, -62 * time.Minute}[w.random.IntN(3)]
 	}
 	n.setClockError(ahead)

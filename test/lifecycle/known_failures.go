@@ -61,14 +61,6 @@ func (w *world) requireKnownFailures(event string, excused []judge.Difference) {
 	}
 }
 
-// acceptFutureTimestamps works around a known failure. Records that a single node has stamped while
-// its clock was ahead pass their timestamps on to the output of jobs, which topics refuse once the
-// clock is corrected. A table then loses those keys' rows while health is ok, and a source fails.
-func (n *node) acceptFutureTimestamps() {
-	n.w.Log("  KNOWN FAILURE, worked around: after a clock is set back, topics refuse the output of jobs for its timestamps")
-	n.run("topic alter orders page_views stock_levels -c message.timestamp.after.max.ms=%d", (2 * year).Milliseconds())
-}
-
 // lacksExactly returns an error unless every wrong window of takings is too small, and together
 // they lack the given number of payments.
 func lacksExactly(d judge.Difference, payments int64) error {

@@ -242,7 +242,7 @@ func (r *runner) addBatch(d *jobstate.Deliver, o *outbox, sink *shard.Partition,
 // checkBatch repeats the check for writes, because the sink's settings may have changed since the
 // commit. Only a batch of one record is refused permanently; a larger one is first sent in parts.
 func (r *runner) checkBatch(o *outbox, sink *shard.Partition, batch []byte, records int64) error {
-	err := sink.CheckWrite(batch)
+	err := sink.CheckCopy(batch)
 	if err == nil {
 		err = sink.CheckSchemas(batch, shard.LocalSchemas)
 	}

@@ -50,7 +50,7 @@ func batchTemplate(derived bool) record.Header {
 	return h
 }
 
-// Check returns why the target would refuse a record, or nil: its size, its timestamp, a missing
+// Check returns why the target would refuse a record, or nil: its size, its age, a missing
 // key in a compacted topic, or schema validation (ADR 35). Such a record is a bad record of the
 // task. ErrNotYet means that the answer needs a newer schema registry: the task must leave its
 // input record unconsumed, and another step is certain.

@@ -33,7 +33,7 @@ func checkLetter(r *record.Record, targets []*Queue) (*checkedLetter, error) {
 		return nil, err
 	}
 	for _, q := range targets {
-		if err := q.part.CheckWrite(batch); err != nil {
+		if err := q.part.CheckCopy(batch); err != nil {
 			return nil, err
 		}
 	}

@@ -4,17 +4,18 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// CheckRecord returns why the partition would refuse a published batch that holds only r, or nil;
-// see CheckWrite and CheckSchemas with LocalSchemas. now is the current time. The scratch builder
+// CheckRecord returns why the partition would refuse a job's batch that holds only r, or nil;
+// see CheckCopy and CheckSchemas with LocalSchemas. now is the current time. The scratch builder
 // is overwritten. A record that plainly passes is not encoded, so the common case is cheap.
 func (p *Partition) CheckRecord(r *record.Record, now record.LogTime, scratch *record.Builder) error {
 	s := p.publishSettings()
 	if s == nil {
 		return nil
 	}
+	timestamp := copyTimestamp(r.Timestamp, now)
 	if size := record.HeaderSize + r.MaxSize(); size <= int(min(s.MaxMessageBytes, s.SegmentBytes)) &&
 		(s.Lease == "" || size <= p.maxBodyBytes()) && (r.Key != nil || !s.Compact) && !p.ValidatesSchemas() &&
-		s.CheckTimestamps(now, r.Timestamp, r.Timestamp) == nil {
+		s.CheckTimestamps(now, timestamp, timestamp) == nil {
 		return nil
 	}
 	scratch.Reset(record.Template(record.None))
@@ -23,7 +24,7 @@ func (p *Partition) CheckRecord(r *record.Record, now record.LogTime, scratch *r
 	if err != nil {
 		return err
 	}
-	w := write{batch, r.Timestamp, r.Timestamp, now, true, LocalSchemas}
+	w := write{batch, timestamp, timestamp, now, true, LocalSchemas}
 	return w.check(p, s)
 }
 

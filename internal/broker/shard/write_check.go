@@ -16,7 +16,8 @@ import (
 //	Append, Bundle.Append   Kafka, Kinesis, Redis
 //	Publication.Add         AMQP (with shovels, federation and the management API), SQS,
 //	                        scheduled messages, redrive, the console
-//	Partition.CheckWrite    dead letters of queues and share groups, SQS move tasks
+//	Partition.CheckCopy     dead letters of queues and share groups, SQS move tasks, and
+//	                        the output of jobs (also CheckRecord)
 //
 // The check runs before the log, on the node that received the write. Apply never repeats
 // it, so a change of the rules cannot make replicas differ.
@@ -34,6 +35,12 @@ type write struct {
 func (n *Node) newWrite(batch []byte, h *record.Header, published bool, schemas SchemaCheck) write {
 	return write{batch, h.BaseTimestamp, h.MaxTimestamp, record.LogTime(n.Clock.Now().UnixMilli()), published, schemas}
 }
+
+// copyTimestamp returns the timestamp by which a dead letter or a job's output is checked. It
+// exempts them from message.timestamp.after.max.ms: they are dated by accepted data or by a clock
+// that may since have been set back, and no producer could correct a refused one. The stored
+// timestamp does not change.
+func copyTimestamp(timestamp int64, now record.LogTime) int64 { return min(timestamp, int64(now)) }
 
 // check returns why a partition with these settings refuses the write, or nil.
 func (w *write) check(p *Partition, s *topic.Settings) (err error) {
@@ -155,7 +162,7 @@ func (w *write) checkPublish(p *Partition) error {
 	return nil
 }
 
-// CheckWrite returns why the partition refuses a batch that the broker itself moves there,
+// CheckWrite returns why the partition would refuse a batch that a client publishes,
 // or nil: ErrTooLarge, ErrListTooLarge, ErrInvalidTimestamp, ErrInvalidRecord. It does not
 // validate schemas; see CheckSchemas.
 func (p *Partition) CheckWrite(batch []byte) error {
@@ -164,6 +171,18 @@ func (p *Partition) CheckWrite(batch []byte) error {
 		return err
 	}
 	w := p.shard.node.newWrite(batch, &h, true, SkipSchemas)
+	return w.checkPublish(p)
+}
+
+// CheckCopy is CheckWrite for a batch that the broker itself moves or derives from accepted data.
+// Its timestamps may be any distance ahead of the clock.
+func (p *Partition) CheckCopy(batch []byte) error {
+	h, err := record.ParseHeader(batch)
+	if err != nil {
+		return err
+	}
+	w := p.shard.node.newWrite(batch, &h, true, SkipSchemas)
+	w.baseTimestamp, w.maxTimestamp = copyTimestamp(w.baseTimestamp, w.now), copyTimestamp(w.maxTimestamp, w.now)
 	return w.checkPublish(p)
 }
 
