@@ -58,5 +58,6 @@ func restore(w *world) {
 	w.standby.awaitReport("mirrors")
 	w.standby.kill()
 	w.startStandby("")
+	w.finishUpgrade()
 	w.startClients()
 }
