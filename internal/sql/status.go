@@ -106,7 +106,8 @@ func (e *Engine) describeWithStatus(ctx context.Context, stored []*storedQuery) 
 		select {
 		case a := <-answers:
 			if a.status != nil {
-				all[a.index].Status = e.sumUp(stored[a.index], a.status)
+				q, d := stored[a.index], all[a.index]
+				d.Status, d.Warning = e.sumUp(q, a.status), cmp.Or(d.Warning, e.clockWarning(q, a.status))
 			}
 		case <-ctx.Done():
 			return all

@@ -7,6 +7,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/lib/codec"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/sql/plan"
 )
 
 // positionVersion is the first byte of a position: see docs/format/sql-exchange.md.
@@ -47,6 +48,19 @@ func Watermark(position []byte) int64 {
 		return watermark
 	}
 	return noTime
+}
+
+// AheadOfClock returns the stream time in a task's position, and whether it is further ahead of now
+// than a query with windows accepts. That happens only if the clock was set back. Times are Unix ms.
+func AheadOfClock(p *plan.Plan, id TaskID, position []byte, now int64) (streamTime int64, ahead bool) {
+	if source := p.Stages[id.Stage].Source; source == nil || source.Table || !p.HasWindows() {
+		return noTime, false
+	}
+	r := codec.NewReader(position)
+	version := r.Byte()
+	var m mark
+	m.read(&r)
+	return m.time, version == positionVersion && r.Err() == nil && m.time > now+maxClockLead.Milliseconds()
 }
 
 // restore reads a position, and returns the operator's part of it.
