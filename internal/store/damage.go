@@ -232,8 +232,12 @@ func (s *Store) awaitsDrop(r DamagedRange) bool {
 //
 // Recovery reads every WAL file from the oldest retained entry of any group onward, and none of
 // those files can be freed. So no group may keep entries in or before a damaged file, or more
-// than maxLogBytes (less on a small disk) before the end of the WAL.
+// than maxLogBytes (less on a small disk) before the end of the WAL. On a full disk that distance
+// is one file, because the newest files hold the records that have filled it.
 func (s *Store) CompactAtLeast(g record.ShardID) record.Index {
+	if s.room() == DiskFull {
+		return s.CompactBeyond(g, s.o.WALFileSize)
+	}
 	return s.CompactBeyond(g, s.sizing.log)
 }
 

@@ -165,3 +165,21 @@ func TestAFullDiskRewritesItsNewestFiles(t *testing.T) {
 		}
 	}
 }
+
+// The few entries that a quiet group keeps for lagging members would pin every later file.
+func TestAFullDiskKeepsLittleLog(t *testing.T) {
+	const disk = 1 << 30
+	for fullBelow, want := range map[uint64]bool{1: false, disk: true} {
+		fs := crashfs.New()
+		fs.SetQuota(disk)
+		x := openSimple(t, Options{FS: fs, WALFileSize: 32 << 10, FullBelow: fullBelow, Logger: slog.New(slog.DiscardHandler)})
+		t.Cleanup(func() { _ = x.s.Close() })
+		for range 40 {
+			x.put(1, 5000, 0, 1)
+		}
+		x.s.LookAtDisk()
+		if to := x.s.CompactAtLeast(0); (to > x.last/2) != want || to == x.last {
+			t.Errorf("in the state %v, a log of %d entries must be compacted to %d", x.s.Health().State, x.last, to)
+		}
+	}
+}
