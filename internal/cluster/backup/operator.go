@@ -171,16 +171,28 @@ func (t timeline) cutAt(ctx context.Context, at time.Time) (listedCut, error) {
 	if err != nil {
 		return listedCut{}, err
 	}
-	for _, c := range slices.Backward(cuts) {
-		if at.IsZero() || c.time <= at.UnixMilli() {
-			return c, nil
-		}
+	if c, ok := selectCut(cuts, at); ok {
+		return c, nil
 	}
 	if len(cuts) == 0 {
 		return listedCut{}, fmt.Errorf("%w in timeline %016x", ErrNoCut, t.id)
 	}
 	return listedCut{}, fmt.Errorf("%w in timeline %016x at or before %s: the oldest is from %s",
 		ErrNoCut, t.id, timeText(at), timeText(time.UnixMilli(cuts[0].time)))
+}
+
+// selectCut is cutAt for a list of cuts, oldest first. A cut's exact time selects that cut, even if
+// the clock was ahead then and later cuts have earlier times.
+func selectCut(cuts []listedCut, at time.Time) (selected listedCut, ok bool) {
+	for _, c := range slices.Backward(cuts) {
+		if at.IsZero() || c.time == at.UnixMilli() {
+			return c, true
+		}
+		if !ok && c.time < at.UnixMilli() {
+			selected, ok = c, true
+		}
+	}
+	return selected, ok
 }
 
 // timeText returns a time in a form that restore.at accepts.
