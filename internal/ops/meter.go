@@ -60,6 +60,11 @@ func (m *Meter) since(at place, find func() int64) time.Duration {
 			return 0
 		}
 	}
+	// A record that a wrong clock has dated in the future ages from now on, or a consumer that is
+	// stuck at it would never be behind.
+	if now := time.Now().UnixMilli(); stamp > now {
+		stamp, recent = now, false
+	}
 	if !recent {
 		m.mu.Lock()
 		if m.recent == nil || len(m.recent) >= maxCached {
