@@ -15,7 +15,7 @@ import (
 
 // spaceLeft is the number of bytes that fullDisk leaves for Polylog to fill. It is enough for a
 // healthy node.
-const spaceLeft = 48 << 20
+const spaceLeft = 56 << 20
 
 // fullDisk lets a runaway topic fill one node's disk, which is smaller than the others. Deleting the
 // topic must be enough to bring the node back.

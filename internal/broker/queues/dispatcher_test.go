@@ -89,6 +89,8 @@ type fakeStore struct {
 
 func (fakeStore) Health() store.Health { return store.Health{} }
 
+func (fakeStore) Format() uint32 { return 1 }
+
 func (s fakeStore) AddRuns(_ record.ShardID, _ record.Index, runs []store.Run) {
 	for _, r := range runs {
 		s.f.stored = append(s.f.stored, storedRun{r, slices.Clone(s.f.body[r.Pos:][:r.Len])})
