@@ -67,7 +67,7 @@ func judgeClock(s *membership.ClockStatus, level uint32) (status, message string
 	case s.Disputed:
 		found = append(found, "no majority of the nodes agrees on the time, which continues from their last agreement: correct the clocks")
 	case s.Step > 0:
-		found = append(found, fmt.Sprintf("time has stepped forward by %s, as after a stop, and retention waits for another %s, except for message TTLs of up to a day: unless it is %s now, correct the clock before then",
+		found = append(found, fmt.Sprintf("time has stepped forward by %s, as after a stop, and retention waits for another %s, except for message TTLs and SQS retention of up to a day: unless it is %s now, correct the clock before then",
 			apitypes.ClockSpan(s.Step), apitypes.ClockSpan(s.HoldLeft), now))
 		if level < member.Level3 {
 			found = append(found, "until 'polylog cluster finish-upgrade', short TTLs may wait too")

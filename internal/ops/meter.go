@@ -12,9 +12,11 @@ import (
 )
 
 // Meter measures lag. It caches the append times of records, so that a stalled consumer costs
-// one disk read in total, not one per measurement. The zero value is ready to use, and a Meter
-// is safe for concurrent use.
+// one disk read in total, not one per measurement. It is safe for concurrent use.
 type Meter struct {
+	// Now returns the time by which records are dated. It must be set before the first use.
+	Now func() time.Time
+
 	mu sync.Mutex
 	// The cache has two generations. When Meter.recent is full, it becomes Meter.older. An
 	// entry that is looked up in Meter.older is copied into Meter.recent.
@@ -62,8 +64,9 @@ func (m *Meter) since(at place, find func() int64) time.Duration {
 	}
 	// A record that a wrong clock has dated in the future ages from now on, or a consumer that is
 	// stuck at it would never be behind.
-	if now := time.Now().UnixMilli(); stamp > now {
-		stamp, recent = now, false
+	now := m.Now()
+	if stamp > now.UnixMilli() {
+		stamp, recent = now.UnixMilli(), false
 	}
 	if !recent {
 		m.mu.Lock()
@@ -73,7 +76,7 @@ func (m *Meter) since(at place, find func() int64) time.Duration {
 		m.recent[at] = stamp
 		m.mu.Unlock()
 	}
-	return max(time.Since(time.UnixMilli(stamp)), 0)
+	return now.Sub(time.UnixMilli(stamp))
 }
 
 // OldestMessage returns the age of a queue's oldest message that is ready or held by a

@@ -184,6 +184,7 @@ func prepare(opts Options) *Server {
 	clusterTime := membership.NewClock(opts.Clock)
 	opts.Clock = clusterTime
 	s := &Server{opts: opts, clock: clusterTime, log: opts.Logger, started: time.Now(), failure: make(chan error, 1), halt: func() {}, haltLinks: func(context.Context) {}, begun: make(chan struct{})}
+	s.meter.Now = clusterTime.Now
 	s.memory = newWatermark(os.ReadFile, s.giveBack, s.cached, s.log)
 	return s
 }
