@@ -37,6 +37,7 @@ func backUpAndLose(t *testing.T, c config.Config, resume bool) string {
 }
 
 func TestASupersededTimelineNeedsConfirmation(t *testing.T) {
+	t.Parallel()
 	for _, mode := range []string{config.RestoreTakeOver, config.RestoreCopy} {
 		t.Run(mode, func(t *testing.T) {
 			t.Parallel()

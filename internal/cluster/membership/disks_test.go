@@ -37,13 +37,13 @@ func TestWhichDiskIsSlow(t *testing.T) {
 
 func TestRelapsesLengthenTheWait(t *testing.T) {
 	d, now := slowness{}, time.Unix(1e9, 0)
-	for _, minutes := range []struct{ pause, wait time.Duration }{{0, 1}, {2, 2}, {1, 2}, {3, 4}, {5, 8}, {9, 16}, {17, 30}, {31, 30}, {61, 1}} {
-		now = now.Add(minutes.pause * time.Minute)
+	for _, minutes := range []struct{ pause, wait int }{{0, 1}, {2, 2}, {1, 2}, {3, 4}, {5, 8}, {9, 16}, {17, 30}, {31, 30}, {61, 1}} {
+		now = now.Add(time.Duration(minutes.pause) * time.Minute)
 		for range leastWriteSamples {
 			d.add(time.Second, now)
 		}
 		d.judge([]time.Duration{time.Millisecond}, now)
-		if end := now.Add(minutes.wait * time.Minute); !d.slow(end.Add(-time.Second)) || d.slow(end) {
+		if end := now.Add(time.Duration(minutes.wait) * time.Minute); !d.slow(end.Add(-time.Second)) || d.slow(end) {
 			t.Fatalf("after a pause of %d minutes the wait is %v", minutes.pause, d.wait)
 		}
 	}

@@ -53,7 +53,7 @@ func (d *dialogue) expand(name string) string {
 	var value any
 	switch name = strings.Trim(name, "<>"); name {
 	case "id":
-		value = [16]byte(d.Broker().Metadata.Topic(d.name).UUID)
+		value = d.Broker().Metadata.Topic(d.name).UUID
 	case "batch":
 		value = batchOf(1)
 	case "idempotent", "transactional":
