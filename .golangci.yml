@@ -116,7 +116,7 @@ linters:
     rules:
       - path: _test\.go|^test/|^bench/
         linters: [gosec, errcheck, noctx, containedctx, exhaustive]
-      - path: internal/cli/|cmd/|test/suites/
+      - path: internal/cli/|cmd/|test/suites/|test/released/
         linters: [forbidigo]
       - path: _test\.go|internal/testkit/sim/
         linters: [revive]

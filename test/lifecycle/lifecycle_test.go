@@ -23,6 +23,7 @@ var (
 func TestPrograms(t *testing.T) { RequirePrograms(t) }
 
 func TestLifecycle(t *testing.T) {
+	t.Parallel()
 	sizes := map[string][]int{"": {1, 3}, "1": {1}, "3": {3}}[*nodes]
 	if sizes == nil {
 		t.Fatalf("the shop runs on 1 node or on 3, not on %s", *nodes)
@@ -33,6 +34,7 @@ func TestLifecycle(t *testing.T) {
 
 // TestPlantedBugs runs TestLifecycle once for each bug, and requires it to fail because of that bug.
 func TestPlantedBugs(t *testing.T) {
+	t.Parallel()
 	for bug, want := range map[envfault.Bug]string{
 		envfault.DropRow:       "postgres_sales: 1 missing, 0 surplus",
 		envfault.DoubleRow:     "parquet_sales: 0 missing, 1 surplus",

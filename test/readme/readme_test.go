@@ -34,6 +34,7 @@ var notRun = map[string][]string{
 // A reader goes from page to page with one server, so the pages share one, and their names must
 // not clash. They run at the same time, so none can depend on another.
 func TestExamples(t *testing.T) {
+	t.Parallel()
 	shared := harness.Start(t)
 	for _, name := range append(pages(t, "docs/start", "docs/guide"), "README.md") {
 		t.Run(path.Base(name), func(t *testing.T) {
