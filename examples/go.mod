@@ -5,7 +5,7 @@ go 1.26.0
 replace github.com/polylog-mq/polylog => ../
 
 require (
-	github.com/polylog-mq/polylog v0.0.0-00010101000000-000000000000
+	github.com/polylog-mq/polylog v0.0.0
 	github.com/twmb/franz-go v1.22.2
 	github.com/twmb/franz-go/pkg/kmsg v1.15.0
 )
