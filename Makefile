@@ -92,7 +92,7 @@ lifecycle: lifecycle-test released ## a shop through upgrades, crashes and resto
 # Builds the test, and names the missing programs before the longer builds start.
 lifecycle-test:
 	cd test && $(GO) test -vet=off -tags lifecycle -c -o $(LIFECYCLE)/test ./lifecycle
-	@$(LIFECYCLE)/test -test.run TestPrograms
+	@report=$$($(LIFECYCLE)/test -test.run TestPrograms) || { echo "$$report"; exit 1; }
 
 rolling-upgrade: build released ## a node and a cluster of the previous release go to this build under load, and back; RELEASED=2fcfbc7 chooses another
 	$(E2E) -v ./cluster -run TestUpgrade -released $(CURDIR)/bin/polylog-$(RELEASED)

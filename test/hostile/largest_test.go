@@ -38,8 +38,11 @@ func TestLargestMessages(t *testing.T) {
 		t.Fatal(err)
 	}
 	var running sync.WaitGroup
-	for range publishers {
+	defer running.Wait()
+	var closed [publishers]chan *amqp.Error
+	for i := range publishers {
 		ch := confirmedChannel(t, s, "consumed")
+		closed[i] = ch.NotifyClose(make(chan *amqp.Error, 1))
 		running.Go(func() {
 			for range each {
 				publish(ch, "consumed")
@@ -47,8 +50,15 @@ func TestLargestMessages(t *testing.T) {
 		})
 	}
 	for range publishers * each {
-		if d := <-deliveries; len(d.Body) != len(body) || d.Ack(false) != nil {
-			t.Errorf("received %d bytes", len(d.Body))
+		select {
+		case d := <-deliveries:
+			if len(d.Body) != len(body) || d.Ack(false) != nil {
+				t.Errorf("received %d bytes", len(d.Body))
+			}
+		case err := <-closed[0]:
+			t.Fatalf("the first publisher was disconnected: %v", err)
+		case err := <-closed[1]:
+			t.Fatalf("the second publisher was disconnected: %v", err)
 		}
 	}
 	running.Wait()

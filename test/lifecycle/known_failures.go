@@ -47,17 +47,19 @@ func (w *world) excuse(d judge.Difference) error {
 	return errors.New(d.String())
 }
 
-// requireKnownFailures reports the known failures that an event shows, and fails if one did not occur.
+// requireKnownFailures reports the known failures of a checkpoint, and fails if one that the event
+// must show did not occur.
 func (w *world) requireKnownFailures(event string, excused []judge.Difference) {
 	for _, k := range knownFailures {
-		if k.shownBy != event {
-			continue
-		}
 		i := slices.IndexFunc(excused, func(d judge.Difference) bool { return d.Result == k.result })
-		if i < 0 {
+		switch {
+		case i < 0 && k.shownBy == event:
 			w.Fatalf("%s is exact: if this is fixed, delete it from knownFailures: %s", k.result, k.cause)
+		case k.shownBy == event:
+			w.Logf("  KNOWN FAILURE: %s\n%s", k.cause, excused[i])
+		case i >= 0:
+			w.Logf("  KNOWN FAILURE: %s is wrong", k.result)
 		}
-		w.Logf("  KNOWN FAILURE: %s\n%s", k.cause, excused[i])
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"strings"
 	"sync"
@@ -24,6 +25,24 @@ func (n node) mirror(address string, flags ...string) {
 
 // paceOfLoad is how long the load's producers linger, which limits their speed.
 const paceOfLoad = 10 * time.Millisecond
+
+// dialUntilUp waits for a server that is restarting. The client gives up a transaction after a few
+// refused connections, whatever its retry settings say.
+func dialUntilUp(ctx context.Context, network, address string) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	for {
+		conn, err := new(net.Dialer).DialContext(ctx, network, address)
+		if err == nil {
+			return conn, nil
+		}
+		select {
+		case <-ctx.Done():
+			return nil, err
+		case <-time.After(paceOfLoad):
+		}
+	}
+}
 
 // load writes to the topics "plain" and "transactions" until stop is called. It aborts every third
 // transaction.
@@ -49,7 +68,8 @@ func load(t *testing.T, address string) (stop func()) {
 		return sent.Err()
 	}
 	repeat(func(int) error { return send(plain, records("plain", 5, 100)) })
-	txn := connect(t, address, kgo.TransactionalID("load"), kgo.ProducerLinger(paceOfLoad), kgo.RequestRetries(1000), kgo.RetryTimeout(2*time.Minute))
+	txn := connect(t, address, kgo.TransactionalID("load"), kgo.Dialer(dialUntilUp),
+		kgo.ProducerLinger(paceOfLoad), kgo.RequestRetries(1000), kgo.RetryTimeout(2*time.Minute))
 	repeat(func(round int) error {
 		return errors.Join(txn.BeginTransaction(), send(txn, records("transactions", 3, 9)), txn.EndTransaction(t.Context(), round%3 != 0))
 	})
