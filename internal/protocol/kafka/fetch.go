@@ -104,7 +104,7 @@ func fetch(c *call) {
 	f.deadline = f.began + wait
 	f.rights = c.server.opts.Broker.Metadata.AccessSnapshot()
 	f.open()
-	if f.code != errNone || f.read() || !f.mayWait(wait > 0) {
+	if f.code != errNone || f.readAuthorized() || !f.mayWait(wait > 0) {
 		c.then(f.answerFn)
 		return
 	}
@@ -218,6 +218,15 @@ func (f *fetchCall) unknown() int16 {
 		return errUnknownTopicID
 	}
 	return errUnknownTopicOrPartition
+}
+
+// readAuthorized is read without the partitions whose right has been revoked, which end the wait. It
+// checks after reading, so that nothing written after a revocation is sent.
+func (f *fetchCall) readAuthorized() (ready bool) {
+	for ready = f.read(); f.refuseRevoked(); ready = true {
+		f.read()
+	}
+	return ready
 }
 
 // read reads all partitions, and reports whether to respond now: there are enough bytes, a read
@@ -342,10 +351,7 @@ func (f *fetchCall) wait(timeout time.Duration) {
 // resume retries the fetch after a wait. During shutdown it does not wait again.
 func (f *fetchCall) resume(c *call, out *wire.Output) bool {
 	left := f.deadline - f.server.opts.Clock.Mono()
-	ready := f.read()
-	if f.refuseRevoked() { // after the read, so that nothing written after a revocation is sent
-		f.read()
-	} else if !ready && f.mayWait(left > 0) {
+	if !f.readAuthorized() && f.mayWait(left > 0) {
 		f.wait(left)
 		return false
 	}
