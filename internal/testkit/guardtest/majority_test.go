@@ -15,6 +15,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
+	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/cluster/membership"
 	"github.com/polylog-mq/polylog/internal/server"
 	"github.com/polylog-mq/polylog/internal/server/config"
@@ -102,7 +103,21 @@ func startTrio(t *testing.T) *trio {
 	for _, s := range all[1:] {
 		c.until("a follower is drained", func() bool { return s.Members().DrainNode(t.Context(), s.Broker().NodeID()) == nil })
 	}
+	c.until("the first node leads every shard", c.leadsAll)
 	return c
+}
+
+// leadsAll reports whether the embedded node has taken over every shard. A drain ends earlier, when
+// the drained node has stopped leading.
+func (c *trio) leadsAll() bool {
+	b := c.Broker()
+	for _, id := range b.Shards() {
+		err := broker.Await(func(done func(error)) { b.ReadBarrier(id, done) })
+		if leader, _ := b.Progress(id); err != nil || leader != b.NodeID() {
+			return false
+		}
+	}
+	return true
 }
 
 func (c *trio) startMember(t *testing.T, fs vfs.FS, invitation string) (*server.Server, membership.Addresses) {
