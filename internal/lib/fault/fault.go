@@ -218,6 +218,22 @@ const (
 	FlushUncommitted
 	// MarkOvertakesRows lets a source's progress mark count records that it has not read yet (sql/exec).
 	MarkOvertakesRows
+	// EndsBeforeDelivery reads a derived topic's ends before its writers have delivered their rows (sql/task).
+	EndsBeforeDelivery
+	// StaleWriterIdleness trusts that a writer is idle without confirming it at a later barrier (sql/task).
+	StaleWriterIdleness
+	// SecondWriterIgnored takes a derived topic's watermark from only one of its writers (sql/task).
+	SecondWriterIgnored
+	// ShallowBarrier does not wait for the queries that write a writer's input (sql/task).
+	ShallowBarrier
+	// StoredDivisionRounded rounds decimal quotients in plans that were stored with exact division (sql/function).
+	StoredDivisionRounded
+	// FreeUncommittedRows frees a buffer that still holds uncommitted rows (sql/exec).
+	FreeUncommittedRows
+	// WindowUpdatedTwice continues an interrupted row at a window that it has already updated (sql/exec).
+	WindowUpdatedTwice
+	// StepsStarveDeliveries lets deliveries wait for memory that only they can free (bridge/job).
+	StepsStarveDeliveries
 	// ConfirmBeforeCommit confirms changes to the database before their records are committed (bridge/connect).
 	ConfirmBeforeCommit
 	// PositionByChangeLSN resumes after the LSN of the last change instead of that of its commit (bridge/connect).
@@ -345,6 +361,8 @@ var names = [...]string{
 	"deliver-taken", "forget-pending", "forget-messages", "trim-pending", "skip-barrier", "stale-query",
 	"resend-abandoned", "forward-commit", "reuse-schema-id",
 	"ignore-epoch", "accept-repeat", "half-commit", "flush-uncommitted", "mark-overtakes-rows",
+	"ends-before-delivery", "stale-writer-idleness", "second-writer-ignored", "shallow-barrier", "stored-division-rounded",
+	"free-uncommitted-rows", "window-updated-twice", "steps-starve-deliveries",
 	"confirm-before-commit", "position-by-change-lsn", "slot-ahead", "offsets-outside-transaction", "upload-before-intent",
 	"cut-unchecked", "base-valid-too-early", "delete-under-backup", "copy-deletes", "two-owners", "recover-keeps-numbers",
 	"drop-before-placed", "drop-on-replay", "same-rack",
