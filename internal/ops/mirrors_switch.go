@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -18,8 +19,13 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
-// mirrorTopicsAtOnce bounds the topics that an action changes concurrently.
-const mirrorTopicsAtOnce = 32
+const (
+	// mirrorTopicsAtOnce bounds the topics that an action changes concurrently.
+	mirrorTopicsAtOnce = 32
+	// A promotion waits at most discoveryTimeout for a new mirror's topics, and looks every discoveryInterval.
+	discoveryTimeout  = 20 * time.Second
+	discoveryInterval = 50 * time.Millisecond
+)
 
 // mirrorAction is an action on a mirror. Each of them needs an administrator, and can be repeated
 // after a failure.
@@ -39,15 +45,41 @@ func (o *Operator) startMirrorAction(ctx context.Context, name string, asked *ap
 	if err != nil {
 		return nil, err
 	}
-	named := func(t mirror.TopicStatus, name string) bool { return t.Name == name && t.Tenant == o.Tenant }
-	for _, wanted := range asked.Topics {
-		if !slices.ContainsFunc(s.Topics, func(t mirror.TopicStatus) bool { return named(t, wanted) }) {
-			return nil, Errorf(NotFound, "the mirror '%s' has no topic '%s'", name, wanted)
-		}
+	if i := o.firstUnmirrored(s, asked.Topics); i >= 0 {
+		return nil, Errorf(NotFound, "the mirror '%s' has no topic '%s'", name, asked.Topics[i])
 	}
 	return &mirrorAction{Operator: o, Status: s, asked: asked, chosen: slices.DeleteFunc(slices.Clone(s.Topics), func(t mirror.TopicStatus) bool {
-		return !concerns(t.Topic) || len(asked.Topics) > 0 && !slices.ContainsFunc(asked.Topics, func(name string) bool { return named(t, name) })
+		return !concerns(t.Topic) || len(asked.Topics) > 0 && (t.Tenant != o.Tenant || !slices.Contains(asked.Topics, t.Name))
 	})}, nil
+}
+
+// firstUnmirrored returns the index of the first name that is none of the mirror's topics, or -1.
+func (o *Operator) firstUnmirrored(s *mirror.Status, names []string) int {
+	return slices.IndexFunc(names, func(name string) bool {
+		return !slices.ContainsFunc(s.Topics, func(t mirror.TopicStatus) bool { return t.Name == name && t.Tenant == o.Tenant })
+	})
+}
+
+// awaitDiscovery waits until a new mirror has created its topics, or at least the named ones. A
+// mirror without topics would count as promoted at once, with nothing copied.
+func (o *Operator) awaitDiscovery(ctx context.Context, name string, topics []string) error {
+	timeout := time.After(discoveryTimeout)
+	for {
+		s, err := o.mirrorStatus(ctx, name)
+		switch {
+		case err != nil:
+			return err
+		case s.Discovered, s.Job.State != jobstate.Running, s.Spec.Switch != mirror.NoSwitch, len(s.Topics) > 0 && o.firstUnmirrored(s, topics) < 0:
+			return nil
+		}
+		select {
+		case <-time.After(discoveryInterval):
+		case <-timeout:
+			return Errorf(Conflict, "the mirror '%s' has not created its topics yet; see 'polylog mirror status %[1]s'", name)
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
 }
 
 // run proposes a command about the job and then changes each chosen topic, unless this is a dry run.
@@ -151,6 +183,11 @@ func (a *mirrorAction) acceptRollback(ctx context.Context) (*apitypes.MirrorChan
 // PromoteMirror starts or cancels the promotion of topics. The mirror opens each one when its source
 // is quiet and all is copied.
 func (o *Operator) PromoteMirror(ctx context.Context, name string, asked *apitypes.MirrorAction) (*apitypes.MirrorChange, error) {
+	if !asked.Cancel {
+		if err := o.awaitDiscovery(ctx, name, asked.Topics); err != nil {
+			return nil, err
+		}
+	}
 	a, err := o.startMirrorAction(ctx, name, asked, func(t mirror.Topic) bool {
 		return t.Mirror.Phase == topic.Promoting || t.Mirror.Phase == topic.Copying && !asked.Cancel
 	})

@@ -89,6 +89,7 @@ func (c *controller) define(r *round) {
 			c.report.outcome(defining, err)
 		}
 		c.report.Skipped = skipped[:min(len(skipped), maxListed)]
+		c.report.Discovered = c.report.Discovered || err == nil
 		c.report.Finished = c.report.Finished || err == nil && len(created) == 0 && Finished(c.spec, c.topics)
 		c.grow(listed)
 	}

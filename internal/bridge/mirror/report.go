@@ -34,6 +34,8 @@ type report struct {
 	Items     ItemStatus `json:"items,omitzero"`
 	// HeldBack names some of the source's users whose grants are not copied.
 	HeldBack []string `json:"held_back,omitempty"`
+	// Discovered is set once a round has created or skipped all selected topics.
+	Discovered bool `json:"discovered,omitempty"`
 	// Finished is set once a switch has opened all topics.
 	Finished bool `json:"finished,omitempty"`
 }

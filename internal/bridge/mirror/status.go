@@ -33,6 +33,9 @@ type Status struct {
 	// HeldBack names some of the source's users whose grants are not copied, because Spec.ACLUsers does not match
 	// them. It has "*" if the grants to all users are copied only for the matching ones.
 	HeldBack []string
+	// Discovered means that the mirror has created the source's topics here. Until then, Topics may be incomplete.
+	// A controller of a release before feature level 3 never sets it.
+	Discovered bool
 	// Finished means that a switch of the whole mirror has opened all topics.
 	Finished bool
 }
@@ -66,7 +69,10 @@ func StatusOf(b *broker.Broker, tasks *job.Status, now time.Time) (*Status, erro
 		return nil, err
 	}
 	r, topics := decodeReport(tasks.Tasks[0].Position), TopicsOf(b, tasks.Job.ID)
-	s := &Status{Job: tasks.Job, Spec: spec, Skipped: r.Skipped, Groups: r.Groups, Moved: r.Moved, Items: r.Items, Finished: Finished(spec, topics)}
+	s := &Status{
+		Job: tasks.Job, Spec: spec, Skipped: r.Skipped, Groups: r.Groups, Moved: r.Moved, Items: r.Items,
+		Discovered: r.Discovered, Finished: Finished(spec, topics),
+	}
 	if spec.ACLs {
 		s.HeldBack = r.HeldBack
 	}

@@ -5,6 +5,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"regexp"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -88,6 +89,19 @@ func TestGettingOneTopicAndOneQueueBack(t *testing.T) {
 	}
 	n.api("POST", "/v1/topics/alerts/records", `[{"value":"real"}]`)
 	n.eventually("the same sink works in the cluster", func() bool { return hooks.Load() > 0 })
+}
+
+func TestPromotionWaitsForANewMirrorsTopics(t *testing.T) {
+	t.Parallel()
+	source, n := single(t), single(t)
+	for i := range 8 {
+		name := "orders" + strconv.Itoa(i)
+		source.cli("topic", "create", name)
+		n.cli("mirror", "create", name, "--from", source.Address("kafka", false), "--topics", name)
+		named := []string{`{}`, `{"topics":["` + name + `"]}`}[i%2]
+		n.contains(n.api("POST", "/v1/mirrors/"+name+"/promote", named), name)
+	}
+	n.refuses("mirror promote orders1 other", 4, "has no topic 'other'")
 }
 
 // restoreSettings reads the flags of 'polylog serve'.
