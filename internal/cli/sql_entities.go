@@ -37,6 +37,8 @@ func writeEntity(w io.Writer, e *ksqltypes.Entity, wide bool) error {
 		p.queries("QUERY", queries, true)
 	case ksqltypes.TypeQueries:
 		p.queries("QUERY", e.Queries, false)
+	case ksqltypes.TypeConnectorDescription:
+		p.connector(e)
 	case ksqltypes.TypeFunction:
 		p.text(e.Name + ": " + e.Description)
 		for _, f := range e.Functions {
@@ -117,6 +119,15 @@ func (p *entityPrinter) list(e *ksqltypes.Entity) {
 			f := &e.Functions[i]
 			return []any{f.Name, f.Type, f.Category, f.Description}
 		})
+	case ksqltypes.TypeConnectors:
+		p.table([]string{"CONNECTOR", "TYPE", "CLASS", "STATE"}, len(e.Connectors), func(i int) []any {
+			c := e.Connectors[i]
+			return []any{c.Name, c.Type, c.ClassName, c.State}
+		})
+	case ksqltypes.TypeConnectorPlugins:
+		p.table([]string{"CLASS", "TYPE"}, len(e.ConnectorPlugins), func(i int) []any {
+			return []any{e.ConnectorPlugins[i].ClassName, e.ConnectorPlugins[i].Type}
+		})
 	case ksqltypes.TypeTypes:
 		names := slices.Sorted(maps.Keys(e.Types))
 		p.table([]string{"NAME", "TYPE"}, len(names), func(i int) []any { return []any{names[i], e.Types[names[i]].Text} })
@@ -125,6 +136,25 @@ func (p *entityPrinter) list(e *ksqltypes.Entity) {
 	default:
 		p.text(cmp.Or(e.Message, "The result has the type "+e.Type+", which only --format json shows."))
 	}
+}
+
+func (p *entityPrinter) connector(e *ksqltypes.Entity) {
+	var topics, sources []string
+	for _, t := range e.Topics {
+		topics = append(topics, t.Name)
+	}
+	for i := range e.Sources {
+		sources = append(sources, e.Sources[i].Name)
+	}
+	s := cmp.Or(e.Status, &ksqltypes.ConnectorStatus{})
+	p.facts(
+		"Name", s.Name, "Type", s.Type, "Class", e.ConnectorClass, "State", s.Connector.State, "Failure", s.Connector.Trace,
+		"Topics", strings.Join(topics, ", "), "Declared as", strings.Join(sources, ", "),
+	)
+	p.table([]string{"TASK", "STATE", "NODE", "ERROR"}, len(s.Tasks), func(i int) []any {
+		t := s.Tasks[i]
+		return []any{*cmp.Or(t.ID, &i), t.State, t.WorkerID, t.Trace}
+	})
 }
 
 func (p *entityPrinter) columns(fields []ksqltypes.Field) {
@@ -165,7 +195,7 @@ func (p *entityPrinter) queries(title string, all []ksqltypes.Query, withStatus 
 		q := &all[i]
 		cells := []any{q.ID, typeOfQuery(q.QueryType, &q.Details), q.State, strings.Join(q.Sinks, ","), q.Owner}
 		if s := q.Status; withStatus && s != nil {
-			cells = append(cells, fmt.Sprint(s.Lag, yes("+?", s.UnknownTasks > 0)), s.RecordsIn, s.RecordsOut, countsOf(s.Dropped), countsOf(s.Events))
+			cells = append(cells, fmt.Sprint(s.Lag, yes("+?", s.UnknownTasks > 0)), s.RecordsIn, s.RecordsOut, ksqltypes.FormatCounts(s.Dropped), ksqltypes.FormatCounts(s.Events))
 		} else if withStatus {
 			cells = append(cells, "", "", "", "", "")
 		}
@@ -198,7 +228,7 @@ func (p *entityPrinter) query(d *ksqltypes.QueryDescription) {
 	if s := d.Status; s != nil {
 		facts = append(facts,
 			"Lag", fmt.Sprintf("%s, %d in flight", plural(int(s.Lag), "record"), s.InFlight), "Rows", fmt.Sprintf("%d in, %d out", s.RecordsIn, s.RecordsOut),
-			"Dropped", countsOf(s.Dropped), "Not dropped", countsOf(s.Events),
+			"Dropped", ksqltypes.FormatCounts(s.Dropped), "Not dropped", ksqltypes.FormatCounts(s.Events),
 			"Tasks", fmt.Sprint(s.Tasks, yes(fmt.Sprintf(", of which %d did not answer", s.UnknownTasks), s.UnknownTasks > 0)))
 		for _, problem := range s.Errors {
 			facts = append(facts, "Last error", problem)

@@ -52,7 +52,7 @@ func (h *sqlHistory) At(i int) string {
 }
 
 // remember adds the lines of a statement, and saves them in a file that only the user can read.
-// As in many shells, a statement that starts with a space is left out.
+// As in many shells, a statement that starts with a space is left out. One that may hold a secret is not saved.
 func (h *sqlHistory) remember(lines []string) error {
 	entry := historyEntry(lines)
 	if entry == "" || entry[0] == ' ' && lines[0] != "" {
@@ -62,7 +62,7 @@ func (h *sqlHistory) remember(lines []string) error {
 		entries = slices.Compact(append(entries, strings.TrimPrefix(entry, " ")))
 		return entries[max(len(entries)-maxHistory, 0):]
 	}
-	if h.entries = added(h.entries); h.path == "" {
+	if h.entries = added(h.entries); h.path == "" || syntax.HasSecrets(strings.Join(lines, "\n")) {
 		return nil
 	}
 	// Reading the file again keeps the entries that other shells have saved meanwhile.

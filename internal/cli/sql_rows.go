@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"slices"
 	"strings"
 
@@ -101,12 +100,21 @@ func (s *sqlSession) readRows(body io.Reader, piece syntax.Piece) (err error) {
 	if !s.structured() {
 		err = t.head(&first.Header.StreamHeader, s.app.format == formatWide)
 	}
-	for count := 0; err == nil; count++ {
+	var problems []string
+	for count := 0; err == nil; {
 		var e ksqltypes.Element
-		switch err = elements.Decode(&e); {
+		if err = elements.Decode(&e); e.Row != nil {
+			count++
+		}
+		switch {
 		case err != nil:
+		case e.Row == nil && e.FinalMessage == "" && e.ErrorMessage == nil:
+			if t.live { // any other query reports its problems once, at its end
+				problems = s.warnOf(&e, problems)
+			}
 		case e.Row == nil:
-			if err = t.flush(); e.ErrorMessage != nil {
+			err = t.flush()
+			if s.warnOf(&e, problems); e.ErrorMessage != nil {
 				return sqlRefusal(e.ErrorMessage, piece)
 			}
 			s.finish(&e, count)
@@ -122,30 +130,23 @@ func (s *sqlSession) readRows(body io.Reader, piece syntax.Piece) (err error) {
 	return cmp.Or(t.flush(), err)
 }
 
-// finish reports how a query has ended, and the rows that it could not use.
+// finish reports how a query has ended.
 func (s *sqlSession) finish(last *ksqltypes.Element, rows int) {
 	s.remark(plural(rows, "row"))
 	if last.FinalMessage == ksqltypes.QueryTerminated {
 		s.warn("the query was terminated")
 	}
-	if c := last.Counters; c != nil && len(c.Dropped) > 0 {
-		s.warn("rows were dropped: " + countsOf(c.Dropped))
-	}
-	if c := last.Counters; c != nil && c.Events["expression-failed"] > 0 {
-		s.warn("an expression failed for " + plural(int(c.Events["expression-failed"]), "row"))
-	}
-	if last.LastProblem != "" {
-		s.warn("the latest problem: " + last.LastProblem)
-	}
 }
 
-// countsOf formats counters as "late 2, undecodable 1".
-func countsOf(counts map[string]int64) string {
-	var parts []string
-	for _, name := range slices.Sorted(maps.Keys(counts)) {
-		parts = append(parts, fmt.Sprint(name, " ", counts[name]))
+// warnOf prints an element's problems, except those that were just printed, and returns all of them.
+func (s *sqlSession) warnOf(e *ksqltypes.Element, printed []string) []string {
+	problems := e.Problems()
+	for _, problem := range problems {
+		if !slices.Contains(printed, problem) {
+			s.warn(problem)
+		}
 	}
-	return strings.Join(parts, ", ")
+	return problems
 }
 
 // objectOf returns a row as a JSON object. A tombstone has the further member "@tombstone".

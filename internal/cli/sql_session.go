@@ -89,7 +89,7 @@ func (s *sqlSession) define(name, value string) {
 func (s *sqlSession) send(ctx context.Context, endpoint string, piece syntax.Piece) (*http.Response, error) {
 	method, body := http.MethodGet, any(nil)
 	if piece.Text != "" {
-		method, body = http.MethodPost, ksqltypes.Request{KSQL: piece.Text, Properties: s.properties, Variables: s.variables}
+		method, body = http.MethodPost, ksqltypes.Request{KSQL: piece.Text, Properties: s.properties, Variables: s.variables, ReportProblems: true}
 	}
 	answer, err := s.client.send(ctx, method, s.client.path("sql/"+endpoint, "", ""), body)
 	if err != nil {

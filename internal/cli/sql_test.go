@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"context"
 	"io"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -23,7 +25,7 @@ func serveSQL(t *testing.T) []string {
 	c := config.Default()
 	c.Data.Dir, c.Data.Shards, c.Kafka.Listen, c.AMQP.Listen, c.HTTP.Listen = "data", 2, "127.0.0.1:0", "", "127.0.0.1:0"
 	c.AWS.Listen, c.Redis.Listen, c.Registry.Listen, c.SQL.Listen = "", "", "", ""
-	s, err := server.Start(t.Context(), server.Options{Config: c, FS: vfs.NewMem()})
+	s, err := server.Start(t.Context(), server.Options{Config: c, FS: vfs.NewMem(), Embedded: true})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -104,6 +106,26 @@ func TestSQLScripts(t *testing.T) {
 	app := &App{In: strings.NewReader(utf16), Out: &out, Err: &out, Environ: environ}
 	if code := app.Run(t.Context(), []string{"sql"}); code != 0 || !strings.Contains(out.String(), "ORDERS") {
 		t.Errorf("UTF-16 on standard input: exit %d, %s", code, &out)
+	}
+}
+
+func TestSQLConnectors(t *testing.T) {
+	environ := serveSQL(t)
+	endpoint := httptest.NewServer(http.NotFoundHandler())
+	defer endpoint.Close()
+	create := "CREATE SINK CONNECTOR c WITH ('header.Authorization'='hunter22', 'connector.class'='HttpSink', topics='orders', url='" + endpoint.URL + "')"
+	for _, step := range [][2]string{
+		{createOrders + create, "Connector C created."},
+		{create, "already exists"},
+		{"CREATE SINK CONNECTOR d WITH ('password' 'hunter22')", "line 1, column 42"},
+		{"SHOW CONNECTORS", "HttpSink"},
+		{"SHOW CONNECTOR PLUGINS", "source"},
+		{"DESCRIBE CONNECTOR c", "Type:         sink"},
+		{"DROP CONNECTOR c", "Connector C dropped."},
+	} {
+		if out, errs, _ := run(t, environ, "sql", "-e", step[0]); !strings.Contains(out+errs, step[1]) || strings.Contains(out+errs, "hunter") {
+			t.Errorf("%s: want %q and no secret in\n%s%s", step[0], step[1], out, errs)
+		}
 	}
 }
 
@@ -194,6 +216,10 @@ func TestSQLShell(t *testing.T) {
 		{"\x1b[A\r", "1 row"},
 		{"SELECT -- a comment\r LEN('a\rb') * 111 FROM orders;\r", "333"},
 		{"\x1b[A\r", "333"},
+		{"DEFINE db_password = 'hunter22';\r", "Done."},
+		{"CREATE SINK CONNECTOR c\rWITH ('password' = 'hunter22');\r", "connector.class"},
+		{"SELECT id FROM orders WHERE 1 / (id - 77) > 0 EMIT CHANGES;\r", "warning: an expression failed for 1 row"},
+		{keyInterrupt, "Stopped."},
 		{" SHOW TYPES;\r", "NAME"},
 		{"exit\r", ""},
 	} {
@@ -209,7 +235,7 @@ func TestSQLShell(t *testing.T) {
 	if info, err := os.Stat(history.path); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("the history file: %v, %v", info, err)
 	}
-	if history.Len() != 7 || history.At(5) != "INSERT INTO ORDERS (id) VALUES (77);" {
+	if history.Len() != 8 || history.At(6) != "INSERT INTO ORDERS (id) VALUES (77);" {
 		t.Errorf("the history is %q", history.entries)
 	}
 }

@@ -1,7 +1,6 @@
 package sql
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -15,7 +14,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/sql/plan"
 	"github.com/polylog-mq/polylog/internal/sql/syntax"
 	"github.com/polylog-mq/polylog/internal/sql/types"
-	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/relation"
 	"github.com/polylog-mq/polylog/internal/state/subject"
 )
@@ -26,7 +24,7 @@ type catalog struct {
 	*definitions
 	blockingSchemas
 	session *Session
-	sample  func(topic string) ([]plan.Sample, error)
+	sample  func(topic string, past bool, visit func(*record.Record)) (bool, error)
 	// imported shows streams, tables and types as an imported query knows them.
 	imported imported
 	// refusal is why the statement must fail whatever the planner makes of it. The planner's own
@@ -38,11 +36,11 @@ type catalog struct {
 func (s *Session) plan(ctx context.Context, statement Statement) (*plan.Result, *definitions, error) {
 	c := &catalog{caller: &s.caller, definitions: s.engine.definitions(s.tenant), blockingSchemas: blockingSchemas{s.registry()}}
 	c.session, c.imported = s, s.imported
-	c.sample = func(topic string) ([]plan.Sample, error) {
+	c.sample = func(topic string, past bool, visit func(*record.Record)) (bool, error) {
 		if err := s.reserve(sampledBytes); err != nil {
-			return nil, err
+			return false, err
 		}
-		return s.sample(ctx, topic)
+		return s.sample(ctx, topic, past, visit)
 	}
 	planned, err := plan.Statement(statement.Tree, statement.Text, c, s.Properties)
 	return planned, c.definitions, cmp.Or(c.refusal, err)
@@ -143,7 +141,9 @@ func (c *catalog) LatestID(name string) int32 {
 	return v.Schema.ID
 }
 
-func (c *catalog) Sample(topic string) ([]plan.Sample, error) { return c.sample(topic) }
+func (c *catalog) Sample(topic string, past bool, visit func(*record.Record)) (bool, error) {
+	return c.sample(topic, past, visit)
+}
 
 // topic returns a topic, queue or stream that SQL can use.
 func (c *caller) topic(name string) (*shard.Topic, error) {
@@ -159,36 +159,6 @@ func (c *caller) topic(name string) (*shard.Topic, error) {
 
 // isQueue reports whether t's records are deleted once they are settled.
 func isQueue(t *shard.Topic) bool { return t.Definition != nil && !t.Definition.IsStream() }
-
-// sample returns the latest records of a topic's partitions, or the oldest that a queue holds.
-func (c *caller) sample(ctx context.Context, topic string) (samples []plan.Sample, err error) {
-	if err := c.authorize(access.Consume, topic); err != nil {
-		return nil, err
-	}
-	l, err := c.openLogs(ctx, []string{topic}, true)
-	if err != nil {
-		return nil, err
-	}
-	t, size := l.topics[topic], 0
-	for p := 0; p < len(t.Partitions) && len(samples) < sampledRecords && size < sampledBytes; p++ {
-		bounds, _ := t.Partitions[p].LastBounds() // openLogs has renewed them
-		from, end := bounds.Start, bounds.Stable
-		share := max(sampledRecords/len(t.Partitions), 1)
-		if !isQueue(t) {
-			// Twice the share, because every other offset may be a transaction's marker.
-			from = max(from, end-record.Offset(2*share))
-		}
-		wanted := len(samples) + share
-		err := l.scan(ctx, topic, p, from, end, func(r *record.Record) bool {
-			samples, size = append(samples, plan.Sample{Key: bytes.Clone(r.Key), Value: bytes.Clone(r.Value)}), size+len(r.Key)+len(r.Value)
-			return (len(samples) < wanted || !isQueue(t)) && size < sampledBytes
-		})
-		if err != nil {
-			return nil, err
-		}
-	}
-	return samples, nil
-}
 
 func (c *caller) registry() registry.Tenant { return c.engine.broker.Registry.Tenant(c.tenant) }
 

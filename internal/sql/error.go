@@ -95,7 +95,7 @@ func asError(err error, statement string) error {
 	if errors.Is(err, broker.ErrClosed) { // its text is about a replication group
 		e.Message = strings.Replace(e.Message, broker.ErrClosed.Error(), "the server is stopping", 1)
 	}
-	e.Statement = statement
+	e.Statement = syntax.HideSecrets(statement)
 	return &e
 }
 

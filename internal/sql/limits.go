@@ -14,10 +14,17 @@ const (
 	maxPersistentQueries = 1024
 	// maxSessionEntries bounds the properties of a session, and its variables.
 	maxSessionEntries = 1000
-	// sampledRecords is the number of records from which an undeclared topic's columns are guessed.
-	sampledRecords = 200
-	// sampledBytes is the size at which sampling stops earlier.
-	sampledBytes = 1 << 20
+	// An undeclared topic's columns are inferred from sampledRecords records or sampledBytes, whichever is less.
+	sampledRecords = 400
+	sampledBytes   = 1 << 20
+	// sampledPastRecords and sampledPastBytes replace those for a query that reads the stored records.
+	sampledPastRecords = 100_000
+	sampledPastBytes   = 16 << 20
+	// maxMergeBytes bounds cache.max.bytes.buffering in a push query.
+	maxMergeBytes = 1 << 20
+	// mergeTime is how long such a query holds a change back, and backlogMergeTime how long while it has a backlog.
+	mergeTime        = 100 * time.Millisecond
+	backlogMergeTime = 2 * time.Second
 	// sinkStallTimeout is how long a new query's statement waits for the output of dropped queries, and for the
 	// next records of the topic that it checks.
 	sinkStallTimeout = 30 * time.Second
@@ -50,6 +57,8 @@ const (
 	// retryInterval is the wait after the answer "not yet", and longestWait that of an idle query.
 	retryInterval = 10 * time.Millisecond
 	longestWait   = time.Minute
+	// problemInterval is the least time between two reports of a query's problems.
+	problemInterval = time.Second
 	// batchRows and batchBytes are the sizes at which rows are passed to the client.
 	batchRows  = 1024
 	batchBytes = 128 << 10

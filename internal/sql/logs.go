@@ -343,18 +343,6 @@ func (l *logs) readRecords(topic string, partition int, from record.Offset, visi
 	return next, err
 }
 
-// scan visits the records from an offset on, at least up to end, until visit returns false. It blocks.
-func (l *logs) scan(ctx context.Context, topic string, partition int, from, end record.Offset, visit func(r *record.Record) bool) error {
-	return l.repeatRead(ctx, topic, partition, from, end, func(from record.Offset) (next record.Offset, more bool, err error) {
-		more = true
-		next, err = l.readRecords(topic, partition, from, func(r *record.Record) bool {
-			more = visit(r)
-			return more
-		})
-		return next, more, err
-	})
-}
-
 // repeatRead calls read until it has reached end or wants no more, and waits after each "not yet".
 func (l *logs) repeatRead(ctx context.Context, topic string, partition int, from, end record.Offset,
 	read func(from record.Offset) (next record.Offset, more bool, err error),

@@ -29,6 +29,7 @@ type Printer struct {
 	Topic string
 
 	running *running
+	keys    keyPrinter
 	// offsets has the next offset to read in each partition, and turn the partition that is read next.
 	offsets []record.Offset
 	turn    int
@@ -45,10 +46,11 @@ type Printed struct {
 	// Timestamp is in ms since 1970.
 	Timestamp int64
 	// Key and Value are text: JSON for a record with a registered schema, the bytes themselves if
-	// they are text, hexadecimal after "0x" if they are not, and "<null>" for null.
+	// they are text, hexadecimal after "0x" if they are not, and "<null>" for null. A key may also be a
+	// number, and have a window: "[key@start/end]", where the end is "-" except in a session.
 	Key, Value string
 	// KeyFormat and ValueFormat name what Key and Value were read as: "AVRO", "PROTOBUF", "JSON_SR",
-	// "JSON", "KAFKA_STRING" or "BYTES", and "" for null.
+	// "JSON", "KAFKA_STRING" or "BYTES", and "" for null. A key also has those like "KAFKA_INT" and "SESSION(JSON)".
 	KeyFormat, ValueFormat string
 }
 
@@ -91,6 +93,7 @@ func (p *Printer) open(ctx context.Context, s *Session, statement Statement) err
 	if tree.Limit != nil {
 		p.left = *tree.Limit
 	}
+	p.keys, err = newKeyPrinter(s.engine.definitions(s.tenant), p.Topic, p.running.logs)
 	for l := p.running.logs; !tree.FromBeginning && len(p.offsets) < l.partitions && err == nil; {
 		var end record.Offset
 		err = p.running.retry(func() (err error) {
@@ -154,7 +157,7 @@ func (p *Printer) add(partition int, r *record.Record) bool {
 	l, out := p.running.logs, Printed{Partition: int32(partition), Offset: r.Offset, Timestamp: r.Timestamp}
 	keyID, _ := r.Headers.Get(schema.KeyIDHeader)
 	valueID, _ := r.Headers.Get(schema.ValueIDHeader)
-	out.Key, out.KeyFormat = printable(l, keyID, r.Key)
+	out.Key, out.KeyFormat = p.keys.printable(keyID, r.Key)
 	out.Value, out.ValueFormat = printable(l, valueID, r.Value)
 	if l.schemasWanted {
 		return false
@@ -179,7 +182,7 @@ func printable(schemas format.Schemas, idHeader, data []byte) (text, formatName 
 	text = string(data)
 	switch {
 	case !utf8.Valid(data) || strings.ContainsFunc(text, func(r rune) bool { return unicode.IsControl(r) && !unicode.IsSpace(r) }):
-		return "0x" + hex.EncodeToString(data), "BYTES"
+		return "0x" + hex.EncodeToString(data), bytesFormat
 	case json.Valid(data):
 		return text, string(format.JSON)
 	}

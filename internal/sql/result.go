@@ -3,6 +3,7 @@ package sql
 import (
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/bridge/connect/rest"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/sql/exec"
 	"github.com/polylog-mq/polylog/internal/sql/function"
@@ -34,6 +35,11 @@ type Result struct {
 //	PropertyList  SHOW PROPERTIES
 //	VariableList  SHOW VARIABLES
 //	Assertion     ASSERT TOPIC, ASSERT SCHEMA
+//
+//	ConnectorChange     CREATE CONNECTOR, DROP CONNECTOR
+//	ConnectorList       SHOW CONNECTORS
+//	Connector           DESCRIBE CONNECTOR
+//	ConnectorClassList  SHOW CONNECTOR PLUGINS
 //
 // Lists are sorted by name, and contain only what the principal may describe.
 type Answer interface{ isAnswer() }
@@ -217,6 +223,34 @@ type Assertion struct {
 	// Exists is false for ASSERT NOT EXISTS.
 	Exists bool
 }
+
+// ConnectorChange reports a new or a dropped connector. It has only a Message if IF EXISTS or IF NOT EXISTS
+// made the statement do nothing.
+type ConnectorChange struct {
+	// Message is a sentence for the user.
+	Message string
+	Created *rest.Connector
+	Dropped string
+}
+
+// ConnectorList lists connectors.
+type ConnectorList struct{ Connectors []rest.Status }
+
+// Connector describes a connector, without its settings.
+type Connector struct {
+	rest.Status
+	// Topics are those that the connector uses, and Relations the streams and tables over them.
+	Topics    []string
+	Relations []*Relation
+}
+
+// ConnectorClassList lists the classes of connectors.
+type ConnectorClassList struct{ Classes []rest.Plugin }
+
+func (*ConnectorChange) isAnswer()    {}
+func (*ConnectorList) isAnswer()      {}
+func (*Connector) isAnswer()          {}
+func (*ConnectorClassList) isAnswer() {}
 
 func (*Command) isAnswer()      {}
 func (*Done) isAnswer()         {}

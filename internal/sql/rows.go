@@ -31,6 +31,8 @@ type Rows struct {
 
 	running *running
 	query   *local.Query
+	// merger is nil unless the query merges changes.
+	merger *merger
 	// skipped counts the bad records that a pull query met while it brought the table's copy up to date.
 	skipped exec.Counters
 	// The rows of batch have their values in values, and the values have their bytes in arena.
@@ -91,6 +93,10 @@ func (r *Rows) open(ctx context.Context, s *Session, statement Statement) error 
 		Topics: l, Schemas: l, Memory: s.engine.opts.Memory, Random: randomSource{},
 		Send: r.add, Report: r.running.report, Yield: r.running.yield,
 	}
+	if r.MergeBytes > 0 {
+		r.merger = &merger{limit: exec.NewRowLimit(p), maxBytes: min(r.MergeBytes, maxMergeBytes), send: r.add}
+		options.Send, options.Unlimited = r.merger.add, true
+	}
 	if p.Mode == plan.Pull {
 		if options.Topics, err = r.running.currentRows(p.Sources()[0], &r.skipped); err != nil {
 			return err
@@ -118,7 +124,13 @@ func (r *Rows) add(row exec.Row) {
 	r.batch = append(r.batch, row)
 }
 
-func (r *Rows) step(now int64) (local.Status, error) { return r.query.Step(now) }
+func (r *Rows) step(now int64) (local.Status, error) {
+	status, err := r.query.Step(now)
+	if err == nil && r.merger != nil {
+		status = r.merger.afterStep(status, now)
+	}
+	return status, err
+}
 
 func (r *Rows) buffered() (rows, bytes int) {
 	return len(r.batch), r.arena.Size() + len(r.values)*int(unsafe.Sizeof(types.Value{})) + len(r.batch)*int(unsafe.Sizeof(exec.Row{}))
@@ -127,7 +139,11 @@ func (r *Rows) buffered() (rows, bytes int) {
 func (r *Rows) heldBytes() int {
 	_, bytes := r.buffered()
 	r.largestBatch = max(r.largestBatch, bytes)
-	return r.query.HeldBytes() + r.largestBatch
+	held := r.query.HeldBytes() + r.largestBatch
+	if r.merger != nil {
+		held += r.merger.bytes
+	}
+	return held
 }
 
 func (r *Rows) freeBuffers() {
@@ -139,9 +155,19 @@ func (r *Rows) freeBatch() { r.batch, r.values, r.arena, r.largestBatch = nil, n
 
 func (r *Rows) progress() (exec.Counters, int64) {
 	counters := r.query.Counters()
-	counters.Add(&r.skipped)
+	if counters.Add(&r.skipped); r.merger != nil {
+		counters[exec.RecordsOut] = r.merger.sent
+	}
 	return counters, r.query.Memory()
 }
+
+// WatchProblems makes Next also return, perhaps without rows, when NewProblems is true. A push query
+// has no end at which its client could learn of them.
+func (r *Rows) WatchProblems() { r.running.problems.watched = true }
+
+// NewProblems reports whether a counter that exec.Counter.Warns of has risen since it was last true.
+// It needs WatchProblems, and is true at most once a second.
+func (r *Rows) NewProblems() bool { return r.running.problems.due }
 
 // Next waits for at least one row, and returns false when the query has ended.
 func (r *Rows) Next() bool {

@@ -71,6 +71,8 @@ type running struct {
 	hasTurn   bool
 	turnStart time.Duration
 
+	problems problemWatch
+
 	status local.Status
 	end    End
 	err    error
@@ -203,7 +205,7 @@ func (r *running) next(w work) (found bool) {
 // follows reports whether the work waits for new records, so that its client expects no complete result.
 func (r *running) follows() bool { return r.info.Plan == nil || r.info.Plan.Mode == plan.Push }
 
-// advance waits if there is nothing to do, and takes one turn. It reports whether there are rows to deliver.
+// advance waits if there is nothing to do, and takes one turn. It reports whether there are rows or problems to deliver.
 func (r *running) advance() (found bool, err error) {
 	if !r.status.More {
 		r.wait()
@@ -232,7 +234,34 @@ func (r *running) advance() (found bool, err error) {
 		r.client.Answers.BeginTransfer()
 		r.sending = max(bytes, 1)
 	}
-	return rows > 0, nil
+	if r.problems.watched {
+		r.status.WakeAt = min(r.status.WakeAt, r.problems.update(&r.counters, r.engine.now()))
+	}
+	return rows > 0 || r.problems.due, nil
+}
+
+// problemWatch decides when a client is told of a running query's problems.
+type problemWatch struct {
+	watched, due bool
+	// The client was last told of count problems, at the clock's time toldAt in ms.
+	count, toldAt int64
+}
+
+// update sets due. It returns the time at which it must be called again, or exec.Never.
+func (w *problemWatch) update(counters *exec.Counters, now int64) (wakeAt int64) {
+	var count int64
+	for i, n := range counters {
+		if exec.Counter(i).Warns() {
+			count += n
+		}
+	}
+	next := w.toldAt + problemInterval.Milliseconds()
+	if w.due = count > w.count && (now >= next || now < w.toldAt); w.due {
+		w.count, w.toldAt = count, now
+	} else if count > w.count {
+		return next
+	}
+	return exec.Never
 }
 
 // watch notes the state of the inputs. The work must then look at all of them before the next wait.

@@ -30,6 +30,8 @@ type Session struct {
 	// Disconnect, if set, is called on another goroutine when the client of a query stalls while it
 	// holds memory. It must interrupt the front end's write, so that the front end closes the query.
 	Disconnect func()
+	// Connectors, if set, allows the statements about connectors.
+	Connectors Connectors
 
 	caller
 	// reserved is the number of bytes taken from Memory.
@@ -75,7 +77,7 @@ func (e *Engine) NewSession(who access.Principal, tenant string) *Session {
 
 // Statement is a parsed statement.
 type Statement struct {
-	// Text is the statement as the user wrote it, with the values of its variables.
+	// Text is the statement as the user wrote it, with the values of its variables, but without a connector's settings.
 	Text string
 	// Tree is a *syntax.Query for Session.Query, a *syntax.Print for Session.Print, and anything
 	// else for Session.Execute.
@@ -122,6 +124,10 @@ func (s *Session) parse(piece syntax.Piece) (statement Statement, err error) {
 		}
 		if statement.Tree, err = piece.Parse(s.Variables); err == nil {
 			statement.Text, err = syntax.Substitute(piece.Text, s.Variables)
+		}
+		switch statement.Tree.(type) {
+		case *syntax.CreateConnector, *syntax.Define:
+			statement.Text = syntax.HideSecrets(statement.Text)
 		}
 		return err
 	})
@@ -203,8 +209,6 @@ func (x *execution) execute(ctx context.Context) (Answer, error) {
 		return describeFunction(tree)
 	case *syntax.Query, *syntax.Print:
 		return nil, errorf(Invalid, tree, "this statement returns rows: send it alone, as a query")
-	case *syntax.CreateConnector, *syntax.DropConnector, *syntax.DescribeConnector:
-		return nil, noConnectors(tree)
 	case *syntax.RunScript:
 		return nil, errorf(Invalid, tree, "the server reads no files: run the script with polylog sql -f, or send its statements")
 	case *syntax.AssertValues, *syntax.AssertRelation:
@@ -220,6 +224,8 @@ func (x *execution) execute(ctx context.Context) (Answer, error) {
 		return x.show(ctx, tree)
 	case *syntax.Describe:
 		return x.describe(ctx, tree)
+	case *syntax.CreateConnector, *syntax.DropConnector, *syntax.DescribeConnector:
+		return x.aboutConnectors(ctx)
 	case *syntax.Explain:
 		return x.explain(ctx, tree)
 	case *syntax.Control:
@@ -235,10 +241,6 @@ func (x *execution) execute(ctx context.Context) (Answer, error) {
 	default:
 		return x.change(ctx)
 	}
-}
-
-func noConnectors(at syntax.Node) error {
-	return errorf(Invalid, at, "this server runs no connectors: run Kafka Connect against its Kafka port, or use a shovel")
 }
 
 func (s *Session) set(tree *syntax.Set) (Answer, error) {

@@ -52,7 +52,7 @@ func (x *execution) show(ctx context.Context, tree *syntax.Show) (Answer, error)
 		}
 		return list, nil
 	}
-	return nil, noConnectors(tree)
+	return x.aboutConnectors(ctx)
 }
 
 func (d *definitions) types() (all []types.Field) {

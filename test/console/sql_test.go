@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"testing"
 
 	"github.com/chromedp/chromedp"
@@ -69,6 +70,32 @@ func TestSQLEditor(t *testing.T) {
 
 	b.press("#stop")
 	b.see("Stopped.")
+
+	// A push query reports its problems although no row comes.
+	run("SELECT page FROM clicks WHERE 1 / n > 0 EMIT CHANGES;")
+	b.see("Waiting for rows")
+	produce(`{"page":"zero","n":0}`)
+	produce(`{"page":"cut off`)
+	b.see("0 rows. An expression failed: 1 row. The key or the value could not be decoded: 1 row.")
+	b.see(`The latest problem: topic "clicks", partition 0, offset 3`)
+	b.press("#stop")
+	b.see("Stopped.")
+
+	run("SELECT * FROM 'clicks';")
+	b.see("4 rows. The record did not fit the inferred columns: 1 row.")
+	b.see(`{"page":"cut off`)
+	b.until(`location.search.includes("clicks")`)
+	b.shoot("sql-undeclared")
+
+	endpoint := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	defer endpoint.Close()
+	run("CREATE SINK CONNECTOR hook WITH ('header.Authorization'='hunter22', 'connector.class'='HttpSink', topics='clicks', url='" + endpoint.URL + "');" +
+		"SHOW CONNECTORS; DESCRIBE CONNECTOR hook; DROP CONNECTOR hook;")
+	b.see("Connector HOOK dropped.")
+	b.see("A sink of the class")
+	b.until(`document.querySelector("#results td a").innerText === "HOOK"`)
+	b.until(`!(location.href + document.querySelector("#results").innerHTML).includes("hunter22")`)
+	b.shoot("sql-connectors")
 	b.reach("sql-queries", "No queries yet")
 	b.quiet()
 }

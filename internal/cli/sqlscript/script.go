@@ -112,7 +112,7 @@ func (e *Error) Error() string {
 
 func (e *Error) excerpt() string {
 	lines := strings.Split(e.script.Text, "\n")
-	if e.pos.Line < 1 || e.pos.Line > len(lines) {
+	if e.pos.Line < 1 || e.pos.Line > len(lines) || e.script.hasSecretsIn(e.pos.Line) {
 		return ""
 	}
 	line := []rune(lines[e.pos.Line-1])
@@ -130,6 +130,13 @@ func (e *Error) excerpt() string {
 	}
 	number := strconv.Itoa(e.pos.Line)
 	return fmt.Sprintf("\n  %s | %s\n  %*s | %*s^", number, string(line), len(number), "", Width(string(line[:column])), "")
+}
+
+// hasSecretsIn reports whether a line has a part of a statement that may hold a secret.
+func (s *Script) hasSecretsIn(line int) bool {
+	return slices.ContainsFunc(syntax.Split(s.Text), func(p syntax.Piece) bool {
+		return p.Line <= line && line <= p.Line+strings.Count(p.Text, "\n") && syntax.HasSecrets(p.Text)
+	})
 }
 
 // Width returns the number of a terminal's cells that a line of printable text takes.

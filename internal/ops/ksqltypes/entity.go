@@ -1,5 +1,7 @@
 package ksqltypes
 
+import "encoding/json"
+
 // The values of Entity.Type. The comments name the fields that are set.
 const (
 	TypeCommand            = "currentStatus"         // CommandID, CommandStatus, CommandSequenceNumber
@@ -20,6 +22,12 @@ const (
 	TypeWarning            = "warning_entity"        // Message
 	TypeAssertTopic        = "assert_topic"          // TopicName, Exists
 	TypeAssertSchema       = "assert_schema"         // Subject, ID, Exists
+
+	TypeConnectorInfo        = "connector_info"         // Info, Message
+	TypeDropConnector        = "drop_connector"         // ConnectorName, Message
+	TypeConnectors           = "connector_list"         // Connectors
+	TypeConnectorPlugins     = "connector_plugins_list" // ConnectorPlugins
+	TypeConnectorDescription = "connector_description"  // ConnectorClass, Status, Sources, Topics
 )
 
 // Entity is the result of one statement. INSERT ... VALUES, SET, UNSET, DEFINE and UNDEFINE have
@@ -35,7 +43,7 @@ type Entity struct {
 
 	Streams            []Source            `json:"streams,omitzero"`
 	Tables             []Source            `json:"tables,omitzero"`
-	Topics             []Topic             `json:"topics,omitzero"`
+	Topics             []Topic             `json:"topics,omitzero" doc:"In a connector_description, each topic is only its name, as a string."`
 	Queries            []Query             `json:"queries,omitzero"`
 	SourceDescription  *SourceDescription  `json:"sourceDescription,omitempty"`
 	SourceDescriptions []SourceDescription `json:"sourceDescriptions,omitzero"`
@@ -53,6 +61,14 @@ type Entity struct {
 	Name         string     `json:"name,omitempty"`
 	Description  string     `json:"description,omitempty"`
 	FunctionType string     `json:"type,omitempty"`
+
+	Info             *ConnectorInfo      `json:"info,omitempty"`
+	ConnectorName    string              `json:"connectorName,omitempty"`
+	Connectors       []ListedConnector   `json:"connectors,omitzero"`
+	ConnectorPlugins []ConnectorPlugin   `json:"connectorsPlugins,omitzero"`
+	ConnectorClass   string              `json:"connectorClass,omitempty"`
+	Status           *ConnectorStatus    `json:"status,omitempty"`
+	Sources          []SourceDescription `json:"sources,omitzero"`
 
 	Message   string `json:"message,omitempty"`
 	TopicName string `json:"topicName,omitempty"`
@@ -86,6 +102,26 @@ type Topic struct {
 	Kind string `json:"kind"`
 	// Addition: Records is set by EXTENDED.
 	Records *int64 `json:"records,omitempty"`
+}
+
+// topicObject is a Topic without its methods.
+type topicObject Topic
+
+// MarshalJSON writes a topic without a Kind as its name. DESCRIBE CONNECTOR has such strings in the
+// field in which SHOW TOPICS has objects.
+func (t *Topic) MarshalJSON() ([]byte, error) {
+	if t.Kind == "" {
+		return json.Marshal(t.Name)
+	}
+	return json.Marshal((*topicObject)(t))
+}
+
+// UnmarshalJSON reads both forms.
+func (t *Topic) UnmarshalJSON(text []byte) error {
+	if text[0] == '"' {
+		return json.Unmarshal(text, &t.Name)
+	}
+	return json.Unmarshal(text, (*topicObject)(t))
 }
 
 // Property is a property with the value that it has in the request.

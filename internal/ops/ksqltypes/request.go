@@ -13,6 +13,9 @@ type Request struct {
 	Variables  Values `json:"sessionVariables,omitempty"`
 	// CommandSequenceNumber is accepted and ignored: every request sees all earlier changes.
 	CommandSequenceNumber int64 `json:"commandSequenceNumber,omitempty"`
+	// Addition: ReportProblems asks for an Element with only Counters and LastProblem among the rows of
+	// a SELECT, whenever it has new Problems but at most once a second.
+	ReportProblems bool `json:"reportProblems,omitempty"`
 }
 
 // StreamRequest is the body of /query-stream.
@@ -20,6 +23,8 @@ type StreamRequest struct {
 	SQL        string `json:"sql"`
 	Properties Values `json:"properties,omitempty"`
 	Variables  Values `json:"sessionVariables,omitempty"`
+	// Addition: ReportProblems is as in Request. If there are problems, such an Element also follows the last row.
+	ReportProblems bool `json:"reportProblems,omitempty"`
 }
 
 // InsertTarget is the first line of the body of /inserts-stream.

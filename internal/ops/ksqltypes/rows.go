@@ -10,7 +10,7 @@ type Element struct {
 	Row          *Row    `json:"row,omitempty"`
 	FinalMessage string  `json:"finalMessage,omitempty"`
 	ErrorMessage *Error  `json:"errorMessage,omitempty"`
-	// Addition: Counters accompanies the last element. It has the counts that are not 0.
+	// Addition: Counters accompanies the last element, or stands alone (see Request.ReportProblems). It has the counts that are not 0.
 	Counters *Counters `json:"counters,omitempty"`
 	// LastProblem comes with Counters, and describes the latest bad record or failed expression.
 	LastProblem string `json:"lastProblem,omitempty"`

@@ -10,9 +10,11 @@ import (
 // Row is a row for a client, with a value for each of plan.Client.Columns.
 type Row struct {
 	Values []types.Value
+	// Key is the whole key of a table's row, if plan.Client.MergeBytes is set.
+	Key []types.Value
 	// Time is the row's timestamp in ms.
 	Time int64
-	// Tombstone means that a table no longer has a row with this key. Other columns are NULL.
+	// Tombstone means that a table no longer has a row with this key and window. Other columns are NULL.
 	Tombstone bool
 }
 
@@ -31,8 +33,14 @@ func NewRowLimit(p *plan.Plan) *RowLimit {
 			return &RowLimit{left: step.Limit.Rows}
 		}
 	}
-	return &RowLimit{left: math.MaxInt64}
+	return NoRowLimit()
 }
+
+// NoRowLimit returns a limit that is never reached.
+func NoRowLimit() *RowLimit { return &RowLimit{left: math.MaxInt64} }
+
+// Count counts a row that the client receives.
+func (l *RowLimit) Count() { l.left-- }
 
 // Reached reports whether the client has received all the rows that it asked for.
 func (l *RowLimit) Reached() bool { return l.left <= 0 }
@@ -45,16 +53,16 @@ type clientWriter struct {
 }
 
 func newClientWriter(c *taskContext) *clientWriter {
-	n := len(c.plan.Client.Columns)
+	n := len(c.stage.Output())
 	w := &clientWriter{c: c, values: make([]types.Value, n), isKey: make([]bool, n)}
-	for _, i := range c.plan.Client.Keys {
-		w.isKey[i] = true
+	for i := range n {
+		w.isKey[i] = i >= len(c.plan.Client.Columns) || c.plan.Client.IsKey(i)
 	}
 	return w
 }
 
 func (w *clientWriter) consume(b *batch) error {
-	c, limit := w.c, w.c.config.Limit
+	c, limit, selected := w.c, w.c.config.Limit, len(w.c.plan.Client.Columns)
 	for _, row := range b.rows {
 		tombstone := b.kind[row] == rowDelete
 		if b.kind[row] == rowPrevious || tombstone && !c.plan.Client.Table || limit.Reached() || limit.Muted {
@@ -76,9 +84,9 @@ func (w *clientWriter) consume(b *batch) error {
 			}
 			continue
 		}
-		limit.left--
+		limit.Count()
 		c.counters[RecordsOut]++
-		c.env.Send(Row{Values: w.values, Time: b.time[row], Tombstone: tombstone})
+		c.env.Send(Row{Values: w.values[:selected], Key: w.values[selected:], Time: b.time[row], Tombstone: tombstone})
 	}
 	return nil
 }

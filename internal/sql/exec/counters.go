@@ -22,6 +22,7 @@ const (
 	JoinUsedNewer                   // a stream's row was joined with a table's row that has a later timestamp
 	Expired                         // a result was older than the sink's retention when it was written; the Env counts it
 	Misplaced                       // a record of a query's table is not in the partition to which the query writes its key
+	PartlyRead                      // a record of an undeclared topic became a row, but did not fit the inferred columns
 
 	counterCount
 )
@@ -29,7 +30,7 @@ const (
 var counterNames = [counterCount]string{
 	"records-in", "records-out", "expression-failed", "join-missed", "join-row-newer",
 	"undecodable", "bad-timestamp", "unwritable", "removed", "null-key", "null-value", "late",
-	"partly-late", "join-used-newer", "expired", "misplaced",
+	"partly-late", "join-used-newer", "expired", "misplaced", "partly-read",
 }
 
 // String returns the counter's name in status reports and metrics.
@@ -37,6 +38,9 @@ func (c Counter) String() string { return counterNames[c] }
 
 // Dropped reports whether the counter counts dropped rows.
 func (c Counter) Dropped() bool { return c >= Undecodable && c <= Late || c == Misplaced }
+
+// Warns reports whether the client of a query is warned of the rows that the counter counts.
+func (c Counter) Warns() bool { return c.Dropped() || c == ExpressionFailed || c == PartlyRead }
 
 // Counters holds a count for each Counter.
 type Counters [counterCount]int64

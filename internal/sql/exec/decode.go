@@ -20,6 +20,8 @@ type recordDecoder struct {
 	partition int
 	// key is nil if the source has no key columns, and value if it has no value columns.
 	key, value *format.Decoder
+	// lenient replaces key and value in an undeclared topic.
+	lenient []lenientPart
 	// keyColumns and valueColumns have the batch's vector for each declared column, or nil.
 	keyColumns, valueColumns []*types.Vector
 	// others lists the batch's columns that come from neither the key nor the value. timeColumn is
@@ -42,6 +44,7 @@ func newRecordDecoder(stage *plan.Stage, partition int, schemas format.Schemas) 
 		source: s, partition: partition, batch: newBatch(stage.Columns),
 		keyColumns: make([]*types.Vector, len(s.KeyColumns)), valueColumns: make([]*types.Vector, len(s.ValueColumns)),
 	}
+	var raw *types.Vector
 	for i, read := range s.Read {
 		v := d.batch.columns[i]
 		switch read.Part {
@@ -49,11 +52,16 @@ func newRecordDecoder(stage *plan.Stage, partition int, schemas format.Schemas) 
 			d.keyColumns[read.Index] = v
 		case plan.PartValue:
 			d.valueColumns[read.Index] = v
+		case plan.PartRaw:
+			raw = v
 		case plan.PartTime:
 			d.timeColumn = v
 		default:
 			d.others = append(d.others, i)
 		}
+	}
+	if s.Undeclared != nil {
+		return d, d.openUndeclared(raw, schemas)
 	}
 	if d.key, err = newColumnDecoder(s.KeyFormat, s.KeyColumns, d.keyColumns, schemas); err != nil {
 		return nil, err
@@ -69,11 +77,15 @@ func newColumnDecoder(spec format.Spec, columns []types.Field, vectors []*types.
 	if len(columns) == 0 {
 		return nil, nil
 	}
-	wanted := make([]bool, len(columns))
+	return format.NewDecoder(spec, columns, wantedColumns(vectors), schemas)
+}
+
+func wantedColumns(vectors []*types.Vector) []bool {
+	wanted := make([]bool, len(vectors))
 	for i, v := range vectors {
 		wanted[i] = v != nil
 	}
-	return format.NewDecoder(spec, columns, wanted, schemas)
+	return wanted
 }
 
 // begin returns the batch with room for the given number of records, and no row selected.
@@ -101,6 +113,9 @@ func (d *recordDecoder) decode(r *record.Record, row int) (written bool, bad Pro
 	b.headers[row] = r.Headers
 	if r.Headers.Len() > 0 {
 		keyID, valueID = d.readHeaders(r.Headers, row)
+	}
+	if d.source.Undeclared != nil {
+		return d.decodeUndeclared(r, keyID, valueID, row)
 	}
 	key, start, end, err := d.source.KeyFormat.CutWindow(r.Key)
 	nullKey, nullValue := key == nil, r.Value == nil

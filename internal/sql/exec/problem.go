@@ -27,7 +27,7 @@ const (
 // Problem is an entry for the processing log. It contains no value of a record. It is also the
 // error of a task that has stopped at a bad record.
 type Problem struct {
-	// Reason is ExpressionFailed, Undecodable, BadTimestamp, Unwritable, Removed or PartlyLate.
+	// Reason is ExpressionFailed, Undecodable, BadTimestamp, Unwritable, Removed, PartlyLate or PartlyRead.
 	Reason Counter
 	Err    error
 	// InKey means that the record's key, and not its value, could not be decoded or encoded.

@@ -89,9 +89,6 @@ type Spec struct {
 	Key bool `json:"key,omitempty"`
 	// Unwrapped is set if the only column stands alone. WithWrapping sets it.
 	Unwrapped bool `json:"unwrapped,omitempty"`
-	// Sampled is set if the columns come from InferJSON. A value that its column cannot hold
-	// unchanged is then an error, and is not converted.
-	Sampled bool `json:"sampled,omitempty"`
 	// Delimiter is the one character between the fields of DELIMITED, or "" for a comma. See
 	// ParseDelimiter.
 	Delimiter string `json:"delimiter,omitempty"`

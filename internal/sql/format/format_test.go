@@ -314,7 +314,11 @@ func TestRepeatedJSONMemberIsBounded(t *testing.T) {
 }
 
 func TestInferJSON(t *testing.T) {
-	got := types.StructOf(InferJSON([][]byte{[]byte(`{"n":1,"x":1,"o":{"l":[true]},"z":null}`), []byte(`oops`), []byte(`{"N":2.5,"x":"a","i":3}`)})...)
+	var sample JSONSample
+	for _, value := range []string{`{"n":1,"x":1,"o":{"l":[true]},"z":null}`, `oops`, `{"N":2.5,"x":"a","i":3}`} {
+		sample.Add([]byte(value))
+	}
+	got := types.StructOf(sample.Infer().Columns...)
 	if got.String() != "STRUCT<`N` DOUBLE, `X` STRING, `O` STRUCT<`L` ARRAY<BOOLEAN>>, `Z` STRING, `I` BIGINT>" {
 		t.Error(got)
 	}

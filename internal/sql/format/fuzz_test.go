@@ -19,7 +19,7 @@ func FuzzJSONAgainstStandardLibrary(f *testing.F) {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		InferJSON([][]byte{data})
+		readWithOwnSample(t, data)
 		v, err := ParseJSON(new(types.Arena), types.StringType, data)
 		if errors.Is(err, errTooDeep) {
 			return
@@ -35,6 +35,25 @@ func FuzzJSONAgainstStandardLibrary(f *testing.F) {
 			t.Fatalf("%q is read as %q, and written as %q: %v", data, v.Bytes, again, err)
 		}
 	})
+}
+
+// readWithOwnSample checks that columns which claim to hold a sample do so.
+func readWithOwnSample(t *testing.T, data []byte) {
+	var sample JSONSample
+	sample.Add(data)
+	in := sample.Infer()
+	d, err := NewLenientDecoder(Spec{Name: JSON}, in.Columns, nil, true, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	vectors := make([]*types.Vector, len(in.Columns))
+	for i, c := range in.Columns {
+		vectors[i] = new(types.Vector)
+		vectors[i].Reset(c.Type, 1)
+	}
+	if err := d.Decode(data, nil, vectors, 0, new(types.Arena)); err != nil && !in.Lossy && !errors.Is(err, errRepeated) && utf8.Valid(data) {
+		t.Fatalf("%q as %v: %v", data, in.Columns, err)
+	}
 }
 
 // FuzzDecoders checks that no decoder panics, and that a row that was read can be written and

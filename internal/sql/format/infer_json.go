@@ -1,158 +1,174 @@
 package format
 
 import (
-	"fmt"
-	"math"
-	"strconv"
-	"strings"
+	"bytes"
+	"slices"
 
 	"github.com/polylog-mq/polylog/internal/lib/jsonscan"
 	"github.com/polylog-mq/polylog/internal/record/schema"
 	"github.com/polylog-mq/polylog/internal/sql/types"
 )
 
-// InferJSON returns columns, named in upper case, that can hold the fields of sampled values.
-// Samples that are not JSON objects are ignored; without any, the result is empty. Whole numbers
-// become BIGINT and others DOUBLE. A field that is always null, or has different types, becomes STRING.
-func InferJSON(samples [][]byte) []types.Field {
-	root, room := new(sampled), maxInferredTypes
-	for _, data := range samples {
-		_, data, _ = schema.CutID(data)
-		if c, pos := jsonscan.Peek(data, 0); c == '{' && checkEnd(data, jsonscan.Value(data, pos, 0)) == nil {
-			root.add(data, pos, &room)
-		}
+// JSONSample infers columns from records' values, without keeping the values. The zero value is empty.
+type JSONSample struct {
+	root   sampled
+	values int
+	// used counts the fields and elements against maxInferredTypes.
+	used int
+	// skipped is set once a value was not an object, and truncated once a field found no room.
+	skipped, truncated bool
+	name               []byte
+}
+
+// Inferred is what a JSONSample has found.
+type Inferred struct {
+	// Columns are named in upper case. Whole numbers are BIGINT, other numbers DOUBLE, and a field that
+	// is always null is STRING. A field has the type of all but a Rare part of its values, or else is STRING.
+	Columns []types.Field
+	// Mixed names the fields that are STRING because their values have several types.
+	Mixed []string
+	// Lossy means that the columns cannot hold all of the sample. Truncated means that fields have no column.
+	Lossy, Truncated bool
+}
+
+// Rare reports whether a part of a sample is too small to decide a column's type. One stray text must
+// not turn a column of numbers into one that cannot be summed.
+func Rare(part, all int) bool { return part*rareOneIn < all }
+
+// Add adds a value, which need not be JSON.
+func (j *JSONSample) Add(data []byte) {
+	if j.values++; j.values == earlyValues {
+		j.used = max(j.used, maxInferredTypes-maxLateTypes)
 	}
-	return root.typ().Fields
+	_, data, _ = schema.CutID(data)
+	data = bytes.TrimPrefix(data, []byte("\uFEFF"))
+	if c, pos := jsonscan.Peek(data, 0); c == '{' && checkEnd(data, jsonscan.Value(data, pos, 0)) == nil {
+		j.add(&j.root, data, pos)
+	} else {
+		j.skipped = true
+	}
 }
 
-// sampled is what the samples have shown at one place.
+// Infer returns the columns for the values so far.
+func (j *JSONSample) Infer() Inferred {
+	in := Inferred{Lossy: j.skipped || j.truncated, Truncated: j.truncated}
+	in.Columns = in.fieldsOf(&j.root)
+	return in
+}
+
+// The types of JSON's values other than null.
+const (
+	jsonText = iota
+	jsonNumber
+	jsonBoolean
+	jsonArray
+	jsonStruct
+	jsonTypes
+)
+
+// sampled is what the values have shown at one place.
 type sampled struct {
-	kind    types.Kind
-	element *sampled
-	names   []string
-	fields  map[string]*sampled
+	counts [jsonTypes]int
+	// fraction is set by a number that is no BIGINT, and long by one that a DOUBLE would round.
+	fraction, long bool
+	element        *sampled
+	names          []string
+	fields         map[string]*sampled
 }
 
-// add takes the value at pos of valid JSON, and returns its end. room is the number of fields
-// that may still be added.
-func (s *sampled) add(data []byte, pos int, room *int) int {
+// add adds the value at pos of valid JSON to s, unless that is nil, and returns the value's end.
+func (j *JSONSample) add(s *sampled, data []byte, pos int) int {
 	c, pos := jsonscan.Peek(data, pos)
 	var more bool
-	switch c {
-	case '{':
-		s.widen(types.Struct)
+	switch {
+	case s == nil:
+		j.truncated = true
+	case c == '{':
+		s.counts[jsonStruct]++
 		for pos, more = jsonscan.Enter(data, pos, '}'); more; pos, more = jsonscan.Advance(data, pos, '}') {
 			end, nameEnd, _ := jsonscan.Key(data, pos)
-			pos = s.field(strings.ToUpper(string(jsonscan.AppendUnescaped(nil, data[pos+1:nameEnd]))), room).add(data, end, room)
+			j.name = jsonscan.AppendUnescaped(j.name[:0], data[pos+1:nameEnd])
+			pos = j.add(j.field(s, bytes.ToUpper(j.name)), data, end)
 		}
 		return pos
-	case '[':
-		if s.widen(types.Array); s.element == nil {
+	case c == '[':
+		if s.counts[jsonArray]++; s.element == nil && j.used < maxInferredTypes {
 			s.element = new(sampled)
+			j.used++
 		}
 		for pos, more = jsonscan.Enter(data, pos, ']'); more; pos, more = jsonscan.Advance(data, pos, ']') {
-			pos = s.element.add(data, pos, room)
+			pos = j.add(s.element, data, pos)
 		}
 		return pos
-	}
-	end := jsonscan.Value(data, pos, 0)
-	switch _, whole := parseInteger(data[pos:end]); {
 	case c == '"':
-		s.widen(types.String)
+		s.counts[jsonText]++
 	case c == 't' || c == 'f':
-		s.widen(types.Boolean)
-	case whole:
-		s.widen(types.BigInt)
+		s.counts[jsonBoolean]++
 	case c != 'n':
-		s.widen(types.Double)
+		end := jsonscan.Value(data, pos, 0)
+		s.addNumber(data[pos:end])
+		return end
 	}
-	return end
+	return jsonscan.Value(data, pos, 0)
 }
 
-func (s *sampled) field(name string, room *int) *sampled {
-	if f := s.fields[name]; f != nil {
+func (s *sampled) addNumber(text []byte) {
+	_, whole := parseInteger(text)
+	double := numberFits(types.Double, text)
+	if !whole && !double { // only a STRING keeps its digits
+		s.counts[jsonText]++
+		return
+	}
+	s.counts[jsonNumber]++
+	s.fraction, s.long = s.fraction || !whole, s.long || !double
+}
+
+// field returns a field of s, or nil if it cannot have a column.
+func (j *JSONSample) field(s *sampled, name []byte) *sampled {
+	const bytesPerType = 100 // a long name counts as several, which bounds the sample's memory
+	f, cost := s.fields[string(name)], 1+len(name)/bytesPerType
+	if f != nil || len(name) == 0 || j.used+cost > maxInferredTypes {
 		return f
 	}
-	f := new(sampled)
-	if *room > 0 && name != "" {
-		if s.fields == nil {
-			s.fields = map[string]*sampled{}
-		}
-		s.fields[name], s.names = f, append(s.names, name)
-		*room--
+	if s.fields == nil {
+		s.fields = map[string]*sampled{}
 	}
+	f, text := new(sampled), string(name)
+	s.fields[text], s.names, j.used = f, append(s.names, text), j.used+cost
 	return f
 }
 
-func (s *sampled) widen(kind types.Kind) {
-	switch {
-	case s.kind == types.Null || s.kind == kind:
-		s.kind = kind
-	case min(s.kind, kind) == types.BigInt && max(s.kind, kind) == types.Double:
-		s.kind = types.Double
-	default:
-		s.kind = types.String
+func (in *Inferred) fieldsOf(s *sampled) (fields []types.Field) {
+	for _, name := range s.names {
+		fields = append(fields, types.Field{Name: name, Type: in.typeOf(name, s.fields[name])})
 	}
+	return fields
 }
 
-func (s *sampled) typ() *types.Type {
-	switch {
-	case s.kind == types.Array:
-		return types.ArrayOf(s.element.typ())
-	case s.kind == types.Struct && len(s.names) > 0:
-		t := types.StructOf()
-		for _, name := range s.names {
-			t.Fields = append(t.Fields, types.Field{Name: name, Type: s.fields[name].typ()})
-		}
-		return t
-	case s.kind == types.Struct || s.kind == types.Null:
+func (in *Inferred) typeOf(name string, s *sampled) *types.Type {
+	if s == nil {
 		return types.StringType
 	}
-	return &types.Type{Kind: s.kind}
-}
-
-// unlikeSample is the error for a value that does not fit the kind that InferJSON has chosen.
-type unlikeSample types.Kind
-
-func (u unlikeSample) Error() string {
-	return fmt.Sprintf("the value does not fit %s, which was inferred from a sample: declare the columns with CREATE STREAM", types.Kind(u))
-}
-
-// markSampled marks readers, which may be nil, and those of their elements and fields.
-func markSampled(readers ...*jsonReader) {
-	for _, r := range readers {
-		if r == nil {
-			continue
-		}
-		r.sampled = true
-		if markSampled(r.item); r.object != nil {
-			markSampled(r.object.readers...)
-		}
+	all, most := 0, slices.Max(s.counts[:])
+	for _, n := range s.counts {
+		all += n
 	}
-}
-
-// fitsSampled reports whether an inferred kind holds the value at pos unchanged. A STRING holds the
-// text of any value. Invalid JSON is left to the reader.
-func fitsSampled(kind types.Kind, data []byte, pos int) bool {
-	const exactIntegers = 1 << 53 // a DOUBLE holds every whole number below this
-	c, _ := jsonscan.Peek(data, pos)
-	switch {
-	case c == 'n' || kind == types.String:
-		return true
-	case kind == types.Struct:
-		return c == '{'
-	case kind == types.Array:
-		return c == '['
-	case kind == types.Boolean:
-		return c == 't' || c == 'f'
+	usual := slices.Index(s.counts[:], most)
+	if most < all && !Rare(all-most, all) {
+		in.Mixed, usual = append(in.Mixed, name), jsonText
 	}
-	end := jsonscan.Value(data, pos, 0)
-	if end < 0 {
-		return true
+	if usual == jsonText || usual == jsonStruct && len(s.names) == 0 {
+		return types.StringType
 	}
-	if n, whole := parseInteger(data[pos:end]); whole {
-		return kind == types.BigInt || float64(n) < 1<<63 && int64(float64(n)) == n
+	switch in.Lossy = in.Lossy || most < all || s.fraction && s.long; {
+	case usual == jsonArray:
+		return types.ArrayOf(in.typeOf(name, s.element))
+	case usual == jsonStruct:
+		return types.StructOf(in.fieldsOf(s)...)
+	case usual == jsonBoolean:
+		return types.BooleanType
+	case s.fraction:
+		return types.DoubleType
 	}
-	f, err := strconv.ParseFloat(string(data[pos:end]), 64)
-	return err == nil && (kind == types.Double || f == math.Trunc(f) && math.Abs(f) < exactIntegers)
+	return types.BigIntType
 }

@@ -43,11 +43,7 @@ type jsonRow struct {
 func newJSONRow(s Spec, columns []types.Field, wanted []bool) *jsonRow {
 	switch {
 	case !s.Unwrapped:
-		object := newJSONObject(columns, wanted)
-		if s.Sampled {
-			markSampled(object.readers...)
-		}
-		return &jsonRow{object: object}
+		return &jsonRow{object: newJSONObject(columns, wanted)}
 	case wanted[0]:
 		return &jsonRow{bare: newJSONReader(columns[0].Type)}
 	}
@@ -87,8 +83,8 @@ type jsonReader struct {
 	object  *jsonObject
 	fields  []types.Value
 	builder builder
-	// sampled is Spec.Sampled.
-	sampled bool
+	// skips is set by a LenientDecoder. It reports whether the value at pos is valid JSON that must be read as NULL.
+	skips func(data []byte, pos int) bool
 }
 
 func newJSONReader(t *types.Type) *jsonReader {
@@ -111,8 +107,8 @@ func (r *jsonReader) value(data []byte, pos int, a *types.Arena) (v types.Value,
 	c, pos := jsonscan.Peek(data, pos)
 	kind := r.typ.Kind
 	switch {
-	case r.sampled && !fitsSampled(kind, data, pos):
-		return v, pos, unlikeSample(kind)
+	case r.skips != nil && r.skips(data, pos):
+		return types.NullValue, jsonscan.Value(data, pos, 0), nil
 	case c == '"':
 		end, escaped := jsonscan.String(data, pos)
 		if end < 0 {
@@ -217,6 +213,8 @@ type jsonObject struct {
 	members []jsonMember
 	// exact is set for the fields that the current object has named in their own case.
 	exact []bool
+	// watch is set by a LenientDecoder, and sees each member before it is read into row.
+	watch func(m *jsonMember, row []types.Value)
 }
 
 // jsonMember is a member's name with its quotes and colon, and the result of names.find.
@@ -224,6 +222,8 @@ type jsonMember struct {
 	text  []byte
 	field int
 	exact bool
+	// unknown tells a member without a column from one whose column is not wanted.
+	unknown bool
 }
 
 // A jsonObject remembers this many members, each with a text of up to this many bytes.
@@ -255,6 +255,9 @@ func (o *jsonObject) read(data []byte, pos int, row []types.Value, a *types.Aren
 		} else if pos = o.learn(m, data, pos, a); pos < 0 {
 			break
 		}
+		if o.watch != nil {
+			o.watch(m, row)
+		}
 		if m.field < 0 || !m.exact && o.exact[m.field] {
 			pos = jsonscan.Value(data, pos, 1)
 		} else if row[m.field], pos, err = o.readers[m.field].value(data, pos, a); err != nil {
@@ -276,7 +279,8 @@ func (o *jsonObject) learn(m *jsonMember, data []byte, pos int, a *types.Arena) 
 	if end < 0 {
 		return end
 	}
-	if m.field, m.exact = o.names.find(stringContent(data[pos+1:nameEnd], escaped, a)); m.field >= 0 && o.readers[m.field] == nil {
+	m.field, m.exact = o.names.find(stringContent(data[pos+1:nameEnd], escaped, a))
+	if m.unknown = m.field < 0; !m.unknown && o.readers[m.field] == nil {
 		m.field = -1
 	}
 	if m.text = m.text[:0]; end-pos <= rememberedText {

@@ -7,6 +7,12 @@ const (
 	maxDepth = jsonscan.MaxDepth
 	// maxInferredTypes bounds the columns, fields and elements that are inferred at once.
 	maxInferredTypes = 10_000
+	// maxLateTypes bounds those that a JSONSample adds after its first earlyValues values. Objects that serve
+	// as maps would add fields without end, and make every row wide.
+	maxLateTypes = 1000
+	earlyValues  = 400
+	// rareOneIn defines Rare: fewer than one value in this many.
+	rareOneIn = 100
 	// maxCachedSchemas bounds the writers' schemas for which a decoder keeps compiled readers.
 	maxCachedSchemas = 64
 	// maxObjectBytes bounds the memory for the members of one JSON object, which may repeat a

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/record/schema"
 	"github.com/polylog-mq/polylog/internal/sql/format"
 	"github.com/polylog-mq/polylog/internal/sql/plan"
@@ -38,19 +39,19 @@ func (s *Sandbox) Topic(name string) (_ plan.Topic, exists bool) {
 	return plan.Topic{}, false
 }
 
-// Sample returns a topic's first records.
-func (s *Sandbox) Sample(topic string) (samples []plan.Sample, err error) {
+// Sample visits all records of a topic.
+func (s *Sandbox) Sample(topic string, _ bool, visit func(*record.Record)) (complete bool, _ error) {
 	partitions, err := s.topics.Partitions(topic)
-	for p := 0; p < partitions && len(samples) < sampledRecords; p++ {
+	for p := range partitions {
 		records, err := s.Records(topic, p, 0)
 		if err != nil {
-			return nil, err
+			return false, err
 		}
-		for _, r := range records[:min(len(records), sampledRecords-len(samples))] {
-			samples = append(samples, plan.Sample{Key: r.Key, Value: r.Value})
+		for i := range records {
+			visit(&records[i])
 		}
 	}
-	return samples, err
+	return true, err
 }
 
 // Schema returns the schema with an id. A sandbox's schemas have no GUIDs.

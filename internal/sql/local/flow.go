@@ -42,6 +42,8 @@ type Options struct {
 	Random rand.Source
 	// Send receives each row during Query.Step. The values are valid only during the call.
 	Send func(row exec.Row)
+	// Unlimited leaves the query's LIMIT to the caller.
+	Unlimited bool
 	// Report, if set, receives each entry for the processing log.
 	Report func(p exec.Problem)
 	// Yield is exec.Config.Yield. It may call Query.HeldBytes.
@@ -63,6 +65,9 @@ type flow struct {
 // open creates the tasks.
 func (f *flow) open() error {
 	f.limit, f.stages = exec.NewRowLimit(f.plan), make([][]*worker, len(f.plan.Stages))
+	if f.Unlimited {
+		f.limit = exec.NoRowLimit()
+	}
 	f.limit.Muted = f.plan.Client != nil && f.plan.Client.OnlyNew
 	for i, stage := range f.plan.Stages {
 		if stage.Source != nil {

@@ -22,6 +22,4 @@ const (
 	maxPartitions = 1000
 	// keptProblems is the number of entries in a sandbox's processing log.
 	keptProblems = 1000
-	// sampledRecords is the number of records from which an undeclared topic's columns are guessed.
-	sampledRecords = 100
 )

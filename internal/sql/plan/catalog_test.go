@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/record/schema"
 	"github.com/polylog-mq/polylog/internal/sql/format"
 	"github.com/polylog-mq/polylog/internal/sql/syntax"
@@ -18,7 +19,7 @@ type memory struct {
 	topics     map[string]Topic
 	subjects   map[string]*schema.Compiled
 	ids        map[int32]*schema.Compiled
-	samples    map[string][]Sample
+	samples    map[string][]record.Record
 	properties map[string]string
 	queries    []Query
 	started    int
@@ -28,7 +29,7 @@ func newMemory() *memory {
 	return &memory{
 		relations: map[string]*Relation{}, types: map[string]*types.Type{}, topics: map[string]Topic{},
 		subjects: map[string]*schema.Compiled{}, ids: map[int32]*schema.Compiled{},
-		samples: map[string][]Sample{}, properties: map[string]string{},
+		samples: map[string][]record.Record{}, properties: map[string]string{},
 	}
 }
 
@@ -38,7 +39,13 @@ func (m *memory) RelationNames() []string                         { return slice
 func (m *memory) Type(name string) *types.Type                    { return m.types[name] }
 func (m *memory) Queries() []Query                                { return m.queries }
 func (m *memory) Latest(subject string) (*schema.Compiled, error) { return m.subjects[subject], nil }
-func (m *memory) Sample(topic string) ([]Sample, error)           { return m.samples[topic], nil }
+
+func (m *memory) Sample(topic string, _ bool, visit func(*record.Record)) (bool, error) {
+	for _, r := range m.samples[topic] {
+		visit(&r)
+	}
+	return true, nil
+}
 
 func (m *memory) Topic(name string) (Topic, bool) {
 	t, exists := m.topics[name]

@@ -19,7 +19,29 @@ func (p *planner) modeOf(q *syntax.Query) Mode {
 	return History
 }
 
-// clientQuery plans a SELECT statement.
+// selectStatement plans a SELECT statement. It starts over whenever a failed attempt has shown what to change.
+func (p *planner) selectStatement(q *syntax.Query) error {
+	for p.samples = map[string]*sample{}; ; {
+		assumed := len(p.assumed)
+		switch err := p.clientQuery(q); {
+		case err == nil:
+			return nil
+		case len(p.assumed) > assumed:
+		case p.retracts && !p.currentRowsOnly: // MAX, for example, cannot take back a row
+			p.currentRowsOnly = true
+		default:
+			return p.explainAssumed(err)
+		}
+		*p = planner{catalog: p.catalog, props: p.props, samples: p.samples, assumed: p.assumed, currentRowsOnly: p.currentRowsOnly}
+	}
+}
+
+// IsKey reports whether a column is part of the result's key or of its window. A tombstone has only those.
+func (c *Client) IsKey(column int) bool {
+	return slices.Contains(c.Keys, column) || slices.Contains(c.Bounds, column)
+}
+
+// clientQuery is one attempt of selectStatement.
 func (p *planner) clientQuery(q *syntax.Query) error {
 	if p.mode = p.modeOf(q); p.mode == Push && len(q.OrderBy) > 0 {
 		return syntax.Errorf(q.OrderBy[0].Expr, "a query with EMIT never ends, so it cannot be sorted: remove EMIT, or use QUALIFY for the top rows")
@@ -29,14 +51,19 @@ func (p *planner) clientQuery(q *syntax.Query) error {
 		return err
 	}
 	p.settle(&s.flow)
-	client := &Client{Table: s.changing()}
+	client := &Client{Table: s.changing(), Snapshot: s.table && p.mode != Push}
 	for i, o := range s.outputs {
 		client.Columns = append(client.Columns, types.Field{Name: o.name, Type: p.columns[o.id].Type})
 		if o.key >= 0 {
 			client.Keys = append(client.Keys, i)
+		} else if slices.Contains(s.bounds, o.id) {
+			client.Bounds = append(client.Bounds, i)
 		}
 	}
 	ids := s.outputIDs()
+	if client.Table && p.props.cacheBytes > 0 {
+		client.MergeBytes, ids = p.props.cacheBytes, append(ids, s.wholeKey()...)
+	}
 	need := union(ids, orderColumns(s.order))
 	l := s.op.lower(p, need, false)
 	if len(s.order) > 0 {

@@ -2,9 +2,7 @@ package plan
 
 import (
 	"fmt"
-	"slices"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/polylog-mq/polylog/internal/record/schema"
 	"github.com/polylog-mq/polylog/internal/sql/format"
@@ -107,57 +105,4 @@ func (p *planner) checkSchemaID(spec format.Spec, columns []types.Field, at synt
 		}
 	}
 	return nil
-}
-
-// undeclared returns a stream for a topic that a client's query names. Its columns come from the
-// registry, or else from sampled records: the fields of JSON objects, or one column ROWVAL.
-func (p *planner) undeclared(at syntax.Node, topic string) (*Relation, error) {
-	samples, err := p.catalog.Sample(topic)
-	if err != nil {
-		return nil, fmt.Errorf("sampling the topic %s: %w", syntax.QuoteString(topic), err)
-	}
-	var keys, values [][]byte
-	for _, s := range samples {
-		keys, values = append(keys, s.Key), append(values, s.Value)
-	}
-	r := &Relation{Name: topic, Topic: topic}
-	if r.KeyFormat, err = p.guess(at, r, PartKey, keys); err != nil {
-		return nil, err
-	}
-	if r.ValueFormat, err = p.guess(at, r, PartValue, values); err != nil {
-		return nil, err
-	}
-	return r, nil
-}
-
-// guess adds the key or value columns of an undeclared topic, and returns their format.
-func (p *planner) guess(at syntax.Node, r *Relation, part Part, samples [][]byte) (format.Spec, error) {
-	spec := format.Spec{Key: part == PartKey}
-	c, err := p.catalog.Latest(subjectName(r.Topic, spec))
-	if err != nil {
-		return spec, fmt.Errorf("reading the subject %s: %w", subjectName(r.Topic, spec), err)
-	}
-	var fields []types.Field
-	switch {
-	case c != nil:
-		spec.Name = format.OfSchema(c)
-		spec.Unwrapped = spec.Key && spec.Name.CanUnwrap()
-		if fields, err = spec.Infer(c); err != nil {
-			return spec, syntax.Errorf(at, "the topic's columns cannot be taken from the registry: %v", err)
-		}
-	case !spec.Key:
-		spec.Name, spec.Sampled, fields = format.JSON, true, format.InferJSON(samples)
-	}
-	if len(fields) == 0 || len(fields) > maxColumns {
-		spec = format.Spec{Name: format.Kafka, Key: spec.Key, Unwrapped: true}
-		fields = []types.Field{{Name: "ROWVAL", Type: types.StringType}}
-		if spec.Key {
-			fields[0].Name = "ROWKEY"
-		}
-		if slices.ContainsFunc(samples, func(b []byte) bool { return !utf8.Valid(b) }) {
-			fields[0].Type = types.BytesType
-		}
-	}
-	r.Columns = append(r.Columns, columnsOf(fields, part)...)
-	return spec, nil
 }

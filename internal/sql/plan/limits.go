@@ -12,6 +12,10 @@ const (
 	maxPlanParts = 1_000_000
 	// maxWindowsPerRow bounds the hopping windows that one row belongs to.
 	maxWindowsPerRow = 10_000
+	// maxAssumedFields bounds the fields that a statement names although no sampled record has them.
+	maxAssumedFields = 64
+	// maxSampledSchemas bounds the schemas of sampled records that add columns to those of the latest schema.
+	maxSampledSchemas = 16
 	// maxRank bounds the rows that QUALIFY keeps for one key.
 	maxRank = 1000
 	// maxLookupKeys bounds the keys that a pull query looks up. With more it scans the table.

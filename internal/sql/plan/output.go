@@ -124,6 +124,9 @@ func (b *builder) star(items []item, star syntax.Item, names *namer) ([]item, er
 		}
 	}
 	for _, in := range inputs {
+		if u := in.undeclared(); u != nil {
+			u.AllFields = true
+		}
 		for _, c := range b.starColumns(in) {
 			if joined {
 				add(in.prefixed(c.name), b.p.columnForm(in.alias, c))

@@ -132,6 +132,8 @@ type Source struct {
 	Layout
 	// Placement is that of the Relation.
 	Placement *Placement `json:"placement,omitempty"`
+	// Undeclared is never set in a stored plan.
+	Undeclared *Undeclared `json:"undeclared,omitempty"`
 	// Read says where each of the stage's Columns comes from.
 	Read []Read `json:"read"`
 	// Timestamp, if set, takes the row's timestamp (and ROWTIME) from a column of the stage. A
@@ -161,6 +163,7 @@ type Part string
 const (
 	PartKey         Part = "key"         // KeyColumns[Index]
 	PartValue       Part = "value"       // ValueColumns[Index]
+	PartRaw         Part = "raw"         // the whole value in an undeclared topic, a STRING or BYTES
 	PartHeaders     Part = "headers"     // all headers, as ARRAY<STRUCT<KEY STRING, VALUE BYTES>>
 	PartHeader      Part = "header"      // the value of the last header named Header, as BYTES
 	PartTime        Part = "time"        // ROWTIME, a BIGINT
@@ -239,6 +242,13 @@ type Client struct {
 	Columns []types.Field `json:"columns"`
 	// Keys are the positions of the columns that are part of the result's key.
 	Keys []int `json:"keys,omitempty"`
+	// Bounds are the positions of the columns that are the start or the end of the key's window.
+	Bounds []int `json:"bounds,omitempty"`
+	// Snapshot means that the rows are those of a table at one moment, so each key occurs once.
+	Snapshot bool `json:"snapshot,omitempty"`
+	// MergeBytes, unless it is 0, is how many bytes of a table's changes may be held back to merge those of
+	// one key. The last stage's rows then have the whole key after Columns.
+	MergeBytes int `json:"mergeBytes,omitempty"`
 	// Table means that the rows are a table's changes, so a delete is a tombstone.
 	Table bool `json:"table,omitempty"`
 	// OnlyNew makes a push query first read all that its table holds at the start, without sending rows.

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/record/schema"
 	"github.com/polylog-mq/polylog/internal/sql/expr"
 	"github.com/polylog-mq/polylog/internal/sql/function"
@@ -51,7 +52,7 @@ func TestScripts(t *testing.T) {
 			case "records":
 				m.topics[c.Args[0]] = Topic{Partitions: 1}
 				for _, line := range c.Body {
-					m.samples[c.Args[0]] = append(m.samples[c.Args[0]], Sample{Value: []byte(line)})
+					m.samples[c.Args[0]] = append(m.samples[c.Args[0]], record.Record{Value: []byte(line)})
 				}
 			case "schema":
 				compiled, err := schema.Compile(schema.Source{Format: schema.Avro, Text: body}, schema.Options{})

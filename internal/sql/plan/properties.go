@@ -22,6 +22,7 @@ type properties struct {
 	keyFormat, valueFormat format.Name
 	wrapSingleValue        *bool
 	topicPrefix            string
+	cacheBytes             int
 	tableFirstSet          bool
 }
 
@@ -84,7 +85,7 @@ func (p *properties) set(name, value string) (err error) {
 		}
 	case "cache.max.bytes.buffering":
 		n, err = parseCount(value)
-		p.EveryChange = n == 0
+		p.EveryChange, p.cacheBytes = n == 0, n
 	case "ksql.persistence.default.format.key":
 		p.keyFormat, err = format.ParseName(value)
 	case "ksql.persistence.default.format.value":

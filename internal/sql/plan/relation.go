@@ -29,6 +29,9 @@ type Relation struct {
 	Timestamp *Timestamp `json:"timestamp,omitempty"`
 	// Statement is the text that created the relation, followed by those that altered it.
 	Statement string `json:"statement"`
+
+	// undeclared is set if the relation stands for a topic in one query of a client.
+	undeclared *Undeclared
 }
 
 // Column is a column of a relation.

@@ -159,6 +159,8 @@ func (s *scope) Column(ref *syntax.Column) (*expr.Node, error) {
 		hint = "; it exists in a windowed source, and in the result of a WINDOW clause"
 	} else if slices.ContainsFunc(s.items, func(it syntax.Item) bool { return ref.Source == "" && it.Alias.Text == ref.Name }) {
 		hint = "; that is an alias in SELECT: repeat its expression here"
+	} else {
+		s.p.assumeField(inputs, ref.Name)
 	}
 	return nil, syntax.Errorf(ref, "there is no column %s for %s to use%s", syntax.Format(ref), s.clause, hint)
 }

@@ -145,7 +145,7 @@ func (s *sourceOp) lower(p *planner, need []int, previous bool) *pipe {
 func (s *sourceOp) read(p *planner, need []int) *pipe {
 	r := s.relation
 	source := &Source{
-		Relation: r.Name, Topic: r.Topic, Table: r.Table, Layout: r.Layout(), Placement: r.Placement,
+		Relation: r.Name, Topic: r.Topic, Table: r.Table, Layout: r.Layout(), Placement: r.Placement, Undeclared: r.undeclared,
 		Earliest: r.Table || p.props.offsetReset == "earliest" || p.mode == History,
 	}
 	if need = union(need); r.Timestamp != nil {
@@ -207,7 +207,10 @@ func (p *planner) from(s syntax.Source) (*input, error) {
 	if r.Table {
 		add("record time", types.BigIntType, Read{Part: PartRecordTime})
 	}
-	if undeclared := r.Version == 0; undeclared {
+	if u := r.undeclared; u != nil {
+		if op.id(PartRaw) < 0 {
+			in.pseudo = append(in.pseudo, add(u.raw.Name, u.raw.Type, Read{Part: PartRaw}))
+		}
 		in.pseudo = append(in.pseudo, add(rowHeaders, headersType(), Read{Part: PartHeaders}))
 	}
 	return in, nil
@@ -228,7 +231,7 @@ func (p *planner) resolveSource(s syntax.Source) (*Relation, error) {
 			return nil, syntax.NotFoundf(s, "there is no stream or table %s, only a topic: declare one with CREATE STREAM ... WITH (KAFKA_TOPIC=%s)",
 				syntax.FormatName(s.Name), syntax.QuoteString(topic))
 		} else if exists {
-			return p.undeclared(s, topic)
+			return p.undeclared(topic)
 		}
 	}
 	if s.Topic {

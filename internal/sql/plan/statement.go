@@ -6,6 +6,7 @@ import (
 	"strings"
 	"unicode"
 
+	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/record/schema"
 	"github.com/polylog-mq/polylog/internal/sql/format"
 	"github.com/polylog-mq/polylog/internal/sql/syntax"
@@ -29,8 +30,9 @@ type Catalog interface {
 	Latest(subject string) (*schema.Compiled, error)
 	// LatestID returns the id of that schema, or 0.
 	LatestID(subject string) int32
-	// Sample returns some records of a topic, from which the columns of an undeclared topic are guessed.
-	Sample(topic string) ([]Sample, error)
+	// Sample visits records of a topic, from which the columns of an undeclared topic are inferred, and reports
+	// whether those were all. past says that the query reads the stored records, which is worth a larger sample.
+	Sample(topic string, past bool, visit func(*record.Record)) (complete bool, _ error)
 	// Reserve is called as the plan grows, with Result.Parts so far. Its error ends the planning.
 	Reserve(parts int) error
 }
@@ -41,11 +43,6 @@ type Query struct {
 	Plan *Plan
 	// Insert is set for INSERT INTO ... SELECT. Any other query was created with its sink.
 	Insert bool
-}
-
-// Sample is the key and the value of a record.
-type Sample struct {
-	Key, Value []byte
 }
 
 // Topic is a topic and the settings that SQL gives it.
@@ -129,6 +126,9 @@ type planner struct {
 	catalog Catalog
 	props   properties
 	result  Result
+	// samples has those of undeclared topics, and assumed names the fields that assumeField has added to them.
+	samples map[string]*sample
+	assumed []string
 
 	mode    Mode
 	columns []column // by id
@@ -152,10 +152,7 @@ func Statement(s syntax.Statement, text string, catalog Catalog, properties map[
 	}
 	switch s := s.(type) {
 	case *syntax.Query:
-		if err = p.clientQuery(s); err != nil && p.retracts { // MAX, for example, cannot take back a row
-			p = &planner{catalog: catalog, props: p.props, currentRowsOnly: true}
-			err = p.clientQuery(s)
-		}
+		err = p.selectStatement(s)
 	case *syntax.Create:
 		err = p.create(s, text)
 	case *syntax.InsertSelect:

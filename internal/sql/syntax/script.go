@@ -83,7 +83,8 @@ func (p Piece) Parse(variables map[string]string) (Statement, error) {
 	if err != nil {
 		return nil, err
 	}
-	return parseWith(lexer{text: text, pos: p.Pos, original: &original{p.Text, values}}, (*parser).terminatedStatement)
+	statement, err := parseWith(lexer{text: text, pos: p.Pos, original: &original{p.Text, values}}, (*parser).terminatedStatement)
+	return statement, p.hideMistake(err)
 }
 
 // Substitute replaces each ${name} outside comments with the variable's value. Names match

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -36,6 +37,14 @@ func (q *request) describeAnswer(r *sqlResult, answer sql.Answer) {
 		r.Status = a.Message
 	case *sql.Done:
 		r.Status = a.Message
+	case *sql.ConnectorChange:
+		r.Status = a.Message
+	case *sql.Connector:
+		r.head("Task", "State", "Node", "Error")
+		for _, t := range a.Tasks {
+			r.add(q.link("connector", "name", a.Name), count(t.ID), t.State.State, t.WorkerID, t.Trace)
+		}
+		r.Status = fmt.Sprintf("A %s of the class %s, in the state %s. Topics: %s.", a.Type, a.Class, a.Connector.State, cmp.Or(strings.Join(a.Topics, ", "), "none"))
 	case *sql.Assertion:
 		r.Status = "The assertion holds."
 	case *sql.Query:
@@ -75,6 +84,16 @@ func (q *request) describeList(r *sqlResult, answer sql.Answer) {
 		r.head("Function", "Kind", "Description")
 		for _, x := range a.Functions {
 			r.add("", x.Name, string(x.Kind), x.Description)
+		}
+	case *sql.ConnectorList:
+		r.head("Connector", "Type", "Class", "State")
+		for _, x := range a.Connectors {
+			r.add(q.link("connector", "name", x.Name), x.Name, x.Type, x.Class, x.Connector.State)
+		}
+	case *sql.ConnectorClassList:
+		r.head("Class", "Type", "Description")
+		for _, x := range a.Classes {
+			r.add("", x.Class, x.Type, x.Description)
 		}
 	case *sql.TypeList:
 		r.head("Name", "Type")

@@ -35,6 +35,7 @@ func (q *request) sqlSession() (*sql.Session, error) {
 	}
 	session := engine.NewSession(q.who, q.vhost)
 	session.Memory, session.Disconnect = listen.AnswerMemoryOf(q.Context()), func() { listen.Disconnect(q.Request) }
+	session.Connectors = ops.SQLConnectors(q.c.node, q.who, q.vhost)
 	return session, nil
 }
 

@@ -50,6 +50,7 @@ var counterReasons = map[exec.Counter]string{
 	exec.PartlyLate:       "The row was late for some of its windows or matches",
 	exec.JoinUsedNewer:    "The row was joined with a table row from a later time",
 	exec.Misplaced:        "The record was not in the partition of its key",
+	exec.PartlyRead:       "The record did not fit the inferred columns",
 	exec.Expired:          "The result was older than the retention of its topic",
 }
 

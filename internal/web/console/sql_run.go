@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"strings"
 
+	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/security/audit"
 	"github.com/polylog-mq/polylog/internal/sql"
 	"github.com/polylog-mq/polylog/internal/sql/exec"
@@ -107,7 +109,7 @@ func (run *sqlRun) statement(ctx context.Context, statement sql.Statement) error
 		return run.print(ctx, statement, r)
 	}
 	result, err := run.session.Execute(ctx, statement)
-	if err != nil {
+	if run.audit(statement, err); err != nil {
 		return err
 	}
 	if command, ok := result.Answer.(*sql.Command); ok {
@@ -123,12 +125,28 @@ func (run *sqlRun) statement(ctx context.Context, statement sql.Statement) error
 	return nil
 }
 
+// audit records a statement that was denied, or that changes a connector. The request's own entry cannot
+// tell their outcome, since its status is always 200. The error's message is left out: it may quote a secret.
+func (run *sqlRun) audit(statement sql.Statement, err error) {
+	entry, status := audit.RequestOf(run.q.Context()).Entry, http.StatusOK
+	if entry.Target = statement.ConnectorCommand(); err != nil {
+		status = ops.KindOf(err).HTTPStatus()
+		entry.Error = fmt.Sprint(status, " ", http.StatusText(status))
+	}
+	if log := run.q.c.node.Audit(); status == http.StatusForbidden {
+		log.Denied(entry)
+	} else if entry.Target != "" {
+		log.Changed(entry)
+	}
+}
+
 func (run *sqlRun) query(ctx context.Context, statement sql.Statement, r *sqlResult) error {
 	rows, err := run.session.Query(ctx, statement)
 	if err != nil {
 		return err
 	}
 	defer rows.Close()
+	rows.WatchProblems()
 	r.Warnings, r.Live = rows.Warnings, rows.Mode == plan.Push
 	for _, c := range rows.Columns {
 		r.Columns = append(r.Columns, sqlColumn{c.Name, c.Type.String()})
@@ -139,7 +157,7 @@ func (run *sqlRun) query(ctx context.Context, statement sql.Statement, r *sqlRes
 			shownRow.Cells = append(shownRow.Cells, valueCell(rows.Columns[i].Type, v))
 		}
 		return shownRow
-	}, rows.Counters)
+	}, func() string { return problemsNote(rows) })
 }
 
 func valueCell(t *types.Type, v types.Value) sqlCell {
@@ -173,7 +191,7 @@ func (run *sqlRun) print(ctx context.Context, statement sql.Statement, r *sqlRes
 	r.head("Written", "Partition/offset", "Key", "Value")
 	return showRows(run, r, printer, func(p sql.Printed) sqlRow {
 		return sqlRow{Cells: textCells(moment(p.Timestamp), fmt.Sprint(p.Partition, "/", p.Offset), shortened([]byte(p.Key)), shortened([]byte(p.Value)))}
-	}, func() exec.Counters { return exec.Counters{} })
+	}, func() string { return "" })
 }
 
 // batches is a running SELECT or PRINT.
@@ -185,7 +203,7 @@ type batches[T any] interface {
 }
 
 // showRows shows the first maxSQLRows rows of a statement that ends, or the newest of a live one.
-func showRows[T any](run *sqlRun, r *sqlResult, source batches[T], convert func(T) sqlRow, counters func() exec.Counters) error {
+func showRows[T any](run *sqlRun, r *sqlResult, source batches[T], convert func(T) sqlRow, problems func() string) error {
 	if r.Live && run.send == nil {
 		return errors.New("a statement that waits for new rows needs JavaScript; leave out EMIT CHANGES to query the stored rows")
 	}
@@ -196,7 +214,7 @@ func showRows[T any](run *sqlRun, r *sqlResult, source batches[T], convert func(
 		if r.Status = count(total, "row"); r.Live && total > maxSQLRows {
 			r.Status += ", of which the newest " + count(maxSQLRows) + " are shown"
 		}
-		if r.Status += ending + droppedNote(counters()); run.send != nil {
+		if r.Status += ending + problems(); run.send != nil {
 			run.send("status", r)
 		}
 	}
@@ -213,7 +231,9 @@ func showRows[T any](run *sqlRun, r *sqlResult, source batches[T], convert func(
 			r.Rows = append(r.Rows, convert(row))
 		}
 		if run.send != nil {
-			run.send("rows", r)
+			if len(r.Rows) > 0 {
+				run.send("rows", r)
+			}
 			r.Rows = nil
 			status(".")
 		}
@@ -229,13 +249,16 @@ func showRows[T any](run *sqlRun, r *sqlResult, source batches[T], convert func(
 	return source.Err()
 }
 
-// droppedNote returns a sentence about the rows that a query could not use, or "".
-func droppedNote(counters exec.Counters) string {
+// problemsNote returns sentences about the rows that a query has dropped or could not compute, or "".
+func problemsNote(rows *sql.Rows) string {
 	var parts []string
-	for _, p := range problemsOf(&counters) {
-		if p.Dropped || p.counter == exec.ExpressionFailed {
+	for _, p := range problemsOf(new(rows.Counters())) {
+		if p.counter.Warns() {
 			parts = append(parts, " "+p.Reason+": "+count(p.Count, "row")+".")
 		}
+	}
+	if latest := rows.LastProblem(); latest != "" {
+		parts = append(parts, " The latest problem: "+latest+".")
 	}
 	return strings.Join(parts, "")
 }

@@ -57,6 +57,8 @@ func entityOf(result *sql.Result) *ksqltypes.Entity {
 		if a.Topic != "" {
 			e.Type = ksqltypes.TypeAssertTopic
 		}
+	default:
+		setConnectors(e, a)
 	}
 	return e
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/ops/ksqltypes"
 	"github.com/polylog-mq/polylog/internal/sql"
+	"github.com/polylog-mq/polylog/internal/sql/syntax"
 )
 
 // failure returns an error that is not about a statement.
@@ -54,7 +55,7 @@ func errorOf(err error) *ksqltypes.Error {
 func aboutStatement(err error, text string) *ksqltypes.Error {
 	body := errorOf(err)
 	if body.StatementText == nil {
-		body.Type, body.StatementText, body.Entities = ksqltypes.StatementError, &text, []ksqltypes.Entity{}
+		body.Type, body.StatementText, body.Entities = ksqltypes.StatementError, new(syntax.HideSecrets(text)), []ksqltypes.Entity{}
 	}
 	return body
 }

@@ -46,6 +46,8 @@ type call struct {
 	audit             *audit.Request
 	// c.refused is set if the response has status 401 or 403.
 	refused bool
+	// c.reportProblems is ksqltypes.Request.ReportProblems.
+	reportProblems bool
 	// c.sent, if set, receives the number of bytes after each write.
 	sent func(bytes int)
 }
@@ -138,6 +140,7 @@ func (c *call) admitWrite() error {
 func (c *call) session(properties, variables ksqltypes.Values) *sql.Session {
 	s := c.node.SQL().NewSession(c.who, c.tenant)
 	s.Memory, s.Disconnect = listen.AnswerMemoryOf(c.Context()), func() { listen.Disconnect(c.Request) }
+	s.Connectors = ops.SQLConnectors(c.node, c.who, c.tenant)
 	maps.Copy(s.Properties, properties)
 	maps.Copy(s.Variables, variables)
 	return s

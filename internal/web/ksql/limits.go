@@ -3,6 +3,8 @@ package ksql
 import "time"
 
 const (
+	// maxTrailer bounds a warning in a trailer, in characters, because clients refuse long trailers.
+	maxTrailer = 500
 	// maxBody bounds the body of a request other than /inserts-stream, in bytes.
 	maxBody = 4 << 20
 	// maxAnswer bounds the results of one request to /ksql, in bytes. The statement whose result

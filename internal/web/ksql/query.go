@@ -4,14 +4,19 @@ import (
 	"cmp"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 
+	"github.com/polylog-mq/polylog/internal/lib/display"
 	"github.com/polylog-mq/polylog/internal/ops/ksqltypes"
 	"github.com/polylog-mq/polylog/internal/sql"
 	"github.com/polylog-mq/polylog/internal/sql/exec"
 	"github.com/polylog-mq/polylog/internal/sql/syntax"
 )
+
+// protobufType is the media type with which ksqlDB's clients ask for rows in Protobuf.
+const protobufType = "application/vnd.ksql.v1+protobuf"
 
 // query answers /query.
 func query(c *call) error {
@@ -24,6 +29,7 @@ func query(c *call) error {
 	if c.accepts(ksqltypes.Delimited) || c.ProtoMajor == 2 && c.Header.Get("Accept") == "*/*" {
 		framing = asLines
 	}
+	c.reportProblems = request.ReportProblems
 	return c.run(c.session(request.Properties, request.Variables), request.KSQL, "ksql", framing)
 }
 
@@ -41,6 +47,7 @@ func queryStream(c *call) error {
 	case c.accepts(jsonType):
 		framing = asArray
 	}
+	c.reportProblems = request.ReportProblems
 	return c.run(c.session(request.Properties, request.Variables), request.SQL, "sql", framing)
 }
 
@@ -48,6 +55,9 @@ func queryStream(c *call) error {
 func (c *call) run(session *sql.Session, text, field string, framing framing) error {
 	if strings.TrimSpace(text) == "" {
 		return failure(http.StatusBadRequest, "the request has no statement: put it in the field %q", field)
+	}
+	if c.accepts(protobufType) && !slices.ContainsFunc([]string{ksqltypes.MediaType, ksqltypes.Delimited, jsonType, "application/*", "*/*"}, c.accepts) {
+		return failure(http.StatusNotAcceptable, "rows are not sent as Protobuf: accept %s, %s or %s", ksqltypes.Delimited, ksqltypes.MediaType, jsonType)
 	}
 	statement, err := session.Parse(text)
 	if err != nil {
@@ -114,13 +124,32 @@ func sendRows(s *stream, session *sql.Session, statement sql.Statement, framing 
 		sendAbove = 0 // some clients parse each DATA frame as one row
 	}
 	appendRow := func(dst []byte, row *exec.Row) []byte { return framing.appendRow(dst, rows.Columns, row) }
+	if s.c.reportProblems {
+		rows.WatchProblems()
+	}
 	for err == nil && rows.Next() {
 		if err = s.checkLogin(); err == nil && !sendBatch(s, rows.Output(), rows.Batch(), sendAbove, appendRow) {
 			return nil
 		}
+		if err == nil && rows.NewProblems() && rows.End() == sql.NotEnded && !s.send(framing.appendReport(nil, reportOf(rows))) {
+			return nil
+		}
 	}
-	s.end(framing.appendEnd(nil, rows, s.failure(cmp.Or(err, rows.Err()))))
+	endRows(s, rows, framing, cmp.Or(err, rows.Err()))
 	return nil
+}
+
+// endRows sends what follows the last row: the query's problems, and its error if it has one.
+func endRows(s *stream, rows *sql.Rows, framing framing, err error) {
+	report := reportOf(rows)
+	problems := report.Problems()
+	if len(problems) > 0 && s.c.reportProblems && framing != asElements {
+		s.send(framing.appendReport(nil, report))
+	}
+	s.end(framing.appendEnd(nil, rows, s.failure(err)))
+	for _, problem := range problems {
+		s.c.w.Header().Add(http.TrailerPrefix+ksqltypes.WarningTrailer, fmt.Sprintf("%.*s", maxTrailer, display.Escape(problem, "")))
+	}
 }
 
 // sendRecords answers a PRINT with lines of text. It names a format whenever the format changes.

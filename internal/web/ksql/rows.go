@@ -1,7 +1,6 @@
 package ksql
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/polylog-mq/polylog/internal/ops/ksqltypes"
@@ -46,7 +45,7 @@ func (f framing) appendHeader(dst []byte, rows *sql.Rows) []byte {
 	}
 	columns := make([]string, len(rows.Columns))
 	for i, name := range header.ColumnNames {
-		if columns[i] = types.QuoteName(name) + " " + header.ColumnTypes[i]; slices.Contains(rows.Keys, i) {
+		if columns[i] = types.QuoteName(name) + " " + header.ColumnTypes[i]; rows.Snapshot && rows.IsKey(i) {
 			columns[i] += " KEY"
 		}
 	}
@@ -81,12 +80,29 @@ func appendValues(dst []byte, columns []types.Field, values []types.Value) []byt
 	return append(dst, ']')
 }
 
+// reportOf returns an element with a query's counts so far.
+func reportOf(rows *sql.Rows) *ksqltypes.Element {
+	return &ksqltypes.Element{Counters: new(countersOf(new(rows.Counters()))), LastProblem: rows.LastProblem()}
+}
+
+// appendReport appends such an element in the place of a row.
+func (f framing) appendReport(dst []byte, report *ksqltypes.Element) []byte {
+	switch f {
+	case asElements:
+		return append(appendJSON(dst, report), ",\n"...)
+	case asArray:
+		return appendJSON(append(dst, ','), report)
+	default:
+		return append(appendJSON(dst, report), '\n')
+	}
+}
+
 // appendEnd appends what follows the last row. The failure is nil unless the query has failed.
 func (f framing) appendEnd(dst []byte, rows *sql.Rows, failure *ksqltypes.Error) []byte {
 	switch {
 	case f == asElements:
-		last := ksqltypes.Element{ErrorMessage: failure, Counters: new(countersOf(new(rows.Counters()))), LastProblem: rows.LastProblem()}
-		if failure == nil {
+		last := reportOf(rows)
+		if last.ErrorMessage = failure; failure == nil {
 			last.FinalMessage = finalMessage(rows.End())
 		}
 		return append(appendJSON(dst, last), "]\n"...)

@@ -30,13 +30,17 @@ type client struct {
 
 const orders = "CREATE STREAM orders (id INT KEY, item STRING) WITH (KAFKA_TOPIC='orders', PARTITIONS=1, FORMAT='JSON');"
 
-func start(t *testing.T) client {
+func start(t *testing.T, changes ...func(*server.Options)) client {
 	t.Helper()
 	c := config.Default()
 	c.Data.Dir, c.Data.Shards = "data", 1
 	c.ListenOn("")
 	c.HTTP.Listen, c.SQL.Listen = "127.0.0.1:0", "127.0.0.1:0"
-	s, err := server.Start(t.Context(), server.Options{Config: c, Logger: testlog.New(t), Version: "test", FS: vfs.NewMem(), Embedded: true})
+	options := server.Options{Config: c, Logger: testlog.New(t), Version: "test", FS: vfs.NewMem(), Embedded: true}
+	for _, change := range changes {
+		change(&options)
+	}
+	s, err := server.Start(t.Context(), options)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -71,9 +71,11 @@ func (c *call) execute(session *sql.Session, statement sql.Statement) (*sql.Resu
 	}
 	// The entry leaves out the statement's text and the error's message, which may quote a secret.
 	entry := c.audit.Entry
+	entry.Target = statement.ConnectorCommand()
 	if err != nil {
 		status := errorOf(err).Status()
 		if status == http.StatusForbidden {
+			c.audit.Target = entry.Target
 			return nil, err // the refusal of the whole request is audited
 		}
 		entry.Error = fmt.Sprint(status, " ", http.StatusText(status))
@@ -84,10 +86,11 @@ func (c *call) execute(session *sql.Session, statement sql.Statement) (*sql.Resu
 	return result, err
 }
 
-// changesDefinitions reports whether a statement changes a stream, a table, a type or a query.
+// changesDefinitions reports whether a statement changes a stream, a table, a type, a query or a connector.
 func changesDefinitions(statement syntax.Statement) bool {
 	switch statement.(type) {
-	case *syntax.Create, *syntax.InsertSelect, *syntax.Alter, *syntax.AlterQuery, *syntax.Drop, *syntax.CreateType, *syntax.DropType, *syntax.Control:
+	case *syntax.Create, *syntax.InsertSelect, *syntax.Alter, *syntax.AlterQuery, *syntax.Drop, *syntax.CreateType, *syntax.DropType, *syntax.Control,
+		*syntax.CreateConnector, *syntax.DropConnector:
 		return true
 	}
 	return false

@@ -27,7 +27,7 @@ func eachVersion(t *testing.T, test func(t *testing.T, c client)) {
 func TestFramings(t *testing.T) {
 	const header = `"queryId":"Q","columnNames":["ID","ITEM"],"columnTypes":["INTEGER","STRING"],"mode":"history"`
 	lines := "{" + header + "}\n[1,\"tea\"]\n[2,null]\n"
-	elements := `[{"header":{` + header + ",\"schema\":\"`ID` INTEGER KEY, `ITEM` STRING\"}},\n" +
+	elements := `[{"header":{` + header + ",\"schema\":\"`ID` INTEGER, `ITEM` STRING\"}},\n" +
 		"{\"row\":{\"columns\":[1,\"tea\"]}},\n{\"row\":{\"columns\":[2,null]}},\n" +
 		`{"finalMessage":"Query Completed","counters":{"recordsIn":2,"recordsOut":2}}]` + "\n"
 	eachVersion(t, func(t *testing.T, c client) {

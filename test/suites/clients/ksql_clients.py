@@ -54,6 +54,18 @@ def ksqldb_push_query_and_close():
     asyncio.run(read())
 
 
+def ksqldb_query_with_problems():
+    expect(filled(KSQLdbClient(URL), "h").query_sync("SELECT 2 / (id - 1) FROM h;")[1:], [[None], [2]])
+
+
+def ksqldb_connectors():
+    client = filled(KSQLdbClient(URL), "i")
+    created, listed, described, dropped = client.ksql(
+        "CREATE SINK CONNECTOR c WITH ('connector.class'='HttpSink', 'topics'='i', 'url'='%s/healthcheck');" % URL
+        + "SHOW CONNECTORS; DESCRIBE CONNECTOR c; DROP CONNECTOR c;")
+    expect([created["info"]["name"], listed["connectors"][0]["name"], described["status"]["name"], dropped["connectorName"]], ["C"] * 4)
+
+
 def ng():
     return KSQLAPI(URL, timeout=60)
 
@@ -66,11 +78,17 @@ def ng_version_and_properties():
 def ng_query_over_http1():
     text = "".join(filled(ng(), "d").query("SELECT * FROM d EMIT CHANGES LIMIT 2", stream_properties=EARLIEST))
     header, first, _, last = json.loads(text)
-    expect((header["header"]["schema"], first["row"]["columns"], last["finalMessage"]), ("`ID` INTEGER KEY, `ITEM` STRING", [1, "tea"], "Limit Reached"))
+    expect((header["header"]["schema"], first["row"]["columns"], last["finalMessage"]), ("`ID` INTEGER, `ITEM` STRING", [1, "tea"], "Limit Reached"))
 
 
 def ng_query_over_http2():
     expect(list(filled(ng(), "e").query("SELECT * FROM e EMIT CHANGES LIMIT 2", stream_properties=EARLIEST, use_http2=True, parse=True)), ROWS)
+
+
+def ng_query_with_problems():
+    client, query = filled(ng(), "j"), "SELECT 2 / (id - 1) AS n FROM j"
+    expect(json.loads("".join(client.query(query)))[-1]["counters"]["events"], {"expression-failed": 1})
+    expect(list(client.query(query, use_http2=True, parse=True)), [{"N": None}, {"N": 2}])
 
 
 def ng_close_query():

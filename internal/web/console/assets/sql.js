@@ -4,6 +4,8 @@ import { $, $$, here, make, swap } from "./console.js";
 const form = $("#editor"), text = form.elements.sql, results = $("#results"), stop = $("#stop");
 // Longer statements stay out of the URL, because proxies refuse long ones.
 const maxLinked = 4000;
+// So do those that may hold a secret, because browsers and proxies keep URLs. This covers all that syntax.HasSecrets finds.
+const secret = /\bconnector\b|\bdefine\b[^]*(pass|pwd|secret|token|key|credential)/i;
 let running;
 
 // Each event holds HTML that the server has rendered and escaped.
@@ -45,7 +47,7 @@ async function receive(body, signal) {
 async function run() {
   running?.abort();
   const mine = running = new AbortController(), fields = new URLSearchParams(new FormData(form));
-  history.replaceState(null, "", here({ sql: encodeURIComponent(text.value).length > maxLinked ? "" : text.value, from: fields.get("from") }));
+  history.replaceState(null, "", here({ sql: encodeURIComponent(text.value).length > maxLinked || secret.test(text.value) ? "" : text.value, from: fields.get("from") }));
   results.replaceChildren();
   stop.hidden = false;
   try {
