@@ -2,6 +2,8 @@
 import asyncio
 import json
 import sys
+import threading
+from http.server import BaseHTTPRequestHandler, HTTPServer
 
 from ksql import KSQLAPI, errors, utils
 from ksqldb import KSQLdbClient
@@ -59,9 +61,11 @@ def ksqldb_query_with_problems():
 
 
 def ksqldb_connectors():
-    client = filled(KSQLdbClient(URL), "i")
+    client, endpoint = KSQLdbClient(URL), HTTPServer(("127.0.0.1", 0), BaseHTTPRequestHandler)
+    threading.Thread(target=endpoint.serve_forever, daemon=True).start()
+    client.ksql("CREATE STREAM i (n INT) WITH (KAFKA_TOPIC='i', PARTITIONS=1, VALUE_FORMAT='JSON');")
     created, listed, described, dropped = client.ksql(
-        "CREATE SINK CONNECTOR c WITH ('connector.class'='HttpSink', 'topics'='i', 'url'='%s/healthcheck');" % URL
+        "CREATE SINK CONNECTOR c WITH ('connector.class'='HttpSink', 'topics'='i', 'url'='http://127.0.0.1:%d');" % endpoint.server_port
         + "SHOW CONNECTORS; DESCRIBE CONNECTOR c; DROP CONNECTOR c;")
     expect([created["info"]["name"], listed["connectors"][0]["name"], described["status"]["name"], dropped["connectorName"]], ["C"] * 4)
 
