@@ -18,7 +18,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/sql/syntax"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/job"
-	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/relation"
 	"github.com/polylog-mq/polylog/internal/state/subject"
 )
@@ -31,6 +30,8 @@ type change struct {
 	planned *plan.Result
 	known   *definitions
 	sink    sinkCheck
+	// legacy is set if the cluster's feature level rules out standard semantics.
+	legacy bool
 	// The topics and schemas that any attempt has created.
 	createdTopics  []*shard.Topic
 	createdSchemas []registry.Version
@@ -49,6 +50,10 @@ func (x *execution) change(ctx context.Context) (Answer, error) {
 		case err == nil:
 			x.result.Warnings = slices.Concat(x.result.Warnings, c.warnings(), c.placementWarnings())
 			return command, nil
+		case errors.Is(err, errNeedsLegacy):
+			c.legacy = true
+			c.warn("New queries have legacy semantics until the cluster's upgrade is final: see 'polylog cluster finish-upgrade'.")
+			continue
 		case overtaken && attempt < maxAttempts && x.engine.broker.Metadata.AwaitDefinitions() == nil:
 			continue
 		case !errors.Is(err, broker.ErrUnknownFate):
@@ -62,7 +67,7 @@ func (c *change) attempt(clientCtx context.Context) (_ *Command, err error) {
 	// A disconnect alone must not leave half a statement behind. A step that the cluster holds up
 	// is still dropped, through c.client.
 	ctx := context.WithoutCancel(clientCtx)
-	if c.planned, c.known, err = c.plan(ctx, c.statement); err != nil {
+	if err := c.planChange(ctx); err != nil {
 		return nil, err
 	}
 	p, b := c.planned, c.engine.broker
@@ -80,7 +85,7 @@ func (c *change) attempt(clientCtx context.Context) (_ *Command, err error) {
 	if err := c.check(); err != nil { // a right may have been withdrawn during a long check
 		return nil, err
 	}
-	if err := broker.Await(func(done func(error)) { b.RequireLevel(member.Level2, done) }); err != nil {
+	if err := c.requireLevel(); err != nil {
 		return nil, err
 	}
 	if err := c.createTopics(c.client); err != nil {

@@ -83,7 +83,7 @@ func (f *tableFeeder) catchUp(t *shard.Topic, partition int) (*tablePartition, e
 	}
 	f.several = len(t.Partitions) > 1
 	// Tables that decode one topic differently find different records bad, so they need different copies.
-	definition := []any{f.source.Layout, f.several, f.source.Placement}
+	definition := []any{f.source.Layout, f.several, f.source.Placement, format.DecoderRevision}
 	if ts := f.source.Timestamp; ts != nil {
 		definition = append(definition, f.source.Read[ts.Column], ts.Format)
 	}

@@ -114,6 +114,7 @@ func (x *execution) describe(ctx context.Context, tree *syntax.Describe) (Answer
 		return nil, err
 	}
 	r := described[0]
+	x.result.Warnings = append(x.result.Warnings, x.caveats(c.definitions, r)...)
 	if tree.Extended {
 		x.result.Warnings = append(x.result.Warnings, x.relationWarnings(c.definitions, r)...)
 	}

@@ -63,6 +63,8 @@ func connectAttributes(n *jsonNode, nameKey string) (a ConnectAttributes) {
 type ShapeField struct {
 	Name  string
 	Shape *Shape
+	// Aliases are the former names of an Avro field. They must not be changed.
+	Aliases []string
 	// Default is the Avro encoding of the field's default, if HasDefault is set.
 	Default    []byte
 	HasDefault bool
@@ -95,7 +97,7 @@ func (t *avroType) shape(known map[*avroType]*Shape, defaults *avroEncoder) *Sha
 		s.Branches = append(s.Branches, branch.shape(known, defaults))
 	}
 	for _, f := range t.fields {
-		field := ShapeField{Name: f.name, Shape: f.typ.shape(known, defaults)}
+		field := ShapeField{Name: f.name, Aliases: f.aliases, Shape: f.typ.shape(known, defaults)}
 		if value := f.node.members["default"]; value != nil {
 			defaults.out = nil
 			field.HasDefault = defaults.value(f.typ, value, 0) == nil

@@ -55,24 +55,6 @@ func countLambdas(step *plan.Step, searches bool) (count int) {
 		}
 		return false
 	}
-	walkExpressions(step, visit)
+	step.WalkExpressions(visit)
 	return count
-}
-
-// walkExpressions walks the expressions of a step without state.
-func walkExpressions(step *plan.Step, visit func(*expr.Node) bool) {
-	switch {
-	case step.Filter != nil:
-		step.Filter.Condition.Walk(visit)
-	case step.Project != nil:
-		for _, n := range step.Project.Exprs {
-			n.Walk(visit)
-		}
-	case step.Explode != nil:
-		for _, call := range step.Explode.Calls {
-			for _, n := range call.Args {
-				n.Walk(visit)
-			}
-		}
-	}
 }

@@ -68,7 +68,7 @@ type evaluator struct {
 func newEvaluator(c *taskContext, step computation, vectors int, next consumer) *evaluator {
 	c.bufferBytes += vectors * nodeBytes
 	e := &evaluator{c: c, step: step, next: next, rows: 1, vectors: vectors}
-	e.functions = function.Context{Arena: &types.Arena{}, Random: c.config.Random, Fail: e.fail, Steps: &e.steps}
+	e.functions = function.Context{Arena: &types.Arena{}, Random: c.config.Random, Fail: e.fail, Steps: &e.steps, Legacy: c.plan.Legacy(), Warn: c.failed}
 	return e
 }
 

@@ -114,6 +114,7 @@ func New(config Config, env Env, position []byte) (_ *Task, err error) {
 		lambdas: lambdas,
 	}}
 	c := &t.c
+	c.functions.Legacy, c.functions.Warn = c.plan.Legacy(), c.failed
 	if c.stage.Source != nil {
 		t.source, err = newSource(c)
 		c.canCut = true

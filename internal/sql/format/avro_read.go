@@ -26,6 +26,10 @@ type avroInput struct {
 	steps int
 }
 
+func newAvroInput(data []byte, a *types.Arena) avroInput {
+	return avroInput{data: data, arena: a, steps: maxEmptyValues + 8*len(data)}
+}
+
 func (in *avroInput) fail(err error) {
 	if in.err == nil && err != nil {
 		in.data, in.err = nil, err
@@ -137,17 +141,22 @@ type avroReader func(in *avroInput) types.Value
 // avroCompiler holds the readers that were compiled. Sharing them keeps the work polynomial for a
 // schema that uses a named type many times.
 type avroCompiler struct {
-	readers map[avroPair]avroReader
+	readers map[avroTarget]avroReader
 	items   map[*types.Type]*types.Type
 }
 
-type avroPair struct {
-	shape *schema.Shape
-	typ   *types.Type
+type avroTarget struct {
+	shape     *schema.Shape
+	typ       *types.Type
+	evolution *Evolution
 }
 
-func avroRowReader(s *schema.Shape, columns []types.Field, wanted []bool, unwrapped bool) readFunc {
-	c := avroCompiler{map[avroPair]avroReader{}, map[*types.Type]*types.Type{}}
+func newAvroCompiler() avroCompiler {
+	return avroCompiler{map[avroTarget]avroReader{}, map[*types.Type]*types.Type{}}
+}
+
+func avroRowReader(s *schema.Shape, columns []types.Field, wanted []bool, unwrapped bool, e *Evolution) readFunc {
+	c := newAvroCompiler()
 	branches := []*schema.Shape{s}
 	if s.Kind == "union" && !unwrapped {
 		branches = s.Branches
@@ -156,19 +165,19 @@ func avroRowReader(s *schema.Shape, columns []types.Field, wanted []bool, unwrap
 	for i, branch := range branches {
 		switch {
 		case unwrapped && wanted[0]:
-			read := c.reader(branch, columns[0].Type)
+			read := c.reader(branch, columns[0].Type, e)
 			readers[i] = func(in *avroInput, row []types.Value) { row[0] = read(in) }
 		case unwrapped || branch.Kind == "null":
 			readers[i] = func(in *avroInput, _ []types.Value) { in.skip(branch, 0) }
 		case branch.Kind == "record":
-			readers[i] = c.record(branch, columns, wanted)
+			readers[i] = c.record(branch, columns, wanted, e)
 		default:
 			readers[i] = func(in *avroInput, _ []types.Value) { in.fail(errNotARecord) }
 		}
 	}
 	in := new(avroInput)
 	return func(data []byte, row []types.Value, a *types.Arena) (bool, error) {
-		*in = avroInput{data: data, arena: a, steps: maxEmptyValues + 8*len(data)}
+		*in = newAvroInput(data, a)
 		i := 0
 		if s.Kind == "union" && !unwrapped {
 			if i = in.index(len(branches)); i < 0 {
@@ -182,42 +191,73 @@ func avroRowReader(s *schema.Shape, columns []types.Field, wanted []bool, unwrap
 
 // record returns a function that reads a record's fields into the wanted columns, or into all of
 // them if wanted is nil.
-func (c avroCompiler) record(s *schema.Shape, columns []types.Field, wanted []bool) func(*avroInput, []types.Value) {
-	positions := match(columns, len(s.Fields), func(i int) string { return s.Fields[i].Name })
-	readers := make([]avroReader, len(positions))
-	for i, column := range positions {
-		if column >= 0 && (wanted == nil || wanted[column]) {
-			readers[i] = c.reader(s.Fields[i].Shape, columns[column].Type)
+func (c avroCompiler) record(s *schema.Shape, columns []types.Field, wanted []bool, e *Evolution) func(*avroInput, []types.Value) {
+	fields, filled := matchAvroFields(s, columns, e)
+	defaults := e.defaults(columns, wanted, filled)
+	var reads []fieldRead
+	for i, positions := range fields {
+		shape := s.Fields[i].Shape
+		if positions = slices.DeleteFunc(positions, func(column int) bool { return wanted != nil && !wanted[column] }); len(positions) == 0 {
+			reads = append(reads, fieldRead{shape: shape})
+		}
+		for j, column := range positions {
+			read := c.reader(shape, columns[column].Type, e.field(columns[column].Name))
+			if j < len(positions)-1 {
+				read = read.peeking()
+			}
+			reads = append(reads, fieldRead{shape, read, column})
 		}
 	}
 	return func(in *avroInput, row []types.Value) {
-		for i := 0; i < len(readers) && in.step(); i++ {
-			if readers[i] == nil {
-				in.skip(s.Fields[i].Shape, 1)
-			} else if row[positions[i]] = readers[i](in); in.err != nil {
-				in.err = inColumn(columns[positions[i]].Name, in.err)
+		for i := range defaults {
+			row[defaults[i].column] = in.check(defaults[i].value, defaults[i].err)
+		}
+		for i := 0; i < len(reads) && in.step(); i++ {
+			if r := &reads[i]; r.read == nil {
+				in.skip(r.shape, 1)
+			} else if row[r.column] = r.read(in); in.err != nil {
+				in.err = inColumn(columns[r.column].Name, in.err)
 			}
 		}
 	}
 }
 
-func (c avroCompiler) reader(s *schema.Shape, t *types.Type) avroReader {
-	pair := avroPair{s, t}
-	if c.readers[pair] == nil {
-		c.readers[pair] = c.compile(s, t)
-	}
-	return c.readers[pair]
+// fieldRead reads a record's field into a column, or skips it if read is nil.
+type fieldRead struct {
+	shape  *schema.Shape
+	read   avroReader
+	column int
 }
 
-func (c avroCompiler) compile(s *schema.Shape, t *types.Type) avroReader {
+// peeking returns a reader that leaves its value in the input, for another column.
+func (read avroReader) peeking() avroReader {
+	return func(in *avroInput) types.Value {
+		data := in.data
+		v := read(in)
+		if in.err == nil {
+			in.data = data
+		}
+		return v
+	}
+}
+
+func (c avroCompiler) reader(s *schema.Shape, t *types.Type, e *Evolution) avroReader {
+	target := avroTarget{s, t, e}
+	if c.readers[target] == nil {
+		c.readers[target] = c.compile(s, t, e)
+	}
+	return c.readers[target]
+}
+
+func (c avroCompiler) compile(s *schema.Shape, t *types.Type, e *Evolution) avroReader {
 	var b builder
 	switch {
 	case s.Kind == "null":
 		return func(*avroInput) types.Value { return types.NullValue }
 	case s.Kind == "union":
-		return c.union(s, t)
+		return c.union(s, t, e)
 	case s.Kind == "record" && t.Kind == types.Struct:
-		read, fields := c.record(s, t.Fields, nil), make([]types.Value, len(t.Fields))
+		read, fields := c.record(s, t.Fields, nil, e), make([]types.Value, len(t.Fields))
 		return func(in *avroInput) types.Value {
 			setNull(fields)
 			read(in, fields)
@@ -227,7 +267,7 @@ func (c avroCompiler) compile(s *schema.Shape, t *types.Type) avroReader {
 		if c.items[t] == nil {
 			c.items[t] = itemType(t)
 		}
-		read := c.reader(s.Element, c.items[t])
+		read := c.reader(s.Element, c.items[t], e)
 		return func(in *avroInput) types.Value {
 			b.reset()
 			for left := int64(0); in.next(&left); {
@@ -236,7 +276,7 @@ func (c avroCompiler) compile(s *schema.Shape, t *types.Type) avroReader {
 			return b.finish(in.arena)
 		}
 	case s.Kind == "map" && t.Kind == types.Map:
-		read := c.reader(s.Element, t.Elem)
+		read := c.reader(s.Element, t.Elem, e)
 		return func(in *avroInput) types.Value {
 			b.reset()
 			for left := int64(0); in.next(&left); {
@@ -251,17 +291,17 @@ func (c avroCompiler) compile(s *schema.Shape, t *types.Type) avroReader {
 
 // union reads the branch that a value has. A union of several types may also be read as a STRUCT
 // with a field for each, as Infer describes it.
-func (c avroCompiler) union(s *schema.Shape, t *types.Type) avroReader {
+func (c avroCompiler) union(s *schema.Shape, t *types.Type, e *Evolution) avroReader {
 	readers := make([]avroReader, len(s.Branches))
-	positions := match(t.Fields, len(s.Branches), func(i int) string { return branchName(s.Branches[i]) })
-	several := len(valueBranches(s)) > 1
+	positions := branchFields(s, t)
 	for i, branch := range s.Branches {
-		if !several || positions[i] < 0 || branch.Kind == "null" {
-			readers[i] = c.reader(branch, t)
+		if positions[i] < 0 {
+			readers[i] = c.reader(branch, t, e)
 			continue
 		}
 		var b builder
-		read, fields := c.reader(branch, t.Fields[positions[i]].Type), make([]types.Value, len(t.Fields))
+		field := t.Fields[positions[i]]
+		read, fields := c.reader(branch, field.Type, e.field(field.Name)), make([]types.Value, len(t.Fields))
 		setNull(fields)
 		readers[i] = func(in *avroInput) types.Value {
 			fields[positions[i]] = read(in)
@@ -274,6 +314,18 @@ func (c avroCompiler) union(s *schema.Shape, t *types.Type) avroReader {
 		}
 		return types.NullValue
 	}
+}
+
+// branchFields returns for each branch of a union the field of t that holds it, or -1 if t itself does.
+func branchFields(s *schema.Shape, t *types.Type) []int {
+	positions := match(t.Fields, len(s.Branches), func(i int) string { return branchName(s.Branches[i]) })
+	several := len(valueBranches(s)) > 1
+	for i, branch := range s.Branches {
+		if !several || branch.Kind == "null" {
+			positions[i] = -1
+		}
+	}
+	return positions
 }
 
 // valueBranches returns the branches of a union other than null.

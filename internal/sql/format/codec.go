@@ -79,7 +79,7 @@ func (r *registryReader) readerOf(ref schema.Ref) (readFunc, error) {
 		clear(r.cache)
 	}
 	if r.spec.Name == Avro {
-		r.cache[ref] = avroRowReader(c.Shape(), r.columns, r.wanted, r.spec.Unwrapped)
+		r.cache[ref] = avroRowReader(c.Shape(), r.columns, r.wanted, r.spec.Unwrapped, r.spec.Evolution)
 	} else {
 		r.cache[ref] = protoRowReader(c, r.columns, r.wanted)
 	}

@@ -32,7 +32,7 @@ func (d *delimited) reader(wanted []bool) readFunc {
 				return false, err
 			}
 			if count < len(row) && wanted[count] && len(field) > 0 {
-				if row[count], err = parseText(d.columns[count].Type, field, a); err != nil {
+				if row[count], err = parseField(d.columns[count].Type, field, a); err != nil {
 					return false, inColumn(d.columns[count].Name, err)
 				}
 			}
@@ -42,6 +42,20 @@ func (d *delimited) reader(wanted []bool) readFunc {
 		}
 		return false, nil
 	}
+}
+
+// parseField reads a field that is not empty. Spaces around it are part of a STRING, and of no other type.
+func parseField(t *types.Type, field []byte, a *types.Arena) (types.Value, error) {
+	if t.Kind != types.String && (field[0] <= ' ' || field[len(field)-1] <= ' ') {
+		field = bytes.Trim(field, " \t")
+		if last := len(field) - 1; last > 0 && field[0] == '"' && field[last] == '"' { // cutField sees no quote after a space
+			field = field[1:last]
+		}
+		if len(field) == 0 {
+			return types.NullValue, nil
+		}
+	}
+	return parseText(t, field, a)
 }
 
 // cutField returns the first field without its quotes, and whether another follows in rest.

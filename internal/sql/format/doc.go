@@ -10,5 +10,6 @@
 // A decoder converts only the columns that a query uses, and checks the rest of a record for
 // syntax alone. For Avro and Protobuf it compiles a tree of readers for each writer's schema that
 // it meets. Names match exactly if they can, and otherwise regardless of case. A missing field is
-// NULL. No error contains a value of a record.
+// NULL, unless an [Evolution] has its default or its former name. A number is rounded to the scale of its
+// DECIMAL column. No error contains a value of a record.
 package format

@@ -102,6 +102,8 @@ type Spec struct {
 	// a session. See CutWindow and AppendWindow.
 	Window     Window `json:"window,omitempty"`
 	WindowSize int64  `json:"windowSize,omitempty"`
+	// Evolution is set only in the source of a plan. See EvolutionOf.
+	Evolution *Evolution `json:"evolution,omitempty"`
 }
 
 // ParseDelimiter reads the value of a …_DELIMITER property: one character, TAB or SPACE.
@@ -148,6 +150,9 @@ var (
 	// ErrUnknownSchema means that the registry has no such schema.
 	ErrUnknownSchema = errors.New("the registry has no such schema")
 )
+
+// DecoderRevision rises when decoders change which records are bad, so that caches of their results are rebuilt.
+const DecoderRevision = 1
 
 // Decoder reads the keys or the values of records. It is not safe for concurrent use.
 type Decoder struct {

@@ -3,6 +3,8 @@ package format
 import "github.com/polylog-mq/polylog/internal/lib/jsonscan"
 
 const (
+	// maxEvolutionBytes bounds the Avro defaults and aliases that a plan holds for a key or a value.
+	maxEvolutionBytes = 256 << 10
 	// maxDepth bounds the nesting of a record's value, and of a type that is inferred.
 	maxDepth = jsonscan.MaxDepth
 	// maxInferredTypes bounds the columns, fields and elements that are inferred at once.

@@ -99,7 +99,7 @@ func parseText(t *types.Type, text []byte, a *types.Arena) (types.Value, error) 
 			return types.DoubleValue(f), nil
 		}
 	case types.Decimal:
-		return types.ParseDecimal(a, t, text, types.Exact)
+		return types.ParseDecimal(a, t, text, types.HalfUp)
 	case types.Bytes:
 		if b, err := base64.RawStdEncoding.AppendDecode(a.Begin(), bytes.TrimRight(text, "=\r\n")); err == nil {
 			return types.Value{Bytes: a.Keep(b)}, nil
@@ -190,7 +190,7 @@ func readDecimal(unscaled []byte, scale int, to *types.Type, a *types.Arena) (ty
 	}
 	z := twos.Set(new(big.Int), unscaled)
 	if to.Kind == types.Decimal {
-		return types.DecimalValue(a, to, z, scale, types.Exact)
+		return types.DecimalValue(a, to, z, scale, types.HalfUp)
 	}
 	wide := types.DecimalOf(types.MaxPrecision, max(scale, 0))
 	v, err := types.DecimalValue(a, wide, z, scale, types.Exact)

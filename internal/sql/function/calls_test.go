@@ -169,7 +169,7 @@ func TestCalls(t *testing.T) {
 		}
 	}
 	for name, f := range table() {
-		if !called[name] && !f.Lambda {
+		if !called[WrittenName(name)] && !f.Lambda {
 			t.Errorf("%s has no case in testdata/calls.txt", name)
 		}
 	}

@@ -108,8 +108,9 @@ func numberConversion(from, to *types.Type) conversion {
 	case from.Kind == types.Decimal && to.Kind == types.Double:
 		return func(_ *Context, v types.Value) (types.Value, error) { return double(decimalToDouble(from, v)) }
 	case from.Kind == types.Decimal:
-		return func(_ *Context, v types.Value) (types.Value, error) {
-			return integer(wrapTo(to, decimalToInteger(from, v)))
+		return func(c *Context, v types.Value) (types.Value, error) {
+			n, exact := decimalToInteger(from, v)
+			return c.integerOf(to, n, exact)
 		}
 	case to.Kind == types.Double:
 		return mapInt(func(n int64) int64 { return types.DoubleValue(float64(n)).Int })
@@ -118,9 +119,14 @@ func numberConversion(from, to *types.Type) conversion {
 		if to.Kind == types.Int {
 			highest = math.MaxInt32
 		}
-		return func(_ *Context, v types.Value) (types.Value, error) { return integer(saturate(v.Double(), highest)) }
+		return func(c *Context, v types.Value) (types.Value, error) {
+			if whole, lowest := math.Trunc(v.Double()), float64(-highest-1); whole >= lowest && whole < -lowest { // false for NaN
+				return integer(int64(whole))
+			}
+			return c.outOfRange(saturate(v.Double(), highest))
+		}
 	default:
-		return mapInt(wrapInt)
+		return func(c *Context, v types.Value) (types.Value, error) { return c.integerOf(to, v.Int, true) }
 	}
 }
 

@@ -63,7 +63,7 @@ func bindComparison(b *binding) (rowFunc, error) {
 		}
 	}
 	plain := !t.HoldsBytes() && t.Kind != types.Double
-	b.vector = func(args []*types.Vector, rows []int, out *types.Vector) {
+	b.vector = func(args []*types.Vector, rows []int, out *types.Vector) bool {
 		x, y := args[0], args[1]
 		for _, row := range rows {
 			var result bool
@@ -74,6 +74,7 @@ func bindComparison(b *binding) (rowFunc, error) {
 			}
 			out.Null[row], out.Ints[row] = false, types.BoolValue(result).Int
 		}
+		return true
 	}
 	return func(_ *Context, a []types.Value) (types.Value, error) { return boolean(test(a[0], a[1])) }, nil
 }

@@ -7,6 +7,7 @@ import (
 	"math/bits"
 	"strconv"
 
+	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/sql/types"
 )
 
@@ -78,14 +79,15 @@ func decimalToDouble(t *types.Type, v types.Value) float64 {
 	return f
 }
 
-// decimalToInteger drops the fraction, and returns the lowest 64 bits.
-func decimalToInteger(t *types.Type, v types.Value) int64 {
+// decimalToInteger drops the fraction, and returns the lowest 64 bits and whether those are all.
+func decimalToInteger(t *types.Type, v types.Value) (_ int64, exact bool) {
 	if n, ok := smallAt(t, v, t.Scale); ok && t.Scale < len(powersOfTen) {
-		return n / powersOfTen[t.Scale]
+		return n / powersOfTen[t.Scale], true
 	}
 	z := bigAt(t, v, t.Scale)
 	z.Quo(z, types.Pow10(t.Scale))
-	return int64(z.And(z, new(big.Int).SetUint64(math.MaxUint64)).Uint64())
+	exact = z.IsInt64()
+	return int64(z.And(z, new(big.Int).SetUint64(math.MaxUint64)).Uint64()), exact
 }
 
 func decimalSign(v types.Value) int {
@@ -148,10 +150,11 @@ func bindDecimalArithmetic(b *binding) (_ rowFunc, err error) {
 		p, ok1 := smallAt(x, a[0], xScale)
 		q, ok2 := smallAt(y, a[1], yScale)
 		if _, fits := multiplySmall(p, q); ok1 && ok2 && (fits || op != '*') {
-			if op == '/' && p%q != 0 {
-				return fail(types.ErrInexact)
+			if op == '/' {
+				return divideSmall(c, result, p, q)
 			}
-			return smallDecimal(c, result, compute(op, p, q))
+			n, _ := compute(op, p, q) // smallAt and multiplySmall leave room
+			return smallDecimal(c, result, n)
 		}
 		z, w := bigAt(x, a[0], xScale), bigAt(y, a[1], yScale)
 		switch op {
@@ -164,10 +167,35 @@ func bindDecimalArithmetic(b *binding) (_ rowFunc, err error) {
 		case '%':
 			z.Rem(z, w)
 		default:
-			if _, rest := z.QuoRem(z, w, new(big.Int)); rest.Sign() != 0 {
-				return fail(types.ErrInexact)
-			}
+			return divideBig(c, result, z, w)
 		}
 		return types.DecimalValue(c.Arena, result, z, result.Scale, types.Exact)
 	}, nil
+}
+
+func (c *Context) roundsQuotients() bool { return !c.Legacy || fault.On(fault.StoredDivisionRounded) }
+
+// divideSmall returns the DECIMAL whose unscaled value is p / q, with halves rounded away from zero.
+func divideSmall(c *Context, t *types.Type, p, q int64) (types.Value, error) {
+	quotient, rest := p/q, magnitude(p%q)
+	if rest != 0 && !c.roundsQuotients() {
+		return fail(types.ErrInexact)
+	}
+	if 2*rest >= magnitude(q) {
+		quotient += (p^q)>>63 | 1
+	}
+	return smallDecimal(c, t, quotient)
+}
+
+// divideBig is divideSmall for any numbers. It changes p.
+func divideBig(c *Context, t *types.Type, p, q *big.Int) (types.Value, error) {
+	sign := int64(p.Sign() * q.Sign())
+	quotient, rest := p.QuoRem(p, q, new(big.Int))
+	if rest.Sign() != 0 && !c.roundsQuotients() {
+		return fail(types.ErrInexact)
+	}
+	if rest.Lsh(rest, 1).CmpAbs(q) >= 0 {
+		quotient.Add(quotient, rest.SetInt64(sign))
+	}
+	return types.DecimalValue(c.Arena, t, quotient, t.Scale, types.Exact)
 }

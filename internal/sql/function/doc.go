@@ -13,5 +13,7 @@
 // arguments, so the caller passes values of the types that it named. It keeps scratch memory and
 // compiled patterns, and is not safe for concurrent use: each task resolves its own.
 //
+// Results are standard SQL's, unless Context.Legacy asks for those that a stored plan has always had.
+//
 // Errors of resolving have no position; the caller adds it. Errors of running never quote a value.
 package function

@@ -27,6 +27,11 @@ type Context struct {
 	// Steps, if set, is the work that lambdas, searches for patterns and functions of large values
 	// may still do. They subtract what they have done, and fail once nothing is left.
 	Steps *int
+	// Legacy selects ksqlDB's results where those are wrong: see Defect. It must be the same for all calls
+	// that have contributed to an aggregate's state.
+	Legacy bool
+	// Warn, if set, is called when Legacy turns an overflow into a wrong number instead of a failure.
+	Warn func(err error)
 }
 
 // Arg describes an argument of a call. It is also passed when the call runs, constant or not.
@@ -43,6 +48,9 @@ type Arg struct {
 // rowFunc computes one row. It must not keep the slice.
 type rowFunc func(c *Context, a []types.Value) (types.Value, error)
 
+// vectorFunc does the work of Scalar.Run without a call per row. It gives up, and returns false, at a row that may fail.
+type vectorFunc func(args []*types.Vector, rows []int, out *types.Vector) (done bool)
+
 // Scalar is an operator, cast or function that is bound to the types of its arguments.
 type Scalar struct {
 	// Result is the type of the result.
@@ -51,9 +59,8 @@ type Scalar struct {
 	// constant arguments must not be computed in advance.
 	Volatile bool
 
-	row rowFunc
-	// vector, if set, does the work of Run without a call per row.
-	vector func(args []*types.Vector, rows []int, out *types.Vector)
+	row    rowFunc
+	vector vectorFunc // or nil
 	// strict makes the result NULL, without a call of row, if any argument is NULL.
 	strict  bool
 	convert []conversion // for each argument; nil if none is converted
@@ -63,8 +70,7 @@ type Scalar struct {
 // Run computes the given rows of out from the same rows of args, and leaves its other rows alone.
 // The caller has reset out to the type Result. A row that fails becomes NULL and goes to c.Fail.
 func (s *Scalar) Run(c *Context, args []*types.Vector, rows []int, out *types.Vector) {
-	if s.vector != nil && s.convert == nil {
-		s.vector(args, rows, out)
+	if s.vector != nil && s.convert == nil && s.vector(args, rows, out) {
 		return
 	}
 	s.values = slices.Grow(s.values[:0], len(args))[:len(args)]

@@ -241,10 +241,10 @@ func TestStoredStates(t *testing.T) {
 			}
 			if g, err := ResolveAggregate(f.Name, args); err == nil {
 				again := slices.Clone(row)
-				state, _ := g.Add(&Context{Arena: &types.Arena{}, Sequence: 7}, nil, row)
+				state, _ := g.Add(&Context{Arena: &types.Arena{}, Sequence: 7, Legacy: true}, nil, row)
 				got.WriteString(f.Name + " " + typ.String() + " " + hex.EncodeToString(state) + "\n")
 				g, _ = ResolveOverTable(f.Name, args)
-				if ofTable, _ := g.Add(&Context{Arena: &types.Arena{}, Sequence: 7}, nil, again); !slices.Equal(ofTable, state) {
+				if ofTable, _ := g.Add(&Context{Arena: &types.Arena{}, Sequence: 7, Legacy: true}, nil, again); !slices.Equal(ofTable, state) {
 					got.WriteString(f.Name + " " + typ.String() + " of a table " + hex.EncodeToString(ofTable) + "\n")
 				}
 			}

@@ -16,7 +16,7 @@ type binding struct {
 	result *types.Type
 
 	volatile bool
-	vector   func(args []*types.Vector, rows []int, out *types.Vector)
+	vector   vectorFunc
 	limit    *int // Aggregate.Limit
 
 	overTable bool // see ResolveOverTable

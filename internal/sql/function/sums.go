@@ -17,22 +17,23 @@ const aggregateCategory = "Aggregates"
 func defineSums(r *registry) {
 	r.category = aggregateCategory
 	r.define("COUNT", "The number of rows, for `COUNT(*)`, or of values that are not NULL.").aggregate("| value ANY -> BIGINT", bindCount)
-	sum := r.define("SUM", "The sum, or 0 without values. Integers wrap around; a DECIMAL that exceeds its type fails.")
+	sum := r.define("SUM", "The sum, or 0 without values. INT widens to BIGINT and a DECIMAL gains 10 digits, unless that would change the schema of a sink. A sum that exceeds its type fails.")
 	for _, t := range numberTypes {
 		sum.aggregate("value "+t+" -> "+t, func(b *binding) (accumulator, error) {
 			b.result = b.params[0]
 			return bindSum(b, false), nil
 		})
 	}
-	lists := r.define("SUM_LIST", "The sum of the elements of all arrays.")
+	lists := r.define("SUM_LIST", "The sum of the elements of all arrays. INT widens as in SUM.")
 	for _, t := range []string{"INT", "BIGINT", "DOUBLE"} {
 		lists.aggregate("values ARRAY<"+t+"> -> "+t, func(b *binding) (accumulator, error) { return bindSum(b, true), nil })
 	}
 	r.define("AVG", "The mean, or 0 without values.").
 		aggregate("value BIGINT -> DOUBLE", bindAverage).aggregate("value DOUBLE -> DOUBLE", bindAverage)
-	r.define("STDDEV_SAMPLE", "The sample standard deviation.").aggregate("value DOUBLE -> DOUBLE", bindVariance(true))
-	r.define("STDDEV_SAMP", "The sample variance, despite the name, as in ksqlDB. STDDEV_SAMPLE is its square root.").
-		aggregate("value DOUBLE -> DOUBLE", bindVariance(false))
+	r.define("STDDEV_SAMPLE", "The sample standard deviation.").aggregate("value DOUBLE -> DOUBLE", func(b *binding) (accumulator, error) {
+		return bindVariance(b, true), nil
+	})
+	r.define("STDDEV_SAMP", "The same as STDDEV_SAMPLE.").aggregate("value DOUBLE -> DOUBLE", bindStddevSamp)
 	r.define("CORRELATION", "Pearson's correlation coefficient of the rows in which neither value is NULL.").
 		aggregate("x DOUBLE; y DOUBLE -> DOUBLE", bindCorrelation)
 }
@@ -45,15 +46,6 @@ func (w words) float(i int) float64       { return math.Float64frombits(uint64(w
 func (w words) setInt(i int, n int64)     { binary.LittleEndian.PutUint64(w[8*i:], uint64(n)) }
 func (w words) addInt(i int, n int64)     { w.setInt(i, w.int(i)+n) }
 func (w words) addFloat(i int, f float64) { w.setInt(i, types.DoubleValue(w.float(i)+f).Int) }
-
-// addNumber adds a value of an integer type or of DOUBLE, times a sign.
-func (w words) addNumber(i int, t *types.Type, v types.Value, sign int64) {
-	if t.Kind == types.Double {
-		w.addFloat(i, float64(sign)*v.Double())
-	} else {
-		w.addInt(i, sign*v.Int)
-	}
-}
 
 // zeroFilled extends a state with zeros to at least a size.
 func zeroFilled(state []byte, size int) []byte {
@@ -111,33 +103,38 @@ func (f fixedState) accumulator() accumulator {
 }
 
 func bindCount(*binding) (accumulator, error) {
-	f := summing(types.BigIntType, false)
-	f.update = func(w words, _ []types.Value, sign int64) { w.addInt(0, sign) }
-	return f.accumulator(), nil
+	return fixedState{
+		size:   8,
+		update: func(w words, _ []types.Value, sign int64) { w.addInt(0, sign) },
+		merge:  func(w, later words) { w.addInt(0, later.int(0)) },
+		value:  func(_ *Context, w words) (types.Value, error) { return integer(w.int(0)) },
+	}.accumulator(), nil
 }
 
+// bindSum sums numbers, or the elements of arrays of them.
 func bindSum(b *binding, arrays bool) accumulator {
-	if b.overTable && b.result.Kind == types.Double {
+	switch {
+	case isInteger(b.result):
+		return summingIntegers(b.result, arrays)
+	case b.result.Kind == types.Decimal:
+		return summingDecimals(b.params[0], b.result).accumulator()
+	case b.overTable:
 		return exactSum(arrays)
 	}
-	return summing(b.result, arrays).accumulator()
+	return summingDoubles(arrays).accumulator()
 }
 
-// summing sums values of type t, or the elements of arrays of them.
-func summing(t *types.Type, arrays bool) fixedState {
-	if t.Kind == types.Decimal {
-		return summingDecimals(t)
-	}
+func summingDoubles(arrays bool) fixedState {
 	f := fixedState{
 		size:   8,
-		update: func(w words, a []types.Value, sign int64) { w.addNumber(0, t, a[0], sign) },
-		merge:  func(w, later words) { w.addNumber(0, t, types.Value{Int: later.int(0)}, 1) },
-		value:  func(_ *Context, w words) (types.Value, error) { return integer(wrapTo(t, w.int(0))) },
+		update: func(w words, a []types.Value, sign int64) { w.addFloat(0, float64(sign)*a[0].Double()) },
+		merge:  func(w, later words) { w.addFloat(0, later.float(0)) },
+		value:  func(_ *Context, w words) (types.Value, error) { return integer(w.int(0)) },
 	}
 	if arrays {
 		f.update = func(w words, a []types.Value, sign int64) {
 			for e := range a[0].Elements() {
-				w.addNumber(0, t, e, sign) // a NULL holds 0
+				w.addFloat(0, float64(sign)*e.Double()) // a NULL holds 0
 			}
 		}
 	}
@@ -146,7 +143,7 @@ func summing(t *types.Type, arrays bool) fixedState {
 
 // summingDecimals keeps the exact sum, with room for 2^64 rows, so that a sum that has exceeded
 // its type is right again once rows are retracted.
-func summingDecimals(t *types.Type) fixedState {
+func summingDecimals(t, result *types.Type) fixedState {
 	return fixedState{
 		size: t.Precision/2 + 9,
 		update: func(w words, a []types.Value, sign int64) {
@@ -163,9 +160,9 @@ func summingDecimals(t *types.Type) fixedState {
 				w = w[1:]
 			}
 			if len(w) == 8 {
-				return smallDecimal(c, t, types.SignExtend(w))
+				return smallDecimal(c, result, types.SignExtend(w))
 			}
-			return types.DecimalValue(c.Arena, t, twos.Set(new(big.Int), w), t.Scale, types.Exact)
+			return types.DecimalValue(c.Arena, result, twos.Set(new(big.Int), w), t.Scale, types.Exact)
 		},
 	}
 }
@@ -188,33 +185,33 @@ func addBigEndian(sum, n []byte, sign int64) {
 
 func bindAverage(b *binding) (accumulator, error) {
 	const count, sum = 0, 1
-	t := b.params[0]
-	if b.overTable && t.Kind == types.Double {
+	if isInteger(b.params[0]) {
+		return averagingIntegers(), nil
+	} else if b.overTable {
 		return exactAverage(), nil
 	}
 	return fixedState{
 		size: 16,
 		update: func(w words, a []types.Value, sign int64) {
 			w.addInt(count, sign)
-			w.addNumber(sum, t, a[0], sign)
+			w.addFloat(sum, float64(sign)*a[0].Double())
 		},
 		merge: func(w, later words) {
 			w.addInt(count, later.int(count))
-			w.addNumber(sum, t, types.Value{Int: later.int(sum)}, 1)
+			w.addFloat(sum, later.float(sum))
 		},
 		value: func(_ *Context, w words) (types.Value, error) {
-			n := float64(max(w.int(count), 1))
-			if t.Kind == types.Double {
-				return double(w.float(sum) / n)
-			}
-			return double(float64(w.int(sum)) / n)
+			return double(w.float(sum) / float64(max(w.int(count), 1)))
 		},
 	}.accumulator(), nil
 }
 
 // bindVariance uses the updates of Youngs and Cramer, which do not subtract large sums of squares.
 // root selects the standard deviation.
-func bindVariance(root bool) func(*binding) (accumulator, error) {
+func bindVariance(b *binding, root bool) accumulator {
+	if b.overTable {
+		return exactVariance(root)
+	}
 	const count, sum, squares = 0, 1, 2 // squares sums the squared distances from the mean
 	f := fixedState{
 		size: 24,
@@ -247,38 +244,18 @@ func bindVariance(root bool) func(*binding) (accumulator, error) {
 			return double(variance)
 		},
 	}
-	return func(b *binding) (accumulator, error) {
-		if b.overTable {
-			return exactVariance(root), nil
-		}
-		return f.accumulator(), nil
-	}
+	return f.accumulator()
 }
 
-func bindCorrelation(b *binding) (accumulator, error) {
-	if b.overTable {
-		return exactCorrelation(), nil
+// bindStddevSamp binds the standard deviation, which with Context.Legacy is the variance. Both have the same state.
+func bindStddevSamp(b *binding) (accumulator, error) {
+	f := bindVariance(b, true)
+	deviation, variance := f.value, bindVariance(b, false).value
+	f.value = func(c *Context, state []byte) (types.Value, error) {
+		if c.Legacy {
+			return variance(c, state)
+		}
+		return deviation(c, state)
 	}
-	const count, sumX, sumY, sumXX, sumYY, sumXY = 0, 1, 2, 3, 4, 5
-	return fixedState{
-		size: 48,
-		update: func(w words, a []types.Value, _ int64) {
-			x, y := a[0].Double(), a[1].Double()
-			for i, term := range [...]float64{count: 1, sumX: x, sumY: y, sumXX: x * x, sumYY: y * y, sumXY: x * y} {
-				w.addFloat(i, term)
-			}
-		},
-		merge: func(w, later words) {
-			for i := range sumXY + 1 {
-				w.addFloat(i, later.float(i))
-			}
-		},
-		value: func(_ *Context, w words) (types.Value, error) {
-			n, x, y := w.float(count), w.float(sumX), w.float(sumY)
-			if n < 2 {
-				return double(math.NaN())
-			}
-			return double((n*w.float(sumXY) - x*y) / math.Sqrt((n*w.float(sumXX)-x*x)*(n*w.float(sumYY)-y*y)))
-		},
-	}.accumulator(), nil
+	return f, nil
 }

@@ -170,9 +170,10 @@ func (b *builder) aggregateCall(call *syntax.Call) (*expr.Node, error) {
 	if i := slices.IndexFunc(a.written, func(c Call) bool { return sameCall(c, written) }); i >= 0 {
 		return p.ref(a.results[i]), nil
 	}
-	f, err := function.ResolveAggregate(call.Name, expr.Arguments(args))
+	name := p.aggregateName(call, args)
+	f, err := function.ResolveAggregate(name, expr.Arguments(args))
 	if err == nil && a.OfTable {
-		f, err = function.ResolveOverTable(call.Name, expr.Arguments(args))
+		f, err = function.ResolveOverTable(name, expr.Arguments(args))
 	}
 	switch {
 	case err != nil:
@@ -184,7 +185,7 @@ func (b *builder) aggregateCall(call *syntax.Call) (*expr.Node, error) {
 	case len(a.Calls) == maxColumns:
 		return nil, syntax.Errorf(call, "a query can have at most %d aggregates", maxColumns)
 	}
-	stored := Call{Function: call.Name, Args: slices.Clone(args), Distinct: call.Distinct}
+	stored := Call{Function: name, Args: slices.Clone(args), Distinct: call.Distinct}
 	for i, arg := range args {
 		if arg.Op != expr.OpConstant {
 			stored.Args[i] = p.ref(a.input.define(p, syntax.Format(call.Args[i]), arg, false))

@@ -32,7 +32,7 @@ func (p *planner) selectStatement(q *syntax.Query) error {
 		default:
 			return p.explainAssumed(err)
 		}
-		*p = planner{catalog: p.catalog, props: p.props, samples: p.samples, assumed: p.assumed, currentRowsOnly: p.currentRowsOnly}
+		*p = planner{catalog: p.catalog, props: p.props, samples: p.samples, assumed: p.assumed, currentRowsOnly: p.currentRowsOnly, narrowSums: p.narrowSums}
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/sql/expr"
 	"github.com/polylog-mq/polylog/internal/sql/format"
+	"github.com/polylog-mq/polylog/internal/sql/function"
 	"github.com/polylog-mq/polylog/internal/sql/syntax"
 	"github.com/polylog-mq/polylog/internal/sql/types"
 )
@@ -122,7 +123,7 @@ func explainStep(s *Step, in []types.Field) string {
 	}
 	node := func(n *expr.Node) string { return n.Format(columns) }
 	call := func(c Call) string {
-		return c.Function + "(" + when(c.Distinct, "DISTINCT ") + joinTexts(c.Args, node) + when(len(c.Args) == 0, "*") + ")"
+		return function.WrittenName(c.Function) + "(" + when(c.Distinct, "DISTINCT ") + joinTexts(c.Args, node) + when(len(c.Args) == 0, "*") + ")"
 	}
 	order := func(o Order) string { return in[o.Column].Name + when(o.Descending, " DESC") }
 	per := func(keys int) string { return when(keys > 0, " per "+names(in[:keys])) }

@@ -7,8 +7,12 @@ import (
 	"github.com/polylog-mq/polylog/internal/sql/types"
 )
 
-// Version is the version of the plans and relations that this program writes.
-const Version = 1
+const (
+	// Version is the highest version of the plans that this program writes and runs.
+	Version = 2
+	// firstVersion is the version of all relations, and of the plans for which Plan.Legacy is true.
+	firstVersion = 1
+)
 
 // Mode says how long a query runs and who receives its rows.
 type Mode string

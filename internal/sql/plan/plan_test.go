@@ -201,7 +201,7 @@ func expressions(s *Step) (nodes []*expr.Node) {
 }
 
 func TestLaterVersionIsRefused(t *testing.T) {
-	if _, err := Decode([]byte(`{"version":2,"stages":"in another form"}`)); err == nil || !strings.Contains(err.Error(), "version 2") {
+	if _, err := Decode([]byte(`{"version":3,"stages":"in another form"}`)); err == nil || !strings.Contains(err.Error(), "version 3") {
 		t.Errorf("got %v", err)
 	}
 }

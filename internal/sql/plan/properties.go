@@ -24,6 +24,7 @@ type properties struct {
 	topicPrefix            string
 	cacheBytes             int
 	tableFirstSet          bool
+	legacy                 bool
 }
 
 // CheckProperty returns an error if a property's value is invalid, or if its name is unknown. Other
@@ -50,7 +51,7 @@ func DefaultProperties() map[string]string {
 		"ksql.persistence.default.format.key": string(format.Kafka), "ksql.persistence.default.format.value": "",
 		"ksql.persistence.wrap.single.values": "",
 		"ksql.functions.collect_list.limit":   collectLimit, "ksql.functions.collect_set.limit": collectLimit,
-		"polylog.idle.ms": strconv.Itoa(defaultIdle), "polylog.join.table.first": "",
+		"polylog.idle.ms": strconv.Itoa(defaultIdle), "polylog.join.table.first": "", SemanticsProperty: "standard",
 	}
 }
 
@@ -107,6 +108,10 @@ func (p *properties) set(name, value string) (err error) {
 	case "polylog.join.table.first":
 		p.TableFirst, err = parseBool(value)
 		p.tableFirstSet = true
+	case SemanticsProperty:
+		if p.legacy = strings.EqualFold(value, LegacySemantics); !p.legacy && !strings.EqualFold(value, "standard") {
+			err = errors.New("write 'standard' or 'legacy'")
+		}
 	default:
 		if !strings.Contains(name, ".") && name != "acks" && name != "retries" || strings.HasPrefix(name, "polylog.") {
 			return fmt.Errorf("there is no property %.100q: SHOW PROPERTIES lists them", name)

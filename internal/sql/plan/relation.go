@@ -102,19 +102,21 @@ func columnsOf(fields []types.Field, part Part) (columns []Column) {
 }
 
 // DecodeRelation reads a relation that was stored as JSON. It refuses one of a later version.
-func DecodeRelation(data []byte) (*Relation, error) { return decode[Relation]("stream or table", data) }
+func DecodeRelation(data []byte) (*Relation, error) {
+	return decode[Relation]("stream or table", firstVersion, data)
+}
 
 // Decode reads a plan that was stored as JSON. It refuses one of a later version.
-func Decode(data []byte) (*Plan, error) { return decode[Plan]("plan", data) }
+func Decode(data []byte) (*Plan, error) { return decode[Plan]("plan", Version, data) }
 
-func decode[T any](what string, data []byte) (*T, error) {
+func decode[T any](what string, highest int, data []byte) (*T, error) {
 	var head struct {
 		Version int `json:"version"`
 	}
 	stored := new(T)
 	err := json.Unmarshal(data, &head)
-	if err == nil && (head.Version < 1 || head.Version > Version) {
-		return nil, fmt.Errorf("the stored %s has version %d, and this program reads up to version %d: upgrade it", what, head.Version, Version)
+	if err == nil && (head.Version < 1 || head.Version > highest) {
+		return nil, fmt.Errorf("the stored %s has version %d, and this program reads up to version %d: upgrade it", what, head.Version, highest)
 	}
 	if err == nil {
 		err = json.Unmarshal(data, stored)

@@ -139,17 +139,38 @@ type planner struct {
 	// retracts means that a query over history groups a table's changes, as the other kinds of queries do, so
 	// that it has the same empty groups. currentRowsOnly forbids that.
 	retracts, currentRowsOnly bool
+	// widened means that a sum has a wider type than its argument. narrowSums forbids that.
+	widened, narrowSums bool
+	// continued is the plan whose state the statement takes over, or nil.
+	continued *Plan
 }
 
 // Statement plans a *syntax.Query, Create, InsertSelect, InsertValues, Alter, Drop, CreateType or
 // DropType. text is the statement as the user wrote it. Properties that the planner does not honour
 // are ignored: see CheckProperty. A mistake in the statement is a *syntax.Error.
 func Statement(s syntax.Statement, text string, catalog Catalog, properties map[string]string) (*Result, error) {
-	p := &planner{catalog: catalog, mode: Persistent}
-	var err error
-	if p.props, err = parseProperties(properties); err != nil {
+	props, err := parseProperties(properties)
+	if err != nil {
 		return nil, err
 	}
+	p := &planner{catalog: catalog, props: props, mode: Persistent}
+	if err = p.statement(s, text); p.widened && (err != nil || p.mode == Persistent) {
+		// Wide sums must neither make a statement invalid nor change its sink's schema.
+		narrow := &planner{catalog: catalog, props: props, mode: Persistent, narrowSums: true}
+		if narrow.statement(s, text) == nil && (err != nil || changesSchema(narrow.result.Plan.Sink, p.result.Plan.Sink)) {
+			p, err = narrow, nil
+		}
+	}
+	if err == nil && p.result.Plan != nil {
+		err = p.setSemantics()
+	}
+	if err != nil {
+		return nil, err
+	}
+	return &p.result, nil
+}
+
+func (p *planner) statement(s syntax.Statement, text string) (err error) {
 	switch s := s.(type) {
 	case *syntax.Query:
 		err = p.selectStatement(s)
@@ -173,10 +194,7 @@ func Statement(s syntax.Statement, text string, catalog Catalog, properties map[
 	if err == nil && p.result.Plan != nil {
 		err = p.checkSoleWriter(s)
 	}
-	if err != nil {
-		return nil, err
-	}
-	return &p.result, nil
+	return err
 }
 
 func (p *planner) warn(text string) {

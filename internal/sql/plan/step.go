@@ -285,3 +285,21 @@ type Sort struct {
 type Limit struct {
 	Rows int64 `json:"rows"`
 }
+
+// WalkExpressions calls expr.Node.Walk for each expression that the step computes.
+func (s *Step) WalkExpressions(visit func(*expr.Node) bool) {
+	switch {
+	case s.Filter != nil:
+		s.Filter.Condition.Walk(visit)
+	case s.Project != nil:
+		for _, n := range s.Project.Exprs {
+			n.Walk(visit)
+		}
+	case s.Explode != nil:
+		for _, call := range s.Explode.Calls {
+			for _, n := range call.Args {
+				n.Walk(visit)
+			}
+		}
+	}
+}

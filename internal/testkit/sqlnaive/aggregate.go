@@ -44,10 +44,8 @@ func aggregate(c *syntax.Call, result row) any {
 			return nil
 		}
 		return all[0]
-	case "STDDEV_SAMP":
-		return variance(values, nearest)
-	case "STDDEV_SAMPLE":
-		return variance(values, nearestRoot)
+	case "STDDEV_SAMP", "STDDEV_SAMPLE":
+		return deviation(values)
 	case "CORRELATION":
 		group = keep(group, func(r row) bool { return !slices.Contains(r.values(c.Args), nil) })
 		return correlation(argument(group, c.Args[0]), argument(group, c.Args[1]))
@@ -65,14 +63,14 @@ func aggregate(c *syntax.Call, result row) any {
 	if len(values) > 0 && either[float64](values[0], nil) {
 		return doubleSum(values, divisor)
 	}
-	var sum any = int32(0)
-	for _, v := range values {
-		sum = arithmetic("+", sum, v)
+	sum := total(each(values, exact))
+	switch {
+	case c.Name == "AVG":
+		return nearest(sum) / float64(divisor)
+	case len(values) > 0 && either[decimal](values[0], nil):
+		return decimal{Rat: sum}
 	}
-	if c.Name == "AVG" {
-		return double(sum) / float64(divisor)
-	}
-	return sum
+	return orNull(func() any { return wholePart(sum, 64) })
 }
 
 // Aggregates of doubles are computed with fractions and rounded once, as the engine promises for a table.
@@ -120,14 +118,14 @@ func covariance(xs, ys []any) *big.Rat {
 	return divide(total(products), len(xs)-1)
 }
 
-func variance(values []any, round func(*big.Rat) float64) float64 {
+func deviation(values []any) float64 {
 	switch {
 	case len(values) < 2:
 		return 0
 	case slices.ContainsFunc(values, notFinite):
 		return math.NaN()
 	}
-	return round(covariance(values, values))
+	return nearestRoot(covariance(values, values))
 }
 
 func correlation(xs, ys []any) float64 {

@@ -73,10 +73,8 @@ func double(v any) float64 {
 
 func truncate(r *big.Rat) *big.Int { return new(big.Int).Quo(r.Num(), r.Denom()) }
 
-// wrap returns the low 64 bits of a number's whole part.
-func wrap(r *big.Rat) int64 {
-	return int64(new(big.Int).And(truncate(r), new(big.Int).SetUint64(math.MaxUint64)).Uint64())
-}
+// wholePart drops a number's fraction, and fails unless the rest fits a signed integer of that many bits.
+func wholePart(r *big.Rat, bits int) int64 { return castToInteger(truncate(r).String(), bits) }
 
 func powerOfTen(n int) *big.Rat { return parseExact(fmt.Sprint("1e", n)) }
 
@@ -111,13 +109,13 @@ func arithmetic(op string, x, y any) any {
 	case either[decimal](x, y):
 		if op == "/" {
 			scale := max(6, x.(decimal).scale+y.(decimal).precision+1)
-			failIf(!new(big.Rat).Mul(r, powerOfTen(scale)).IsInt())
+			r = parseExact(r.FloatString(scale)) // halves go away from zero
 		}
 		return decimal{Rat: r}
 	case either[int64](x, y):
-		return wrap(r)
+		return wholePart(r, 64)
 	}
-	return int32(wrap(r))
+	return int32(wholePart(r, 32))
 }
 
 // compare orders two values that are not NULL. NaN is the highest DOUBLE.
@@ -171,7 +169,7 @@ func cast(v any, to *syntax.Type) any {
 	}
 }
 
-// castToInteger stops a DOUBLE at the type's bounds, and lets other numbers wrap.
+// castToInteger fails for a number outside the type's bounds.
 func castToInteger(v any, bits int) int64 {
 	switch v := v.(type) {
 	case string:
@@ -179,10 +177,9 @@ func castToInteger(v any, bits int) int64 {
 		failIf(err != nil)
 		return n
 	case float64:
-		n, _ := strconv.ParseInt(fmt.Sprintf("%.0f", math.Trunc(max(-1e30, min(v, 1e30)))), 10, bits) // NaN gives 0
-		return n
+		return castToInteger(fmt.Sprintf("%.0f", math.Trunc(v)), bits)
 	}
-	return wrap(exact(v))
+	return wholePart(exact(v), bits)
 }
 
 // text returns a value, or decoded JSON, in a form in which equal numbers look the same.

@@ -34,6 +34,8 @@ func TestClustersOfEarlierReleases(t *testing.T) { //nolint:tparallel // the cas
 			}
 			if n.continueWork(release); !hasLevel2(release) {
 				checkPasswordReplacement(t, n.s.Broker(), follower.Broker())
+			} else {
+				n.createBeforeTheUpgradeIsFinal()
 			}
 		})
 		t.Run(filepath.Base(release)+"/later", func(t *testing.T) {

@@ -3,7 +3,6 @@ package upgrade
 import (
 	"crypto/hmac"
 	"crypto/sha256"
-	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
@@ -102,17 +101,7 @@ func (n *node) continueQueries(era string) {
 		"* FROM ERA_paid":                   `[1,10,"card"] [2,40,"cash"] [4,10,"advance"]`,
 		"* FROM ERA_methods":                `[1,"card"] [2,"cash"] [4,"advance"]`,
 	} {
-		query = "SELECT " + strings.ReplaceAll(query, "ERA", era) + ";"
-		var answer []any
-		n.do("POST /v1/sql/query-stream", object{"sql": query}, &answer)
-		var rows []string
-		for _, row := range answer[1:] {
-			text, _ := json.Marshal(row)
-			rows = append(rows, string(text))
-		}
-		if slices.Sort(rows); strings.Join(rows, " ") != want {
-			n.t.Errorf("%s returns %s, want %s", query, rows, want)
-		}
+		n.selects("SELECT "+strings.ReplaceAll(query, "ERA", era)+";", want)
 	}
 }
 

@@ -42,7 +42,7 @@ func TestStoredByEarlierReleases(t *testing.T) {
 		t.Fatal("there are no folders:", err)
 	}
 	for _, path := range folders {
-		if name := filepath.Base(path); name == clusterArchive || name == bucketArchive || name == standbyArchive {
+		if name := filepath.Base(path); name == clusterArchive || name == bucketArchive || name == standbyArchive || name == semanticsArchive {
 			continue
 		}
 		release := filepath.Dir(path)
