@@ -6,8 +6,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/polylog-mq/polylog/internal/broker/registry"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/sql/exec"
+	"github.com/polylog-mq/polylog/internal/state/subject"
 )
 
 // wantPartlyRead checks a query's rows, how many of them lack something, and the latest problem.
@@ -98,4 +100,16 @@ func TestUndeclaredTopicWithSchemas(t *testing.T) {
 	n.wantPartlyRead(live, 1, "a field has no column", "null null null")
 	n.produce("t", "oops")
 	n.wantPartlyRead(n.query("SELECT * FROM 't' WHERE ROWOFFSET = 3"), 1, "does not name a registered schema", `null null null null "b29wcw=="`)
+}
+
+func TestRenamedFieldIsOneColumn(t *testing.T) {
+	n := startNode(t, plentyOfMemory)
+	n.run("CREATE STREAM s (a INT) WITH (KAFKA_TOPIC='t', VALUE_FORMAT='AVRO', PARTITIONS=1); INSERT INTO s VALUES (1)")
+	_, err := n.broker.Registry.Tenant("").Register(t.Context(), subject.Name{Subject: "t-value"}, registry.Request{
+		Text: `{"type":"record","name":"KsqlDataSourceSchema","namespace":"io.confluent.ksql.avro_schemas",
+			"fields":[{"name":"b","aliases":["A"],"type":["null","int"],"default":null}]}`,
+	})
+	check(t, err)
+	n.wantPartlyRead(n.query("SELECT * FROM 't'"), 0, "", "null 1")
+	n.selects("SELECT b FROM 't'", "1")
 }

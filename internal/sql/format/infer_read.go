@@ -8,6 +8,7 @@ import (
 	"math"
 	"slices"
 	"strconv"
+	"strings"
 	"unicode/utf8"
 
 	"github.com/polylog-mq/polylog/internal/lib/jsonscan"
@@ -82,7 +83,7 @@ func (d *LenientDecoder) coversSchema(data, header []byte) bool {
 	}
 	if c, err := d.schemas.Schema(ref); err == nil {
 		fields, err := d.spec.Infer(c)
-		covered = err == nil && covers(types.StructOf(d.columns...), types.StructOf(fields...))
+		covered = err == nil && covers(types.StructOf(d.columns...), types.StructOf(fields...), d.spec.Evolution)
 	}
 	if len(d.covered) == maxCachedSchemas {
 		clear(d.covered)
@@ -92,14 +93,25 @@ func (d *LenientDecoder) coversSchema(data, header []byte) bool {
 }
 
 // covers reports whether a column has every field of a writer's type, at any depth.
-func covers(column, written *types.Type) bool {
+func covers(column, written *types.Type, e *Evolution) bool {
 	if column.Elem != nil && written.Elem != nil {
-		return covers(column.Elem, written.Elem)
+		return covers(column.Elem, written.Elem, e)
 	}
 	names := newNames(column.Fields)
 	return column.Kind != types.Struct || !slices.ContainsFunc(written.Fields, func(f types.Field) bool {
 		i, _ := names.find([]byte(f.Name))
-		return i < 0 || !covers(column.Fields[i].Type, f.Type)
+		if i < 0 {
+			i = e.Renamed(column.Fields, f.Name)
+		}
+		return i < 0 || !covers(column.Fields[i].Type, f.Type, e.field(column.Fields[i].Name))
+	})
+}
+
+// Renamed returns the position of the column that has an inferred name as an alias, or -1. e may be nil.
+func (e *Evolution) Renamed(columns []types.Field, name string) int {
+	return slices.IndexFunc(columns, func(c types.Field) bool {
+		known := e.field(c.Name)
+		return known != nil && slices.ContainsFunc(known.Aliases, func(alias string) bool { return strings.EqualFold(alias, name) })
 	})
 }
 

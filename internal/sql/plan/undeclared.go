@@ -129,7 +129,7 @@ func (p *planner) addValueColumns(r *Relation, s *sample) (err error) {
 		sampled := s.json.Infer()
 		in.Columns, in.Lossy, in.Truncated = withNewFields(in.Columns, sampled.Columns), sampled.Lossy, sampled.Truncated
 	default:
-		in.Columns, in.Lossy, u.raw.Type = p.withOlderFields(in.Columns, r.ValueFormat, s), s.unframed, types.BytesType
+		in.Columns, in.Lossy, u.raw.Type = p.withOlderFields(in.Columns, r, s), s.unframed, types.BytesType
 	}
 	if room := max(0, maxColumns-len(r.Columns)-maxAssumedFields-1); len(in.Columns) > room {
 		in.Columns, in.Lossy, in.Truncated = in.Columns[:room], true, true
@@ -162,10 +162,15 @@ func sentenceEnd(question string) string { return question + when(question == ""
 
 // withOlderFields adds the fields that only the schemas of sampled records have. The query reports
 // the records of a schema that cannot be used here.
-func (p *planner) withOlderFields(columns []types.Field, spec format.Spec, s *sample) []types.Field {
+func (p *planner) withOlderFields(columns []types.Field, r *Relation, s *sample) []types.Field {
+	latest := columns
+	evolution, _ := evolutionOf(p.catalog, r.Topic, r.ValueFormat, latest) // setSemantics returns the error
 	for _, ref := range s.schemas {
 		if c, err := p.catalog.Schema(ref); err == nil {
-			fields, _ := spec.Infer(c)
+			fields, _ := r.ValueFormat.Infer(c)
+			if evolution != nil {
+				fields = slices.DeleteFunc(fields, func(f types.Field) bool { return evolution.Renamed(latest, f.Name) >= 0 })
+			}
 			columns = withNewFields(columns, fields)
 		}
 	}
