@@ -269,6 +269,7 @@ func (a *App) connectorStatus() *cobra.Command {
 			t.row("records", s.Records)
 			t.row("skipped", s.Rejected)
 			t.row("lag", connectorLag(&s))
+			t.row("memory", byteSize(s.MemoryBytes))
 			for _, f := range s.Facts {
 				t.row(f.Name, cmp.Or(f.Text, fmt.Sprint(f.Number)))
 			}

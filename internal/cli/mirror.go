@@ -74,6 +74,7 @@ func showMirror(w io.Writer, m *apitypes.Mirror) error {
 		t.row("moved groups", strings.Join(m.Moved, ","))
 	}
 	showHeldBack(t, m.HeldBack)
+	t.row("memory", byteSize(m.MemoryBytes))
 	for _, problem := range m.Problems {
 		t.row("problem", problem)
 	}

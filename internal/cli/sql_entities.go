@@ -205,6 +205,9 @@ func (p *entityPrinter) queries(title string, all []ksqltypes.Query, withStatus 
 		if all[i].Failure != "" {
 			p.text(display.Escape(all[i].ID+" has failed: "+all[i].Failure, ""))
 		}
+		if s := all[i].Status; s != nil && s.Suspended != "" {
+			p.text(display.Escape(all[i].ID+": "+s.Suspended, ""))
+		}
 		if all[i].Warning != "" {
 			p.text(display.Escape(all[i].ID+": "+all[i].Warning, ""))
 		}
@@ -230,6 +233,10 @@ func (p *entityPrinter) query(d *ksqltypes.QueryDescription) {
 			"Lag", fmt.Sprintf("%s, %d in flight", plural(int(s.Lag), "record"), s.InFlight), "Rows", fmt.Sprintf("%d in, %d out", s.RecordsIn, s.RecordsOut),
 			"Dropped", ksqltypes.FormatCounts(s.Dropped), "Not dropped", ksqltypes.FormatCounts(s.Events),
 			"Tasks", fmt.Sprint(s.Tasks, yes(fmt.Sprintf(", of which %d did not answer", s.UnknownTasks), s.UnknownTasks > 0)))
+		if s.FixedBytes > 0 {
+			facts = append(facts, "Suspended", s.Suspended,
+				"Memory", fmt.Sprintf("%s of state, %s of buffers, %s fixed", byteSize(s.MemoryBytes), byteSize(s.BufferBytes), byteSize(s.FixedBytes)))
+		}
 		for _, problem := range s.Errors {
 			facts = append(facts, "Last error", problem)
 		}

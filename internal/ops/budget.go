@@ -1,9 +1,12 @@
 package ops
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/bridge/job"
 	"github.com/polylog-mq/polylog/internal/lib/budget"
 )
 
@@ -13,10 +16,26 @@ const longWait = 5 * time.Second
 
 func checkMemoryAndBudget(s Node) (status, message string) {
 	status, message = checkMemory(s.Broker().Health())
-	if problem := BudgetProblem(s.Budget().Usage()); problem != "" && status == ok {
+	if problem := cmp.Or(suspendedJobs(s.Jobs()), BudgetProblem(s.Budget().Usage())); problem != "" && status == ok {
 		return warning, message + ": " + problem
 	}
 	return status, message
+}
+
+// suspendedJobs describes the jobs that this node has suspended, or returns "".
+func suspendedJobs(jobs *job.Runtime) string {
+	if jobs == nil {
+		return ""
+	}
+	suspended := slices.DeleteFunc(jobs.LocalUsage(), func(u job.Usage) bool { return len(u.SuspendedAt) == 0 })
+	if len(suspended) == 0 {
+		return ""
+	}
+	names := suspended[0].Job.Name
+	if len(suspended) > 1 {
+		names += fmt.Sprintf(" and %d more", len(suspended)-1)
+	}
+	return "suspended to save memory: " + names + "; give the node more memory, or lower sql.memory"
 }
 
 // BudgetProblem says what is wrong with the memory budget, "" if nothing is.

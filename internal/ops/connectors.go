@@ -11,6 +11,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/bridge/connect/plugin"
 	"github.com/polylog-mq/polylog/internal/bridge/connect/rest"
 	"github.com/polylog-mq/polylog/internal/bridge/connect/webhook"
+	"github.com/polylog-mq/polylog/internal/bridge/job"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/route"
@@ -35,6 +36,7 @@ func (o *Operator) Connectors() (*Connectors, error) {
 // connectKinds has the kinds of the errors of package connect.
 var connectKinds = map[error]ErrorKind{
 	connect.ErrUnknown: NotFound, connect.ErrExists: Conflict, connect.ErrChanged: Conflict, connect.ErrInvalid: Invalid,
+	job.ErrNoMemory: Conflict,
 }
 
 // aboutConnectors gives an error of package connect its kind.

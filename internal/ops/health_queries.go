@@ -49,6 +49,9 @@ func (w *queryWatch) check(queries []sql.TenantQuery, now time.Time, patience ti
 		case q.State == sql.Paused:
 		case q.Status == nil || q.Status.Unknown > 0:
 			problems = append(problems, name+" has tasks whose shards do not answer")
+		case q.Status.Suspended != "":
+			problems = append(problems, name+": "+q.Status.Suspended)
+			running++
 		case q.Status.Lag > 0:
 			at := queryPosition{tenant: q.Tenant, id: q.ID}
 			for _, p := range q.Status.Partitions {

@@ -56,7 +56,11 @@ func (o *Operator) CreateMirror(ctx context.Context, name string, m *apitypes.Ne
 	switch owner := metadata.OwnerOf(o.Who); {
 	case m.DryRun:
 	case old == nil:
-		err = o.changeMirror(ctx, mirror.Define(o.broker, name, owner, spec))
+		create := mirror.Define(o.broker, name, owner, spec)
+		if err := o.node.Jobs().Admit(ctx, &create.Job); err != nil {
+			return nil, Errorf(Conflict, "%w", err)
+		}
+		err = o.changeMirror(ctx, create)
 	default:
 		if err = o.changeMirror(ctx, &jobstate.SetOwner{ID: old.ID, Owner: owner}); err == nil {
 			err = o.changeMirror(ctx, &jobstate.Replace{ID: old.ID, Spec: spec.Encode()})
@@ -123,7 +127,7 @@ func (o *Operator) Mirror(ctx context.Context, name string) (*apitypes.Mirror, e
 	if err != nil {
 		return nil, err
 	}
-	return describeMirror(s), nil
+	return describeMirror(s, o.node.Jobs().Usage(ctx, s.Job.ID)[0]), nil
 }
 
 func (o *Operator) mirrorStatus(ctx context.Context, name string) (*mirror.Status, error) {
@@ -161,7 +165,7 @@ func DescribeMirrors(ctx context.Context, n Node) ([]*apitypes.Mirror, error) {
 			continue
 		}
 		if s, err := mirrorStatus(ctx, n, j); err == nil {
-			all = append(all, describeMirror(s))
+			all = append(all, describeMirror(s, n.Jobs().Usage(ctx, s.Job.ID)[0]))
 		} else if KindOf(err) != NotFound {
 			return nil, err
 		}
@@ -169,7 +173,7 @@ func DescribeMirrors(ctx context.Context, n Node) ([]*apitypes.Mirror, error) {
 	return all, nil
 }
 
-func describeMirror(s *mirror.Status) *apitypes.Mirror {
+func describeMirror(s *mirror.Status, usage job.Usage) *apitypes.Mirror {
 	spec := s.Spec
 	m := &apitypes.Mirror{
 		Name: s.Job.Name, State: s.Job.State.String(), From: spec.Source.Servers, TLS: spec.Source.TLS != nil, User: spec.Source.User,
@@ -177,7 +181,7 @@ func describeMirror(s *mirror.Status) *apitypes.Mirror {
 			Topics: spec.Topics, Groups: spec.Groups, FillGroups: spec.FillGroups, ACLs: spec.ACLs, ACLUsers: spec.ACLUsers,
 			RetentionMs: spec.RetentionMs, BytesPerSecond: spec.BytesPerSecond, IntervalMs: spec.Interval().Milliseconds(),
 		},
-		Groups: s.Groups, Moved: s.Moved, HeldBack: s.HeldBack,
+		Groups: s.Groups, Moved: s.Moved, HeldBack: s.HeldBack, MemoryBytes: usage.Total(),
 		Problems: s.Problems, Skipped: skippedTopics(s.Skipped), Topics: describeMirrorTopics(s.Topics, s.Job.State),
 	}
 	switch {
@@ -185,6 +189,8 @@ func describeMirror(s *mirror.Status) *apitypes.Mirror {
 		m.Problems = []string{s.Job.Failure}
 	case s.Job.State == jobstate.Running && s.Finished:
 		m.State = apitypes.MirrorFinished
+	case len(usage.SuspendedAt) > 0:
+		m.Problems = append([]string{usage.Suspension()}, m.Problems...)
 	}
 	if spec.Registry != nil {
 		m.Registry = spec.Registry.URL

@@ -42,7 +42,7 @@ type connectors struct {
 func (s *Server) prepareConnectors() {
 	c, settings := new(connectors), &s.opts.Config.Connect
 	c.Service = connect.New(connect.Options{
-		Broker: s.Broker(), Clock: s.opts.Clock, Scheduler: clock.Goroutines{}, Logger: s.log, Budget: s.Budget(),
+		Broker: s.Broker(), Clock: s.opts.Clock, Scheduler: clock.Goroutines{}, Logger: s.log, Budget: s.jobMemory.Transfers,
 		Classes:    []*plugin.Class{pgcdc.Class(nil), pgsink.Class(nil), s3sink.Class(), httpsink.Class(), webhook.Class()},
 		Transforms: debezium.Transforms(), Secrets: connect.Secrets{EnvPrefix: settings.EnvPrefix, Dir: settings.SecretsDir},
 		Dial: s.Egress().DialContext, NodeCredentials: settings.NodeCredentials, Version: s.opts.Version,

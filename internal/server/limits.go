@@ -61,6 +61,15 @@ const (
 	memoryLooks  = time.Second
 	memoryRelief = 10
 	memorySlack  = 16
+	// From pressedPercent of the limit jobs get fewer buffers, and from suspendPercent the largest are suspended.
+	// Up to gracePercent, the alarm waits one check for the effect of a suspension.
+	pressedPercent = 85
+	suspendPercent = 95
+	gracePercent   = 115
+	// leastJobMemory is the least that jobs.memory counts as, in bytes.
+	leastJobMemory = 16 << 20
+	// A new job is refused if idle jobs would take more than the memory limit divided by fixedJobsDivisor.
+	fixedJobsDivisor = 4
 	// quietLooks is how many consecutive memory checks must find the memory budget unused
 	// before the garbage left by an overload is returned to the operating system.
 	quietLooks = 2
@@ -83,4 +92,6 @@ const (
 	garbageBytes = 24 << 20
 	leastGarbage = 20
 	mostGarbage  = 200
+	// garbageDivisor bounds the garbage of a large heap to a part of the memory limit.
+	garbageDivisor = 10
 )

@@ -6,6 +6,7 @@ import (
 	"runtime/debug"
 	"runtime/metrics"
 	"sync"
+	"sync/atomic"
 )
 
 // limitMemory sets the garbage collector's memory limit from the container's limit, so that it
@@ -32,6 +33,10 @@ func pace(env string) {
 // pacer starts the tuning once per process.
 var pacer = sync.OnceFunc(func() { afterCollection(&pacing{percent: 100}) })
 
+// pacedLimit is the memory limit of the process's server in bytes, or 0. Garbage counts toward the alarm, so a
+// heap full of pointers must not double between collections.
+var pacedLimit atomic.Uint64
+
 // pacing holds the current GC percentage.
 type pacing struct{ percent int }
 
@@ -40,7 +45,11 @@ type pacing struct{ percent int }
 func afterCollection(p *pacing) {
 	type mark struct{ _ [64]byte }
 	runtime.AddCleanup(new(mark), func(p *pacing) {
-		p.adjust(percentFor(inUse()))
+		live, scan := inUse()
+		if limit := pacedLimit.Load(); limit > 0 {
+			scan = min(scan, limit/garbageDivisor)
+		}
+		p.adjust(percentFor(live, scan))
 		afterCollection(p)
 	}, p)
 }

@@ -12,7 +12,7 @@ import (
 // that a mirrored registry or item is never open to writes.
 func (s *Server) prepareMirrors() {
 	kind := &mirror.Kind{
-		Broker: s.Broker(), Clock: s.opts.Clock, Logger: s.log, Budget: s.Budget(),
+		Broker: s.Broker(), Clock: s.opts.Clock, Logger: s.log, Budget: s.jobMemory.Transfers,
 		Dial: s.dialMirror, Transport: s.Egress().Transport, Go: func(f func()) { go f() },
 	}
 	s.Broker().Registry.SetMirrors(kind)

@@ -103,6 +103,7 @@ type Server struct {
 	jobs       atomic.Pointer[job.Runtime] // nil until the node has started
 	sql        atomic.Pointer[sql.Engine]  // likewise
 	connectors atomic.Pointer[connectors]  // likewise
+	jobMemory  job.MemoryLimits
 	sqlMemory  *sqlstore.Memory
 	sqlStore   sqlStore
 	sqlTasks   *task.Kind
@@ -193,6 +194,7 @@ func (s *Server) start(ctx context.Context) error {
 	if err := s.memory.set(s.opts.Config.Memory.RefuseAbove); err != nil {
 		return err
 	}
+	s.jobMemory = s.newJobMemory()
 	if err := s.prepareLogins(); err != nil {
 		return err
 	}

@@ -17,6 +17,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/bridge/job"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/budget"
 	"github.com/polylog-mq/polylog/internal/server/config"
@@ -40,8 +41,24 @@ type watermark struct {
 	mu    sync.Mutex // held during w.look
 	again time.Time  // the earliest time for the next giveBack
 	last  atomic.Pointer[shard.Memory]
-	waits int64 // the budget's wait count when the last overload ended
-	quiet int   // consecutive checks that found the budget unused
+	waits int64     // the budget's wait count when the last overload ended
+	quiet int       // consecutive checks that found the budget unused
+	jobs  sheddable // nil until the node runs jobs
+}
+
+// sheddable is the part of job.Runtime through which jobs give way before producers are refused.
+type sheddable interface {
+	SetPressed(pressed bool)
+	Suspendable() *job.Job
+	Suspend(j *job.Job)
+	ResumeOne()
+}
+
+// govern makes the checks apply to jobs.
+func (w *watermark) govern(jobs sheddable) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.jobs = jobs
 }
 
 func newWatermark(readFile func(string) ([]byte, error), giveBack func(), cached func() int64, log *slog.Logger) *watermark {
@@ -68,6 +85,7 @@ func (w *watermark) set(to config.Amount) error {
 	m := w.now()
 	m.Limit = limit
 	w.last.Store(&m)
+	pacedLimit.Store(w.planned(limit))
 	w.budget.SetLimit(budget.LimitFor(w.planned(limit)))
 	w.look()
 	return nil
@@ -124,13 +142,22 @@ func (w *watermark) overloadEnded() bool {
 func (w *watermark) look() {
 	m := w.now()
 	m.Used, m.Cache = w.used()
-	if began := time.Now(); w.exceeded(m) && !began.Before(w.again) {
+	largest, suspends := w.jobToSuspend(m), false
+	if began := time.Now(); (w.exceeded(m) || largest != nil) && !began.Before(w.again) {
 		w.giveBack()
 		w.again = began.Add(memoryRelief * time.Since(began))
 		m.Used, m.Cache = w.used()
+		suspends = largest != nil && w.above(m, suspendPercent) // only now is it known not to be garbage
 	}
 	was := m.Low
-	m.Low = w.exceeded(m)
+	m.Low = w.exceeded(m) && (was || !suspends || w.above(m, gracePercent))
+	if w.jobs != nil {
+		if w.jobs.SetPressed(w.above(m, pressedPercent)); suspends {
+			w.jobs.Suspend(largest)
+		} else if !m.Low && largest == nil {
+			w.jobs.ResumeOne()
+		}
+	}
 	w.last.Store(&m)
 	switch {
 	case m.Low && !was:
@@ -141,15 +168,34 @@ func (w *watermark) look() {
 	}
 }
 
+// jobToSuspend returns the job that must give way unless memory can be released otherwise, or nil. A limit of
+// 0% is meant only to block publishers.
+func (w *watermark) jobToSuspend(m shard.Memory) *job.Job {
+	if w.jobs == nil || m.Limit == 1 || !w.above(m, suspendPercent) {
+		return nil
+	}
+	return w.jobs.Suspendable()
+}
+
+// above reports whether usage is above a percentage of the limit.
+func (w *watermark) above(m shard.Memory, percent uint64) bool {
+	return m.Limit > 0 && w.unreserved(m) > m.Limit/100*percent
+}
+
 // exceeded reports whether usage is above the limit, with hysteresis against flapping.
 func (w *watermark) exceeded(m shard.Memory) bool {
 	limit := m.Limit
 	if m.Low {
 		limit -= limit / memorySlack
 	}
+	return m.Limit > 0 && w.unreserved(m) > limit
+}
+
+// unreserved returns the bytes that count toward the limit.
+func (w *watermark) unreserved(m shard.Memory) uint64 {
 	requests, answers := w.budget.Usage()
 	reserved := min(uint64(max(requests.Reserved+answers.Reserved, 0)), m.Used/8*7) // reserved memory may not be allocated yet
-	return m.Limit > 0 && m.Used-reserved > limit
+	return m.Used - reserved
 }
 
 // used returns the process's resident bytes without the cache, and the size of the cache.

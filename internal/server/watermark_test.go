@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/bridge/job"
 	"github.com/polylog-mq/polylog/internal/server/config"
 )
 
@@ -143,4 +144,54 @@ func TestReservedMemoryRaisesNoAlarm(t *testing.T) {
 	if w.look(); !w.now().Low {
 		t.Error("no alarm although nothing is reserved")
 	}
+}
+
+// fakeJobs counts the large jobs that run and that are suspended.
+type fakeJobs struct {
+	pressed            bool
+	running, suspended int
+}
+
+func (f *fakeJobs) SetPressed(pressed bool) { f.pressed = pressed }
+func (f *fakeJobs) Suspend(*job.Job)        { f.running, f.suspended = f.running-1, f.suspended+1 }
+
+func (f *fakeJobs) Suspendable() *job.Job {
+	if f.running == 0 {
+		return nil
+	}
+	return new(job.Job)
+}
+
+func (f *fakeJobs) ResumeOne() {
+	if f.suspended > 0 {
+		f.running, f.suspended = f.running+1, f.suspended-1
+	}
+}
+
+func TestJobsGiveWayBeforeProducers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, jobs := new(machine), &fakeJobs{running: 2}
+		w := newWatermark(m.readFile, m.giveBack, nothingCached, slog.New(slog.DiscardHandler))
+		w.govern(jobs)
+		for _, c := range []struct {
+			what        string
+			used, spare int
+			want        fakeJobs
+			alarm       bool
+		}{
+			{"enough memory", 80, 0, fakeJobs{false, 2, 0}, false},
+			{"little memory", 90, 0, fakeJobs{true, 2, 0}, false},
+			{"only garbage", 99, 30, fakeJobs{false, 2, 0}, false},
+			{"nearly none", 97, 0, fakeJobs{true, 1, 1}, false},
+			{"none, but a job can give way", 105, 0, fakeJobs{true, 0, 2}, false},
+			{"the last resort", 105, 0, fakeJobs{true, 0, 2}, true},
+			{"recovered", 50, 0, fakeJobs{false, 1, 1}, false},
+			{"too much to wait", 130, 0, fakeJobs{true, 0, 2}, true},
+		} {
+			m.used, m.spare = c.used, c.spare
+			if err := w.set("100MiB"); err != nil || *jobs != c.want || w.now().Low != c.alarm {
+				t.Fatalf("%s: jobs %+v, alarm %v, error %v", c.what, *jobs, w.now().Low, err)
+			}
+		}
+	})
 }

@@ -8,8 +8,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/polylog-mq/polylog/internal/bridge/job"
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/lib/budget"
+	"github.com/polylog-mq/polylog/internal/sql/exec"
 	"github.com/polylog-mq/polylog/internal/sql/store"
 	"github.com/polylog-mq/polylog/internal/sql/syntax"
 	"github.com/polylog-mq/polylog/internal/state/access"
@@ -109,7 +111,7 @@ func kindOf(err error) ErrorKind {
 		return Denied
 	case is(broker.ErrUnknownTenant):
 		return NotFound
-	case is(store.ErrMemory, broker.ErrBusy, broker.ErrMemoryLow, broker.ErrRejected):
+	case is(store.ErrMemory, exec.ErrStepTooLarge, job.ErrNoMemory, broker.ErrBusy, broker.ErrMemoryLow, broker.ErrRejected):
 		return Overloaded
 	case is(context.Canceled, context.DeadlineExceeded, budget.ErrClosed, relation.ErrStale, store.ErrLost,
 		broker.ErrUnavailable, broker.ErrNotLeader, broker.ErrUnknownFate, broker.ErrClosed, broker.ErrUpgradeUnfinished,

@@ -93,7 +93,7 @@ func (c *change) jobCommand(ctx context.Context, ids schemaIDs) (jobstate.Comman
 			if c.imported.paused {
 				create.State = jobstate.Paused
 			}
-			return create, nil
+			return create, e.opts.Jobs.Admit(ctx, &create.Job)
 		case !errors.Is(err, job.ErrNotYet):
 			return nil, err
 		case e.opts.Clock.Mono()-began > statusTimeout:

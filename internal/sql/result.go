@@ -175,6 +175,9 @@ type Status struct {
 	DiskBytes int64
 	// MemoryBytes is the query's share of sql.memory, summed over the nodes that run it and answer.
 	MemoryBytes int64
+	// BufferBytes, FixedBytes and Suspended are a persistent query's job.Usage, from the same nodes.
+	BufferBytes, FixedBytes int64
+	Suspended               string
 }
 
 // PartitionStatus is a query's position in one source partition.

@@ -91,6 +91,11 @@ func (e *Engine) describeWithStatus(ctx context.Context, stored []*storedQuery) 
 	if len(stored) == 0 {
 		return all
 	}
+	ids := make([]job.ID, len(stored))
+	for i, q := range stored {
+		ids[i] = q.ID
+	}
+	usages := e.opts.Jobs.Usage(ctx, ids...)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer e.opts.Clock.AfterFunc(statusTimeout, cancel).Stop()
@@ -108,6 +113,8 @@ func (e *Engine) describeWithStatus(ctx context.Context, stored []*storedQuery) 
 			if a.status != nil {
 				q, d := stored[a.index], all[a.index]
 				d.Status, d.Warning = e.sumUp(q, a.status), cmp.Or(d.Warning, e.clockWarning(q, a.status))
+				u := usages[a.index]
+				d.Status.BufferBytes, d.Status.FixedBytes, d.Status.Suspended = u.Buffers, u.Fixed, u.Suspension()
 			}
 		case <-ctx.Done():
 			return all

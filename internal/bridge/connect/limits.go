@@ -31,6 +31,8 @@ const (
 	// their converted values and a request. Without spare memory, a Poll reads until it has leastPollBytes.
 	pollCopies     = 3
 	leastPollBytes = 32 << 10
+	// bytesPerEncoder is how much of jobs.memory a node needs for each file that it encodes at a time, beyond the first.
+	bytesPerEncoder = 96 << 20
 	// wakeBytes is the size of changes that is worth a step while a commit is in flight.
 	wakeBytes = 256 << 10
 	// A queue's task asks for at most maxCredit messages at once, and for none while its connector has

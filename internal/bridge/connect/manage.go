@@ -44,7 +44,7 @@ type Stored struct {
 
 // Put validates a configuration, which includes connecting, and creates or changes the connector. A new
 // connector continues from the kept position of a deleted one with its name and class, and otherwise a sink
-// starts from its group. A failed connector runs again. Errors: ErrInvalid, ErrExists, ErrChanged.
+// starts from its group. A failed connector runs again. Errors: ErrInvalid, ErrExists, ErrChanged, job.ErrNoMemory.
 func (s *Service) Put(ctx context.Context, r *Request) (Stored, error) {
 	config, err := r.check()
 	if err != nil {
@@ -130,6 +130,9 @@ func (s *Service) Definition(owner access.Principal, tenant string, config rest.
 
 func (s *Service) create(ctx context.Context, r *Request, config rest.Config) (*Connector, error) {
 	cmd := s.Definition(r.Owner, r.Tenant, config)
+	if err := s.jobs.Admit(ctx, &cmd.Job); err != nil {
+		return nil, err
+	}
 	sp, err := specOf(&cmd.Job)
 	if err == nil && sp.Sink {
 		sp.Starts, err = s.startsFromGroup(ctx, &cmd.Job)

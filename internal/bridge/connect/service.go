@@ -59,6 +59,8 @@ type Service struct {
 	opts   Options
 	broker *broker.Broker
 	jobs   *job.Runtime
+	// encoders has an element for each running call of plugin.SinkTask.Encode.
+	encoders chan struct{}
 	// running counts the connectors' goroutines.
 	running sync.WaitGroup
 
@@ -78,7 +80,7 @@ type Service struct {
 // New returns a service. Its Kind may be used at once, and all else after Start.
 func New(o Options) *Service {
 	return &Service{
-		opts: o, broker: o.Broker, receipts: map[job.ID]receipts{},
+		opts: o, encoders: newEncoders(o.Budget), broker: o.Broker, receipts: map[job.ID]receipts{},
 		objects: map[uint64]*sharedObject{}, inspections: map[uint64]*inspection{}, plugins: map[uint64]*cachedPlugin{},
 	}
 }

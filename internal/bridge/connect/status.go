@@ -65,6 +65,9 @@ func (s *Service) Status(ctx context.Context, c *Connector) rest.Status {
 	if class := s.Class(st.Class); class != nil && class.Receives {
 		s.showReceipts(ctx, &st, c)
 	}
+	usage := s.jobs.Usage(ctx, c.job.ID)[0]
+	st.MemoryBytes = usage.Total()
+	addProblems(&st, usage.Suspension())
 	facts, err := s.inspect(c)
 	if err != nil && len(st.Problems) == 0 && c.State() != rest.Deleted {
 		addProblems(&st, err.Error())

@@ -66,6 +66,9 @@ func (rt *Runtime) obstacles(s *Status, err error) (all []obstacle) {
 		add("the cluster's metadata is unavailable")
 		return all
 	}
+	if suspension := rt.usageOf(s.Job).Suspension(); suspension != "" {
+		add("%s", suspension)
+	}
 	for i := range s.Tasks {
 		t, home := &s.Tasks[i], s.Job.Tasks[i].Home
 		if t.Err != nil {

@@ -100,7 +100,7 @@ func (e *Env) step() (more bool, err error) {
 	// The end of either kind of back-pressure causes a turn.
 	full := r.outboxBytes() >= int64(r.rt.opts.OutboxBytes)
 	reads := !full || slices.ContainsFunc(e.inputs, func(in *Input) bool { return in.ignoresOutboxes })
-	e.hasMemory = reads && r.reserve(stepBytes)
+	e.hasMemory = reads && r.mayStep()
 	e.blocked = full || !e.hasMemory
 	for _, in := range e.inputs {
 		if in.partition != nil && !in.blocked() {

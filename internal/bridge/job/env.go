@@ -33,7 +33,7 @@ type Env struct {
 	// stepTime is the wall time of the current step.
 	stepTime record.LogTime
 	wakeAt   time.Duration // 0: no timer
-	// blocked is set during a step under back-pressure, and hasMemory if the step's memory is reserved.
+	// blocked is set during a step under back-pressure, and hasMemory if the pool has room for the step.
 	blocked, hasMemory bool
 	// flushAsked is the request to flush for which the inputs' flushEnd was set.
 	flushAsked uint64
@@ -259,7 +259,7 @@ func (e *Env) Ask(request Request, done func(Answer, error)) {
 	})
 }
 
-// bufferBytes is runner.bufferBytes for an open task.
+// bufferBytes is Task.Memory for the buffers of the Env.
 func (e *Env) bufferBytes(free bool) (n int) {
 	for _, in := range e.inputs {
 		n += in.bufferBytes(free)

@@ -115,7 +115,7 @@ func (r *runner) deliver(o *outbox, end record.Offset) {
 		o.confirmed = end
 		r.fail(err)
 	case err != nil:
-	case r.deliveringBytes > 0 && !r.reserve(deliveryBytes): // one delivery may always run, since it frees the disk
+	case !r.mayDeliver():
 		err = ErrNotYet
 	default:
 		err = r.fill(d, o, sink, end, buffers)
@@ -183,9 +183,9 @@ func (r *runner) refused(o *outbox, err error) {
 // fill sets a delivery's batches: those of the outbox from d.From on that the sink accepts. sink
 // is nil for an inbox. If it returns nil, there is at least one.
 func (r *runner) fill(d *jobstate.Deliver, o *outbox, sink *shard.Partition, end record.Offset, buffers *deliveryBuffers) (err error) {
-	var result shard.Result
-	defer result.Release()
-	if err := o.partition.LastReplica().Read(&result, d.From, end, deliveryBytes, true); err != nil {
+	result := newResult(false)
+	defer releaseResult(result)
+	if err := o.partition.LastReplica().Read(result, d.From, end, r.deliverySize(), true); err != nil {
 		return err
 	}
 	buffers.read = buffers.read[:0]

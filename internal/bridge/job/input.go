@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"sort"
+	"sync"
 	"unsafe"
 
 	"github.com/polylog-mq/polylog/internal/broker"
@@ -50,10 +51,24 @@ type Input struct {
 	loadedTo record.Offset
 	decoding int
 	cursor   record.Cursor
-	result   shard.Result
 }
 
 const notInbox = -1
+
+// resultPool shares the results of reads, each of which has a buffer, among all inputs and outboxes.
+var resultPool = sync.Pool{New: func() any { return new(shard.Result) }}
+
+// newResult returns an empty result, which the caller passes to releaseResult.
+func newResult(noWait bool) *shard.Result {
+	result := resultPool.Get().(*shard.Result)
+	result.NoWait = noWait
+	return result
+}
+
+func releaseResult(result *shard.Result) {
+	result.Release()
+	resultPool.Put(result)
+}
 
 // DamagedTime is the timestamp of the empty record that a source shows in place of the malformed
 // records of a batch. The broker stores a batch without decoding it, so a producer can cause this.
@@ -220,13 +235,13 @@ func (in *Input) load(end record.Offset) error {
 	if in.foreign != nil {
 		return in.loadForeign(end)
 	}
-	defer in.result.Release()
-	in.result.NoWait = true // the worker also runs other tasks
-	if err := in.partition.LastReplica().Read(&in.result, in.next, end, readBytes, true); err != nil {
+	result := newResult(true) // the worker also runs other tasks
+	defer releaseResult(result)
+	if err := in.partition.LastReplica().Read(result, in.next, end, readBytes, true); err != nil {
 		return err
 	}
-	in.loadedTo = min(in.result.Next, end)
-	return in.keep(&in.result, in.partition.LastReplica().Aborted(nil, in.next, in.loadedTo))
+	in.loadedTo = min(result.Next, end)
+	return in.keep(result, in.partition.LastReplica().Aborted(nil, in.next, in.loadedTo))
 }
 
 // keep replaces in.data by the visible batches of a read that ends at in.loadedTo.
@@ -341,10 +356,10 @@ func (in *Input) name() string {
 	return "a hidden partition of the job"
 }
 
-// bufferBytes is runner.bufferBytes for one input. Freed records are read again.
+// bufferBytes is Task.Memory for the buffers of one input. Freed records are read again.
 func (in *Input) bufferBytes(free bool) (n int) {
 	if free {
-		in.records, in.head, in.data, in.batches, in.result = nil, 0, nil, nil, shard.Result{}
+		in.records, in.head, in.data, in.batches = nil, 0, nil, nil
 		in.cursor = record.Cursor{}
 	}
 	if f := in.foreign; f != nil && f.fetched != nil {

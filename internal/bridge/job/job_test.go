@@ -12,7 +12,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
-	"github.com/polylog-mq/polylog/internal/lib/budget"
 	"github.com/polylog-mq/polylog/internal/record"
 	jobstate "github.com/polylog-mq/polylog/internal/state/job"
 	"github.com/polylog-mq/polylog/internal/state/lease"
@@ -25,10 +24,11 @@ import (
 // rig is a node with a counting job from the topic "in" to the topic "out" and other sinks.
 type rig struct {
 	*brokertest.Node
-	t    *testing.T
-	rt   *job.Runtime
-	id   job.ID
-	sent []string
+	t      *testing.T
+	rt     *job.Runtime
+	id     job.ID
+	sent   []string
+	memory job.MemoryLimits
 }
 
 func newRig(t *testing.T, moreSinks func(*brokertest.Node) []*shard.Topic) *rig {
@@ -48,7 +48,7 @@ func (r *rig) start(n *brokertest.Node) {
 	quiet := slog.New(slog.DiscardHandler)
 	r.Node, r.rt = n, job.Start(job.Options{
 		Broker: n.Broker, Kinds: map[string]job.Kind{jobtest.KindName: jobtest.Count{Broker: n.Broker}}, Clock: n.Clock, Logger: quiet,
-		Budget: budget.New(budget.DefaultLimit, quiet), Go: func(f func()) { n.Clock.AfterFunc(0, f) }, CommitBytes: 200, InboxBytes: 300,
+		Memory: r.memory, Go: func(f func()) { n.Clock.AfterFunc(0, f) }, CommitBytes: 200, InboxBytes: 300,
 	})
 }
 

@@ -63,10 +63,33 @@ type Task interface {
 	// Committed reports that the commit of the latest Checkpoint is durable, and is called before
 	// the next Checkpoint. Steps in between may already have changed the task's state further.
 	Committed()
+	// Memory returns what the task holds. With free, it first frees the buffers that hold nothing
+	// uncommitted. It is called after every step, so it must be cheap.
+	Memory(free bool) TaskMemory
 	// Close ends the task. A commit that Committed has not reported may or may not be durable.
 	// deleted says that the job no longer exists.
 	Close(deleted bool)
 }
+
+// TaskMemory is the memory of a task, in bytes, without that of its Env.
+type TaskMemory struct {
+	// Buffers count against MemoryLimits.Buffers. State has a limit of the kind's own, and Reserved is in
+	// MemoryLimits.Transfers.
+	Buffers, State, Reserved int
+	Urgency                  Urgency
+}
+
+// Urgency says how much harm the suspension of a job does.
+type Urgency uint8
+
+const (
+	// Deferrable work only falls behind.
+	Deferrable Urgency = iota
+	// Urgent work copies from a system that may drop or pile up data meanwhile. It is suspended last.
+	Urgent
+	// Essential work frees memory, as a sink that drains a queue does. It is never suspended.
+	Essential
+)
 
 // StandbyKind is a Kind whose tasks keep a copy of their state on the followers of their home
 // shard, so that a new leader starts quickly.

@@ -29,8 +29,21 @@ const (
 	readRecords   = 1 << 10
 	// deliveryBytes is the size of one read of an outbox.
 	deliveryBytes = 512 << 10
-	// stepBytes is the memory that must be free in the budget before a step.
-	stepBytes = 1 << 20
+	// taskBytes is about the memory of an idle task, and linkBytes that of each of its inboxes and outboxes.
+	taskBytes = 12 << 10
+	linkBytes = 3584
+	// A task that writes to a sink without an exchange is charged outboxBytes for each of up to assumedOutboxes.
+	outboxBytes     = 2 << 10
+	assumedOutboxes = 16
+	// pressedDivisor divides the memory for buffers while the node is short of memory.
+	pressedDivisor = 4
+	// smallJobBytes is the memory of buffers and state below which a job is never suspended.
+	smallJobBytes = 4 << 20
+	// A suspension lasts at least firstSuspension, and twice as long each time, up to longestSuspension.
+	firstSuspension   = 5 * time.Second
+	longestSuspension = 5 * time.Minute
+	// peerTimeout bounds the wait for other nodes' answers about memory.
+	peerTimeout = time.Second
 	// idleBufferTime is how long an idle task keeps its buffers, unless memory is scarce. It spans the
 	// pauses of an input that comes in bursts.
 	idleBufferTime = 10 * time.Second

@@ -1,65 +1,190 @@
 package job
 
 import (
+	"math"
+	"sync/atomic"
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/lib/budget"
+	"github.com/polylog-mq/polylog/internal/lib/clock"
+	"github.com/polylog-mq/polylog/internal/lib/fault"
 )
 
-// memory is a runner's part of the memory budget (ADR 37): the buffers of its inputs, its commits
-// and its deliveries. The state of a task is its kind's concern.
+// The buffers of all tasks at a node share one pool (ADR 71). What a task does depends on how full it is:
+//
+//	below half   it keeps its buffers until it has been idle for idleBufferTime
+//	above half   it frees them as soon as it is idle, but not while it is busy
+//	full         it frees them, and waits in line for its next step
+//
+// Memory is counted after a step, so the pool can be exceeded by about one step for each worker. Commits and
+// deliveries free memory, so they go on while the pool is full.
+
+// MemoryLimits bounds the memory of the jobs at one node, in bytes. 0 is no bound.
+type MemoryLimits struct {
+	// Buffers is the size of the pool: the setting jobs.memory.
+	Buffers int64
+	// Fixed bounds the memory that the jobs take even when idle: see Runtime.Admit.
+	Fixed int64
+	// Transfers, which may be nil, is the budget from which kinds reserve outside their steps. Its reservations
+	// take up to half of the pool.
+	Transfers *budget.Budget
+}
+
+// pool is the memory of all runners' buffers.
+type pool struct {
+	used atomic.Int64
+	// pressed is set while the node is short of memory.
+	pressed atomic.Bool
+
+	// Runtime.mu guards the other fields. waiting lists the runners that were refused a step, next first.
+	waiting []*runner
+	// granted counts the runners that have left the list and have not ended their turn.
+	granted int
+	// timer is not nil while unstall is due. moved means that a step was granted since the timer was set.
+	timer clock.Timer
+	moved bool
+}
+
+// share is what others see of a runner's memory. Runtime.mu guards it.
+type share struct {
+	held             TaskMemory
+	waiting, granted bool
+}
+
+// memory is a runner's own view of its memory.
 type memory struct {
-	client   *budget.Client // nil before the first reservation, and without a budget
-	reserved budget.Reservation
+	// held includes the Env's buffers and the deliveries. held.Buffers is the runner's part of pool.used.
+	held TaskMemory
 	// lastUse is the monotonic time at which a buffer was last filled.
 	lastUse time.Duration
+
+	// These describe the current turn. limit is the size of the pool. granted allows a step even if the pool
+	// is full, and refused means that a step found it full.
+	limit                       int64
+	granted, refused, suspended bool
 }
 
-// reserve reports whether the budget has room for more bytes, and reserves them until the end of
-// the turn. If it has not, a later turn is requested.
-func (r *runner) reserve(bytes int) bool {
+// MemoryLimit returns MemoryLimits.Buffers. A step should stay far below it.
+func (e *Env) MemoryLimit() int { return int(e.runner.rt.opts.Memory.Buffers) }
+
+// poolLimit returns the present size of the pool.
+func (rt *Runtime) poolLimit() int64 {
+	limit := rt.opts.Memory.Buffers
+	switch transfers := rt.opts.Memory.Transfers; {
+	case limit == 0:
+		return math.MaxInt64 / 2
+	case rt.pool.pressed.Load():
+		return limit / pressedDivisor
+	case transfers != nil:
+		requests, answers := transfers.Usage()
+		limit -= min(requests.Reserved+answers.Reserved, limit/2)
+	}
+	return limit
+}
+
+// beginMemory prepares a turn. mu is held.
+func (rt *Runtime) beginMemory(r *runner) {
 	m := &r.memory
-	if r.rt.opts.Budget == nil {
-		return true
-	}
-	if m.client == nil {
-		m.client = r.rt.opts.Budget.Open("task "+r.key.String()+" of a job", nil, r.wake)
-		m.reserved = m.client.Requests.NewReservation()
-	}
-	ok := m.reserved.Try(m.reserved.Size() + bytes)
-	if !ok {
-		r.retrySoon()
-	}
-	return ok
+	m.limit, m.granted, m.refused, m.suspended = rt.poolLimit(), r.share.granted, false, rt.suspensions[r.key.Job].lasts()
 }
 
-// account frees the buffers that are kept only for speed, if they are unused or memory is scarce,
-// and sets the reservation to what remains.
+// endMemory publishes the outcome of a turn, and lets waiting runners use the room. mu is held.
+func (rt *Runtime) endMemory(r *runner) {
+	p, m := &rt.pool, &r.memory
+	if r.share.held = m.held; m.granted {
+		r.share.granted = false
+		p.granted--
+	}
+	if m.refused && !r.share.waiting && !r.share.granted {
+		r.share.waiting, p.waiting = true, append(p.waiting, r)
+	}
+	for len(p.waiting) > 0 && p.granted < rt.opts.Workers && p.used.Load() < m.limit {
+		rt.grantStep()
+	}
+	rt.watchPool()
+}
+
+// grantStep gives the first waiting runner a step. mu is held.
+func (rt *Runtime) grantStep() {
+	p := &rt.pool
+	r := p.waiting[0]
+	p.waiting[0], p.waiting = nil, p.waiting[1:]
+	if r.share.waiting = false; !r.removed {
+		r.share.granted, p.moved = true, true
+		p.granted++
+		rt.schedule(r)
+	}
+}
+
+// watchPool has unstall called while runners wait. mu is held.
+func (rt *Runtime) watchPool() {
+	if p := &rt.pool; len(p.waiting) > 0 && p.timer == nil && !rt.closed.Load() {
+		p.moved, p.timer = false, rt.opts.Clock.AfterFunc(retryDelay, rt.unstall)
+	}
+}
+
+// unstall grants a step if the line has not moved. The pool may be full of memory that only a step can free,
+// such as fetched records, or of deliveries to a shard that is down. During an alarm no step can be committed.
+func (rt *Runtime) unstall() {
+	alarm := rt.broker.Jobs.Alarm()
+	rt.mu.Lock()
+	defer rt.mu.Unlock()
+	p := &rt.pool
+	if p.timer = nil; len(p.waiting) > 0 && !p.moved && p.granted == 0 && alarm == nil {
+		rt.scheduleIf(func(r *runner) bool { return r.share.held.Buffers > 0 && !r.share.waiting }) // the pool may have shrunk under idle tasks
+		rt.grantStep()
+	}
+	rt.watchPool()
+}
+
+// mayStep reports whether the task or standby may fill its buffers. If not, a later turn is certain.
+func (r *runner) mayStep() bool {
+	m := &r.memory
+	m.refused = !m.granted && r.room() <= 0
+	return !m.refused
+}
+
+func (r *runner) room() int64 { return r.memory.limit - r.rt.pool.used.Load() }
+
+// deliveryRoom lets deliveries exceed the pool a little, since steps take all the room that it has.
+func (r *runner) deliveryRoom() int64 { return r.room() + r.memory.limit/4 }
+
+// mayDeliver reports whether a delivery may start. One always may: steps wait for it when outboxes are full.
+func (r *runner) mayDeliver() bool {
+	return r.deliveringBytes == 0 && !fault.On(fault.StepsStarveDeliveries) || r.deliveryRoom() >= int64(r.deliveringBytes+deliveryBytes)
+}
+
+// deliverySize returns how much of an outbox to read. A read returns at least one batch.
+func (r *runner) deliverySize() int { return int(min(max(r.deliveryRoom(), 1), deliveryBytes)) }
+
+// account frees the buffers that the pool cannot afford, and counts what remains.
 func (r *runner) account() {
 	m := &r.memory
-	held := r.bufferBytes(false)
-	if held > 0 && (m.client != nil && !r.again && m.client.Requests.Scarce() || r.reached(m.lastUse+idleBufferTime)) {
-		held = r.bufferBytes(true)
+	if r.measure(false); m.held.Buffers == r.deliveringBytes {
+		return
 	}
-	if m.client != nil {
-		m.reserved.Resize(held + r.deliveringBytes)
+	idle := !r.again && (r.env == nil || r.env.Settled())
+	if room := r.room(); m.refused || room <= 0 && !r.again || idle && room < m.limit/2 || r.reached(m.lastUse+idleBufferTime) {
+		r.measure(true)
 	}
 }
 
-// bufferBytes returns the size of the buffers of the task or standby. With free, it first frees
-// those that hold nothing uncommitted.
-func (r *runner) bufferBytes(free bool) int {
+// measure counts the runner's memory. With free, it first frees the buffers that hold nothing uncommitted.
+func (r *runner) measure(free bool) {
+	var held TaskMemory
 	switch {
 	case r.env != nil:
-		return r.env.bufferBytes(free)
+		if err := r.rt.guard(r.key.Job, func() error {
+			held = r.env.task.Memory(free)
+			return nil
+		}); err != nil {
+			r.env.broken, r.again = err, true
+		}
+		held.Buffers += r.env.bufferBytes(free)
 	case r.standby != nil:
-		return r.standbyEnv.changelog.bufferBytes(free)
+		held.Buffers = r.standbyEnv.changelog.bufferBytes(free)
 	}
-	return 0
-}
-
-func (m *memory) close() {
-	if m.client != nil {
-		m.client.Close()
-	}
+	held.Buffers += r.deliveringBytes
+	r.rt.pool.used.Add(int64(held.Buffers - r.memory.held.Buffers))
+	r.memory.held = held
 }

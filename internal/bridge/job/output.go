@@ -137,7 +137,7 @@ func (o *Output) take() []byte {
 	return batches
 }
 
-// bufferBytes is runner.bufferBytes for one output.
+// bufferBytes is Task.Memory for the buffers of one output.
 func (o *Output) bufferBytes(free bool) int {
 	if o.builder.Count() > 0 {
 		o.builderBytes = max(o.builderBytes, o.builder.Size())

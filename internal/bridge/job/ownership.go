@@ -41,7 +41,7 @@ func (r *runner) runTask() {
 	if f := r.failure; f != nil && (r.job == nil || r.job.Revision != f.Revision) {
 		r.failure = nil
 	}
-	runs := r.leads && r.job != nil && r.job.State == jobstate.Running && r.failure == nil
+	runs := r.leads && r.job != nil && r.job.State == jobstate.Running && r.failure == nil && !r.memory.suspended
 	if r.claimed != nil && (!runs || r.claimedRevision != r.job.Revision || r.superseded(r.progress)) {
 		r.closeTask()
 	}

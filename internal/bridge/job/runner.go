@@ -23,6 +23,7 @@ type runner struct {
 	// Runtime.mu guards these fields. wanted means that a turn must begin.
 	wanted, inTurn, removed bool
 	events                  []func()
+	share                   share
 
 	// The remaining fields belong to the worker whose turn it is.
 
@@ -189,7 +190,7 @@ func (r *runner) close() {
 	if r.timer != nil {
 		r.timer.Stop()
 	}
-	r.memory.close()
+	r.rt.pool.used.Add(-int64(r.memory.held.Buffers))
 }
 
 // attempt is an asynchronous operation that is repeated, with growing pauses, until it succeeds.

@@ -10,7 +10,6 @@ import (
 	"sync/atomic"
 
 	"github.com/polylog-mq/polylog/internal/broker"
-	"github.com/polylog-mq/polylog/internal/lib/budget"
 	"github.com/polylog-mq/polylog/internal/lib/clock"
 	"github.com/polylog-mq/polylog/internal/record"
 	jobstate "github.com/polylog-mq/polylog/internal/state/job"
@@ -23,8 +22,10 @@ type Options struct {
 	Kinds  map[string]Kind
 	Clock  clock.Clock
 	Logger *slog.Logger
-	// Budget is the memory budget that the tasks' buffers count against. Default: none.
-	Budget *budget.Budget
+	// Memory bounds the jobs at this node. Default: no bounds.
+	Memory MemoryLimits
+	// Peers reaches the runtimes of the other nodes. Default: none.
+	Peers Peers
 	// Workers bounds the tasks that run at once. Default: half the cores, at least one.
 	Workers int
 	// Paused makes this node run no task or standby, and forward no outbox.
@@ -53,6 +54,9 @@ type Runtime struct {
 	// recheck is the timer of a pending DefinitionsChanged, or nil.
 	recheck clock.Timer
 	workers
+	pool pool
+	// suspensions has the jobs that are suspended at this node, or recently were.
+	suspensions map[ID]*suspension
 }
 
 // Start returns a running runtime. A broker can have only one. Without jobs it has no goroutine
@@ -70,6 +74,8 @@ func Start(o Options) *Runtime {
 	}
 	rt := &Runtime{opts: o, broker: o.Broker, runners: map[jobstate.Key]*runner{}}
 	rt.turnEnded.L, rt.queues = &rt.mu, map[ID]*jobQueue{}
+	rt.suspensions = map[ID]*suspension{}
+	rt.servePeers()
 	if o.Paused {
 		o.Logger.Warn("this node runs no jobs, because jobs.paused is set")
 	}
@@ -103,6 +109,9 @@ func (rt *Runtime) Close() {
 	}
 	if rt.recheck != nil {
 		rt.recheck.Stop()
+	}
+	if rt.pool.timer != nil {
+		rt.pool.timer.Stop()
 	}
 	runners := rt.sortedRunners()
 	clear(rt.runners)

@@ -66,8 +66,11 @@ func (r *runner) runStandby() {
 
 func (r *runner) stepStandby(kind StandbyKind, changelog record.PartitionID) error {
 	p := r.rt.broker.Jobs.Partition(changelog)
-	if p == nil || p.Deleted() || !r.reserve(stepBytes) {
+	if p == nil || p.Deleted() {
 		return ErrNotYet
+	}
+	if !r.mayStep() {
+		return nil
 	}
 	if r.standby == nil {
 		env := &StandbyEnv{Job: r.job, Task: int(r.key.Task), runner: r}

@@ -75,6 +75,7 @@ func (rt *Runtime) beginTurn() (*runner, []func()) {
 	events := r.events
 	r.events, r.wanted, r.inTurn = nil, false, true
 	rt.turns++
+	rt.beginMemory(r)
 	return r, events
 }
 
@@ -86,6 +87,7 @@ func (rt *Runtime) endTurn(r *runner, unused bool) (removed bool) {
 	r.inTurn = false
 	rt.turns--
 	rt.turnEnded.Broadcast()
+	defer rt.endMemory(r)
 	switch {
 	case r.wanted || r.again:
 		r.wanted = true

@@ -321,3 +321,6 @@ func (c *controller) Close(bool) {
 		c.cancelSchemas()
 	}
 }
+
+// Memory implements job.Task.
+func (*controller) Memory(bool) job.TaskMemory { return job.TaskMemory{Urgency: job.Urgent} }

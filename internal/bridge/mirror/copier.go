@@ -24,6 +24,8 @@ type copier struct {
 	leaders    []*leader
 	// memory is nil before the first fetch, and without a budget.
 	memory *budget.Client
+	// fetchedBytes is the reserved memory of the responses that are being appended.
+	fetchedBytes int
 	// loading and describing are set while Positions and Topics are under way, and awaitsRoom until
 	// the broker accepts writes again.
 	loading, describing, awaitsRoom bool
@@ -278,4 +280,9 @@ func (c *copier) Close(deleted bool) {
 		defer c.kind.mu.Unlock()
 		delete(c.kind.paces, c.env.Job.ID)
 	}
+}
+
+// Memory implements job.Task.
+func (c *copier) Memory(bool) job.TaskMemory {
+	return job.TaskMemory{Reserved: c.fetchedBytes, Urgency: job.Urgent}
 }

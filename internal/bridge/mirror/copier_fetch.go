@@ -172,13 +172,15 @@ func (c *copier) received(r *response, results []source.Fetched) {
 	}
 	if c.memory != nil {
 		r.memory.Resize(2 * bytes)
+		c.fetchedBytes += r.memory.Size()
 	}
-	r.release()
+	c.release(r)
 }
 
-func (r *response) release() {
+func (c *copier) release(r *response) {
 	if r.pending--; r.pending == 0 {
 		r.leader.responses--
+		c.fetchedBytes -= r.memory.Size()
 		r.memory.Release()
 	}
 }
@@ -257,7 +259,7 @@ func (c *copier) propose(r *response, p *partition, a mirrors.Append) {
 	p.end, p.logStart, p.appends, r.pending = a.End, min(a.LogStart, a.End), p.appends+1, r.pending+1
 	c.broker.Mirrors.AppendAt(&a, c.after(func(err error) {
 		p.appends--
-		r.release()
+		c.release(r)
 		switch {
 		case errors.Is(err, jobstate.ErrFenced):
 			c.fenced = true

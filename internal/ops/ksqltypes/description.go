@@ -129,6 +129,11 @@ type Status struct {
 	Nodes       map[string]int `json:"nodes,omitempty"`
 	DiskBytes   int64          `json:"diskBytes"`
 	MemoryBytes int64          `json:"memoryBytes"`
+	// BufferBytes and FixedBytes are a persistent query's memory besides its state, which is MemoryBytes.
+	BufferBytes int64 `json:"bufferBytes,omitempty"`
+	FixedBytes  int64 `json:"fixedBytes,omitempty"`
+	// Suspended says where the query waits for a node that is short of memory.
+	Suspended string `json:"suspended,omitempty"`
 }
 
 // QueryDescription describes a query. For EXPLAIN of a statement, ID is "" and State is null.

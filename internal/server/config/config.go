@@ -53,6 +53,7 @@ type Config struct {
 	Jobs struct {
 		Workers int
 		Paused  bool
+		Memory  Amount
 	}
 	Log struct {
 		Level     string
@@ -83,6 +84,7 @@ func Default() Config {
 	c.Memory.RefuseAbove = "60%"
 	c.Memory.Cache = "50%"
 	c.SQL.Memory = "25%"
+	c.Jobs.Memory = "12.5%"
 	c.Tier.Credentials = CredentialsKeys
 	c.Tier.CacheBytes = "10%"
 	c.Backup.Interval = time.Minute

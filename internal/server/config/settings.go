@@ -114,6 +114,10 @@ var nodeSettings = []setting{
 		func(c *Config) any { return &c.SQL.Memory }, amount,
 	},
 	{
+		"jobs.memory", "memory for the buffers of this node's persistent queries, connectors and mirrors: a size, or a share of memory.refuse-above; at least 16MiB is used",
+		func(c *Config) any { return &c.Jobs.Memory }, amount,
+	},
+	{
 		"jobs.workers", "threads that run jobs, such as persistent SQL queries; 0: half the cores, at least one",
 		func(c *Config) any { return &c.Jobs.Workers }, between(0, 1024),
 	},

@@ -17,12 +17,84 @@ const (
 	batchRowBytes  = 64
 )
 
-// BufferBytes estimates the memory that FreeBuffers would free. It may be called during Config.Yield.
-func (t *Task) BufferBytes() int {
-	if w := t.exchange; w != nil {
-		return t.c.bufferBytes + cap(w.key) + cap(w.previousKey) + cap(w.value)
+// bufferHolder is an operator or a stage's output that has buffers of its own.
+type bufferHolder interface {
+	// bufferBytes returns their size. With free it first drops those that hold nothing uncommitted, and all
+	// references to consumed records.
+	bufferBytes(free bool) int
+}
+
+// release is bufferHolder.bufferBytes for some buffers. A freed one is empty, but not nil, which means null.
+func release(free bool, buffers ...*[]byte) (bytes int) {
+	for _, b := range buffers {
+		if free {
+			*b = []byte{}
+		}
+		bytes += cap(*b)
 	}
-	return t.c.bufferBytes
+	return bytes
+}
+
+// BufferBytes estimates the memory of the task's buffers. It may be called during Config.Yield.
+func (t *Task) BufferBytes() int { return t.c.bufferBytes + t.partsBytes(false) }
+
+// partsBytes is bufferHolder.bufferBytes for the inboxes' batches, the operator and the output.
+func (t *Task) partsBytes(free bool) (n int) {
+	if s := t.inboxes; s != nil {
+		for _, b := range s.batches {
+			if free {
+				b.free()
+			}
+			n += cap(b.kind) * (2*batchRowBytes + len(b.columns)*vectorRowBytes)
+		}
+		if o, ok := s.operator.(bufferHolder); ok {
+			n += o.bufferBytes(free)
+		}
+	}
+	if w, ok := t.c.next.last.(bufferHolder); ok {
+		n += w.bufferBytes(free)
+	}
+	return n
+}
+
+func (w *exchangeWriter) bufferBytes(free bool) int {
+	if free {
+		w.record = record.Record{}
+		clear(w.keyValues)
+	}
+	return release(free, &w.key, &w.previousKey, &w.value, &w.bytes)
+}
+
+func (w *clientWriter) bufferBytes(free bool) int {
+	if free {
+		clear(w.values)
+	}
+	return 0
+}
+
+func (j *joiner) bufferBytes(free bool) int {
+	if free {
+		clear(j.result)
+	}
+	return release(free, &j.stored)
+}
+
+func (o *latestRows) bufferBytes(free bool) int {
+	if free {
+		clear(o.result)
+	}
+	return release(free, &o.columns, &o.stored, &o.key)
+}
+
+func (o *resolver) bufferBytes(free bool) int {
+	if free {
+		clear(o.result)
+	}
+	return release(free, &o.stored)
+}
+
+func (o *streamJoin) bufferBytes(free bool) int {
+	return o.joiner.bufferBytes(free) + release(free, &o.values)
 }
 
 // FreeBuffers frees what the task keeps only for speed, including its references to records that it
@@ -41,16 +113,8 @@ func (t *Task) FreeBuffers() {
 		t.source.decoder, t.source.largestArena = nil, 0
 	} else {
 		t.inboxes.taken = nil
-		for _, b := range t.inboxes.batches {
-			b.free()
-		}
 	}
-	switch w := c.next.last.(type) {
-	case *exchangeWriter:
-		w.key, w.previousKey, w.value, w.record = []byte{}, nil, nil, record.Record{}
-	case *clientWriter:
-		clear(w.values)
-	}
+	t.partsBytes(true)
 }
 
 // noteBuffer counts the current size of a buffer that never shrinks. largest is its size so far.

@@ -38,8 +38,9 @@ type taskContext struct {
 	// outRows is the number of rows at which out is passed on.
 	outRows int
 	// isFull is the last answer of env.Full.
-	isFull  bool
-	lambdas lambdaBudget
+	isFull   bool
+	lambdas  lambdaBudget
+	stepSize stepSize
 	// err is the first error of next.
 	err error
 
@@ -128,9 +129,11 @@ func (c *taskContext) endCall() error {
 }
 
 // full reports whether the operator should return soon, because the commit has no more room or
-// lambdas have done a step's work. It is cheap enough to ask after every row. It changes only when
-// results are emitted, so work that emits nothing needs a bound of its own.
-func (c *taskContext) full() bool { return c.isFull || c.lambdas.spent >= stepLambdaSteps }
+// the step has done enough. It is cheap enough to ask after every row. It changes only when results
+// are emitted or the state grows, so other work needs a bound of its own.
+func (c *taskContext) full() bool {
+	return c.isFull || c.lambdas.spent >= stepLambdaSteps || c.stepSize.bytes >= c.stepSize.enough
+}
 
 // yield calls Config.Yield.
 func (c *taskContext) yield() error {

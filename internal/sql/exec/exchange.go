@@ -124,6 +124,8 @@ func (w *exchangeWriter) sendChange(b *batch, previous, row int) error {
 	w.encode(b, w.key, byte(b.kind[row]), previous, row, time)
 	if err := c.charge(w.record.MaxSize()); err != nil && !w.table {
 		return c.reject(b, row, Problem{Reason: Unwritable, Err: err}, nil)
+	} else if err != nil {
+		c.stepSize.add(w.record.MaxSize())
 	}
 	return w.send(time)
 }

@@ -58,7 +58,7 @@ func newAggregation(c *taskContext, step *plan.Step, position []byte) (operator,
 	case w.Advance == 0:
 		return newSessions(g), nil
 	default:
-		return newWindows(g), nil
+		return newWindows(g, position[max(n, 0):]), nil
 	}
 }
 
@@ -241,4 +241,18 @@ func (g *group) emitPrevious(stored []byte, time int64, headers record.Headers) 
 		values[i], _ = g.calls[i].Value(&g.c.functions, state) // a failure was reported when this was the result
 	}
 	g.c.emit(rowPrevious, time, headers, g.result)
+}
+
+// bufferBytes implements bufferHolder. No group is current between steps.
+func (g *group) bufferBytes(free bool) int {
+	n := release(free, &g.stored, &g.key)
+	for i := range g.calls {
+		if n += release(free, &g.calls[i].state); free {
+			clear(g.calls[i].args)
+		}
+	}
+	if free {
+		clear(g.result)
+	}
+	return n
 }

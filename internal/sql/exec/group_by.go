@@ -20,6 +20,7 @@ const (
 	pastCountsSpace // and the next
 	_
 	overflowSpace
+	sessionPagesSpace
 )
 
 // groupBy is an aggregation without windows, of a stream or a table.
@@ -154,4 +155,11 @@ func (o *groupBy) resume() (more bool, err error) {
 		}
 	}
 	return false, nil
+}
+
+func (o *groupBy) bufferBytes(free bool) int {
+	if free {
+		o.groupKey = nil // it points into an inbox's buffer
+	}
+	return o.group.bufferBytes(free) + release(free, &o.distinctKey)
 }

@@ -4,8 +4,6 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math"
-	"slices"
-	"sort"
 
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/sql/store"
@@ -20,23 +18,6 @@ var errTooManySessions = fmt.Errorf("one key has %d open sessions, so the row is
 // session is an open session window. Its ID is the sequence number of the row that created it.
 type session struct{ start, end, id int64 }
 
-// sessionList is the sessions of one key as they are stored, in the order of their ends.
-type sessionList []byte
-
-const sessionBytes = 24
-
-func (l sessionList) len() int { return len(l) / sessionBytes }
-
-func (l sessionList) at(i int) session {
-	l = l[i*sessionBytes:]
-	return session{store.ReadTime(l), store.ReadTime(l[8:]), store.ReadTime(l[16:])}
-}
-
-// firstEndingFrom returns the position of the first session whose end is not before a time.
-func (l sessionList) firstEndingFrom(time int64) int {
-	return sort.Search(l.len(), func(i int) bool { return store.ReadTime(l[i*sessionBytes+8:]) >= time })
-}
-
 // sessions is an aggregation over session windows.
 //
 // Each session has a timer at or before its end. A row that extends the session leaves the timer
@@ -45,7 +26,7 @@ func (l sessionList) firstEndingFrom(time int64) int {
 type sessions struct {
 	*group
 	gap, grace int64
-	lists      *store.Space // a sessionList by key
+	lists      sessionIndex
 	groups     *store.Space // by session ID
 	distinct   *store.Sets  // the arguments seen, by session ID and call
 	// timers has an empty value by time, key and session ID, in the bucket of the time divided by width.
@@ -54,15 +35,16 @@ type sessions struct {
 	// Sessions that end before open have closed. No timer before fired is left.
 	open, fired int64
 
-	current                int64 // the ID of the session that a row is being added to
-	list, idKey, timer, of []byte
+	current          int64 // the ID of the session that a row is being added to
+	idKey, timer, of []byte
 }
 
 func newSessions(g *group) *sessions {
 	w, state := g.step.Window, g.c.state
 	return &sessions{
 		group: g, gap: w.Size, grace: w.Grace, width: max(addTime(w.Size, w.Grace)/bucketsPerGrace, minTimerBucket),
-		lists: state.Space(sessionsSpace), groups: state.Space(groupsSpace), distinct: state.Sets(distinctSpace),
+		lists:  sessionIndex{c: g.c, roots: state.Space(sessionsSpace)},
+		groups: state.Space(groupsSpace), distinct: state.Sets(distinctSpace),
 		timers: state.Buckets(timersSpace),
 	}
 }
@@ -99,20 +81,17 @@ func (o *sessions) process(_ int, b *batch) (taken int, err error) {
 // add merges a row with the open sessions of its key that are within the gap: at most two.
 func (o *sessions) add(b *batch, row int) {
 	key, time, open := b.key[row], min(b.time[row], lastWindowEnd), o.openAt(b.watermark[row])
-	stored, _ := o.lists.Get(key)
-	list, merged := sessionList(stored), session{time, time, o.c.functions.Sequence}
-	first := list.firstEndingFrom(max(time-o.gap, open))
+	o.lists.open(key)
 	var buffer [2]session
-	near := buffer[:0]
-	for i := first; i < list.len() && list.at(i).start-time <= o.gap && len(near) < len(buffer); i++ {
-		s := list.at(i)
-		near, merged = append(near, s), session{min(merged.start, s.start), max(merged.end, s.end), s.id}
+	near, merged := o.lists.find(buffer[:0], max(time-o.gap, open), addTime(time, o.gap)), session{time, time, o.c.functions.Sequence}
+	for _, s := range near {
+		merged = session{min(merged.start, s.start), max(merged.end, s.end), s.id}
 	}
 	switch {
 	case merged.end < open:
 		o.c.count(Late)
 		return
-	case len(near) == 0 && list.len()-list.firstEndingFrom(open) >= maxOpenSessions:
+	case len(near) == 0 && o.lists.entriesFrom(open) >= maxOpenSessions:
 		o.c.failed(errTooManySessions)
 		return
 	case len(near) == 2:
@@ -142,10 +121,7 @@ func (o *sessions) add(b *batch, row int) {
 	case near[0] == merged:
 		return
 	}
-	o.list = append(o.list[:0], list[:first*sessionBytes]...)
-	o.list = store.AppendTime(store.AppendTime(store.AppendTime(o.list, merged.start), merged.end), merged.id)
-	o.list = append(o.list, list[(first+len(near))*sessionBytes:]...)
-	o.lists.Put(key, o.list)
+	o.lists.replace(near, merged)
 }
 
 // emitChange emits the deletion of the sessions that the current one replaces, and then that one.
@@ -290,23 +266,23 @@ func (o *sessions) fire(timer []byte) (removed int, done bool) {
 	if removed = o.forget(id, silentWork); removed == silentWork {
 		return removed, false
 	}
-	stored, _ = o.lists.Get(key)
-	list := sessionList(stored)
-	i := list.firstEndingFrom(time)
-	if i == list.len() {
+	o.lists.open(key)
+	var buffer [1]session
+	closing := o.lists.find(buffer[:0], time, time)
+	if len(closing) == 0 {
 		return removed, true // the store has failed, and nothing will be committed
 	}
 	if o.step.Final {
 		o.setKey(key)
-		o.setWindow(list.at(i).start, time)
+		o.setWindow(closing[0].start, time)
 		o.emitPut(nil, record.Headers{})
 	}
-	if o.list = slices.Delete(append(o.list[:0], list...), i*sessionBytes, (i+1)*sessionBytes); len(o.list) == 0 {
-		o.lists.Delete(key)
-	} else {
-		o.lists.Put(key, o.list)
-	}
+	o.lists.replace(closing)
 	return removed, true
+}
+
+func (o *sessions) bufferBytes(free bool) int {
+	return o.group.bufferBytes(free) + release(free, &o.timer) + o.lists.bufferBytes(free)
 }
 
 // dueAt implements waiter.

@@ -3,6 +3,7 @@ package exec
 import (
 	"encoding/binary"
 
+	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/sql/plan"
 	"github.com/polylog-mq/polylog/internal/sql/store"
@@ -38,22 +39,46 @@ type windows struct {
 	closed int64
 	// emitted counts the final results of the current call of resume.
 	emitted int
+	// unfinished holds a row that a step could not add to all its windows, under the empty key in the
+	// bucket of the last one. rest is the windows that the row still has to update.
+	unfinished *store.Buckets
+	rest       windowRange
 
 	bucket                int64
 	groupKey, distinctKey []byte
 }
 
-func newWindows(g *group) *windows {
+// windowRange is a number of consecutive windows, and the start of the last of them.
+type windowRange struct{ count, last int64 }
+
+func newWindows(g *group, position []byte) *windows {
 	state, mode := g.c.state, g.c.plan.Mode
 	o := &windows{
 		group: g, window: g.step.Window, width: 1, closed: noTime,
 		groups: state.Buckets(groupsSpace), distinct: state.Buckets(distinctSpace), closing: state.Space(closingSpace),
-		bySender: g.step.OnSource && (mode == plan.Persistent || mode == plan.Push),
+		bySender: g.step.OnSource && (mode == plan.Persistent || mode == plan.Push), unfinished: state.Buckets(closingSpace),
 	}
+	o.rest.count, position = cutTime(position)
+	o.rest.last, _ = cutTime(position)
 	if !g.step.Final {
 		o.width = max(o.window.Grace/bucketsPerGrace, 1)
 	}
 	return o
+}
+
+func (o *windows) appendPosition(dst []byte) []byte {
+	if dst = o.group.appendPosition(dst); o.rest.count == 0 {
+		return dst
+	}
+	count := o.rest.count
+	if fault.On(fault.WindowUpdatedTwice) {
+		count++
+	}
+	return binary.AppendUvarint(binary.AppendUvarint(dst, uint64(count)), uint64(o.rest.last))
+}
+
+func (o *windows) bufferBytes(free bool) int {
+	return o.group.bufferBytes(free) + release(free, &o.groupKey, &o.distinctKey)
 }
 
 // closedAt returns the end up to which windows have closed at a watermark.
@@ -75,24 +100,54 @@ func (o *windows) process(_ int, b *batch) (taken int, err error) {
 		if o.bySender {
 			watermark = max(watermark, b.senderTime[row])
 		}
-		time, closed, before := b.time[row], o.closedAt(watermark), updates
-		o.setKey(b.key[row])
+		time, closed := b.time[row], o.closedAt(watermark)
 		last := time - time%advance
 		total := min(last, size-1-time%advance)/advance + 1
-		for n := total - 1; n >= 0; n-- {
-			if start := last - n*advance; addTime(start, size) > closed {
-				o.update(b, row, start)
-				updates++
-			}
+		open := total
+		for open > 0 && addTime(last-(open-1)*advance, size) <= closed {
+			open--
 		}
-		if updates == before {
+		if open == 0 {
 			o.c.count(Late)
-		} else if int64(updates-before) < total {
+		} else if open < total {
 			o.c.count(PartlyLate)
+		}
+		if o.rest, updates = (windowRange{open, last}), updates+int(open); !o.updateRest(b, row) {
+			saved := savedRow{time: time, key: b.key[row], headers: b.headers[row], values: appendValues(nil, b.columns, row)}
+			o.unfinished.Put(o.lastBucket(), nil, saved.append(nil))
+			break
 		}
 	}
 	return taken, nil
 }
+
+// updateRest adds a row to the windows of o.rest until the step is full, and reports whether none is left.
+func (o *windows) updateRest(b *batch, row int) (done bool) {
+	o.setKey(b.key[row])
+	for o.rest.count > 0 {
+		o.rest.count--
+		if o.update(b, row, o.rest.last-o.rest.count*o.window.Advance); o.c.full() && o.c.hasLevel3() {
+			break
+		}
+	}
+	return o.rest.count == 0
+}
+
+// continueRow is updateRest for the unfinished row.
+func (o *windows) continueRow() (done bool) {
+	stored, found := o.unfinished.Get(o.lastBucket(), nil)
+	if !found {
+		return false // the store has failed, and nothing will be committed
+	}
+	row, b := readSavedRow(stored, new(record.Headers)), newBatch(o.c.inputColumns(0))
+	b.addEncoded(rowPut, &record.Record{Timestamp: row.time, Key: row.key, Headers: row.headers}, 0, row.values)
+	if done = o.updateRest(b, 0); done {
+		o.unfinished.Delete(o.lastBucket(), nil)
+	}
+	return done
+}
+
+func (o *windows) lastBucket() int64 { return addTime(o.rest.last, o.window.Size) / o.width }
 
 // update adds a row to its group in one window.
 func (o *windows) update(b *batch, row int, start int64) {
@@ -124,6 +179,9 @@ func (o *windows) see(call int, args []byte, _ int) bool {
 func (o *windows) advance(watermark int64) { o.closed = o.closedAt(watermark) }
 
 func (o *windows) resume() (more bool, err error) {
+	if o.rest.count > 0 && !o.continueRow() { // its windows must not close before it is in them
+		return true, nil
+	}
 	for o.emitted = 0; o.step.Final; {
 		end, found := o.groups.First(0)
 		if !found || end > o.closed {
@@ -141,6 +199,7 @@ func (o *windows) resume() (more bool, err error) {
 func (o *windows) expire(before int64) {
 	o.groups.Expire(before)
 	o.distinct.Expire(before)
+	o.unfinished.Expire(before)
 }
 
 // emitBucket emits the groups of a closed window from where it last stopped, and reports whether

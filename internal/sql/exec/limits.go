@@ -14,12 +14,14 @@ const (
 	maxComputedBytes = 64 << 20
 	// maxRowOutputBytes bounds the records that one row leads to.
 	maxRowOutputBytes = 16 << 20
+	// leastStepLimit is the state and output that one step may write however low Config.Memory is.
+	leastStepLimit = 40 << 20
 	// maxExplodedSteps bounds the work of lambdas for all rows that table functions make from one row.
 	maxExplodedSteps = 16_000_000
 	// maxClockLead is how far a timestamp may be ahead of the clock in a query with windows, where
 	// one such row would close every window until then.
 	maxClockLead = time.Hour
-	// maxOpenSessions bounds the open session windows of one key, which are stored as one value.
+	// maxOpenSessions bounds the open session windows of one key, or their pages once they are paged.
 	maxOpenSessions = 100_000
 	// A join of a stream with a table keeps a replaced row until the stream has caught up with the change,
 	// and then until the table's timestamps have passed it by maxVersionAge. A task keeps at most maxVersions
@@ -56,6 +58,11 @@ const (
 	stepLambdaSteps = 1_000_000
 	// silentWork is how many groups or stored rows an operator visits in one call, whatever it emits.
 	silentWork = 4096
+	// stepsInMemory is how many steps must fit Config.Memory.
+	stepsInMemory = 16
+	// pageSessions is the most sessions of a page. A list of slowSessions is worth raising the feature level for.
+	pageSessions = 128
+	slowSessions = 2048
 	// mergeBytes is the size at which a sink writes the changes that it holds back for merging.
 	mergeBytes = 1 << 20
 )

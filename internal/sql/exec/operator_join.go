@@ -132,9 +132,17 @@ func (r *savedRow) append(dst []byte) []byte {
 // restoreRow decodes a savedRow, and copies its columns into the result. The row aliases stored, and
 // its headers are valid until the next call.
 func (j *joiner) restoreRow(stored []byte) savedRow {
+	row := readSavedRow(stored, &j.headers)
+	readValues(j.key, row.key)
+	readValues(j.sides[row.side], row.values)
+	return row
+}
+
+// readSavedRow decodes a savedRow, which aliases stored and the buffer for its headers.
+func readSavedRow(stored []byte, headers *record.Headers) savedRow {
 	r := codec.NewReader(stored)
 	row := savedRow{side: int(r.Byte() & 1), time: int64(r.Uvarint(math.MaxInt64)), key: r.Bytes(len(stored))}
-	j.headers.Reset()
+	headers.Reset()
 	for range r.Count(len(stored), 3) {
 		name, hasValue, value := r.Bytes(len(stored)), r.Bool(), r.Bytes(len(stored))
 		if !hasValue {
@@ -142,11 +150,9 @@ func (j *joiner) restoreRow(stored []byte) savedRow {
 		} else if value == nil {
 			value = []byte{}
 		}
-		j.headers.Add(string(name), value)
+		headers.Add(string(name), value)
 	}
-	row.headers, row.values = j.headers, stored[len(stored)-r.Len():]
-	readValues(j.key, row.key)
-	readValues(j.sides[row.side], row.values)
+	row.headers, row.values = *headers, stored[len(stored)-r.Len():]
 	return row
 }
 

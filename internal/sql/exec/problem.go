@@ -232,5 +232,6 @@ func (c *taskContext) charge(bytes int) error {
 		return errRowOutput
 	}
 	c.originBytes, c.outputBytes = c.originBytes+bytes, c.outputBytes+bytes
+	c.stepSize.add(bytes)
 	return nil
 }

@@ -117,3 +117,10 @@ func (*ranking) advance(int64) {}
 func (*ranking) resume() (more bool, err error) { return false, nil }
 
 func (*ranking) appendPosition(dst []byte) []byte { return dst }
+
+func (o *ranking) bufferBytes(free bool) int {
+	if free {
+		clear(o.result)
+	}
+	return release(free, &o.key, &o.row, &o.moved)
+}

@@ -3,7 +3,9 @@ package exec
 import (
 	"bytes"
 	"errors"
+	"unsafe"
 
+	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/lib/murmur"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/sql/format"
@@ -205,13 +207,30 @@ func (w *sinkWriter) flush() error {
 	return nil
 }
 
+func (w *sinkWriter) bufferBytes(free bool) int {
+	if free {
+		w.record = record.Record{}
+		w.key.Forget()
+		w.value.Forget()
+	}
+	n := release(free, &w.keyBuffer, &w.valueBuffer)
+	if b := w.changes; b != nil {
+		if free && (len(b.records) == 0 || fault.On(fault.FreeUncommittedRows)) {
+			*b = changeBuffer{latest: map[uint32]int{}}
+		}
+		n += b.largest + cap(b.records)*int(unsafe.Sizeof(change{}))
+	}
+	return n
+}
+
 // changeBuffer holds a table's records until the commit, and keeps the last one of each key.
 type changeBuffer struct {
 	records []change
 	// latest finds the last record whose key has a hash. If two keys collide, fewer are merged.
 	latest map[uint32]int
 	arena  types.Arena
-	bytes  int
+	// bytes is the size of the records, and largest the most that it has been.
+	bytes, largest int
 }
 
 type change struct {
@@ -232,6 +251,7 @@ func (b *changeBuffer) add(to Target, hash uint32, r *record.Record) int {
 	}
 	b.records = append(b.records, change{Record: own, to: to})
 	b.bytes += r.MaxSize()
+	b.largest = max(b.largest, b.bytes)
 	return b.bytes
 }
 

@@ -55,6 +55,10 @@ type Config struct {
 	// Yield, if set, is called often during a step, so that a costly batch can be interrupted. It may
 	// block. Step returns its error.
 	Yield func() error
+	// Memory bounds the bytes of state and output of one step: see ErrStepTooLarge. 0 is no bound.
+	Memory int
+	// Level is nil if no other version of the program will read the state.
+	Level Level
 }
 
 // HasState reports whether the tasks of a stage need Config.State.
@@ -111,10 +115,13 @@ func New(config Config, env Env, position []byte) (_ *Task, err error) {
 	t := &Task{c: taskContext{
 		plan: config.Plan, stage: config.Plan.Stages[config.ID.Stage], env: env, config: &config, state: config.State,
 		functions: function.Context{Arena: &types.Arena{}, Random: config.Random}, outRows: config.BatchRows, mark: unheard(),
-		lambdas: lambdas,
+		lambdas: lambdas, stepSize: newStepSize(config.Memory),
 	}}
 	c := &t.c
 	c.functions.Legacy, c.functions.Warn = c.plan.Legacy(), c.failed
+	if c.state != nil {
+		c.state.OnGrowth(c.stepSize.add)
+	}
 	if c.stage.Source != nil {
 		t.source, err = newSource(c)
 		c.canCut = true
@@ -171,7 +178,7 @@ func (t *Task) Step(now int64) (status Status, err error) {
 		return Status{}, c.stopped
 	}
 	status.WakeAt = Never
-	if status.More, err = t.work(); errors.Is(err, ErrNotYet) {
+	if status.More, err = t.boundedWork(); errors.Is(err, ErrNotYet) {
 		status.More, status.WakeAt = false, now+retryInterval
 	} else if err != nil {
 		return Status{}, err

@@ -268,6 +268,13 @@ func (e *Encoder) Append(dst []byte, in []*types.Vector, row int) (out []byte, n
 	return e.AppendValues(dst, e.values)
 }
 
+// Forget drops the references to the last row, so that its memory can be freed. e may be nil.
+func (e *Encoder) Forget() {
+	if e != nil {
+		clear(e.values)
+	}
+}
+
 // AppendValues is like Append, for a value of each column.
 func (e *Encoder) AppendValues(dst []byte, values []types.Value) (out []byte, null bool, err error) {
 	if e.write == nil || e.bare && values[0].Null {

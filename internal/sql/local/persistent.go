@@ -97,6 +97,9 @@ func (s *Sandbox) turn(w *worker) (worked bool, err error) {
 		if status, err = w.step(s.Now); err != nil {
 			return false, err
 		}
+		if s.tuning.CrashOneIn > 0 && steps%2 == 0 {
+			w.task.FreeBuffers()
+		}
 	}
 	if !w.changed {
 		return status.More && !w.blocked(), nil

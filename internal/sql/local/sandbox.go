@@ -26,7 +26,7 @@ type Tuning struct {
 	// StepsPerCommit makes a task commit after a random number of steps up to this one.
 	StepsPerCommit int
 	// CrashOneIn makes one in that many commits a crash, just before or just after it. The task then
-	// continues from its last commit.
+	// continues from its last commit. It also frees its buffers between some steps of a commit.
 	CrashOneIn int
 	// Shuffle makes tasks take their turns in a random order, instead of senders first.
 	Shuffle bool

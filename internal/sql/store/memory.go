@@ -14,10 +14,11 @@ var ErrMemory = errors.New("the query needs more memory than the setting sql.mem
 // Memory that cannot be evicted, such as that of clients' queries, may take half of the limit.
 // While the total is above the limit, each State that has more than an equal share evicts.
 type Memory struct {
-	limit  int64
-	used   atomic.Int64 // includes pinned
-	pinned atomic.Int64
-	states atomic.Int64 // the open States that can evict
+	limit   int64
+	used    atomic.Int64 // includes pinned
+	pinned  atomic.Int64
+	states  atomic.Int64 // the open States that can evict
+	pressed atomic.Bool
 }
 
 // NewMemory returns a limit of the given number of bytes.
@@ -40,10 +41,27 @@ func (m *Memory) Pin(bytes int64) error {
 	return nil
 }
 
-func (m *Memory) short() bool { return m.used.Load() > m.limit }
+// SetPressed says whether the node is short of memory. While it is, the States that can evict get a quarter of
+// their usual room.
+func (m *Memory) SetPressed(pressed bool) { m.pressed.Store(pressed) }
+
+// room returns the bytes for all that can be evicted or flushed, and the pinned bytes that are within their limit.
+func (m *Memory) room() (evictable, pinned int64) {
+	pinned = min(m.pinned.Load(), m.limit/2)
+	if m.pressed.Load() {
+		return (m.limit - pinned) / 4, pinned
+	}
+	return m.limit - pinned, pinned
+}
+
+func (m *Memory) short() bool {
+	evictable, pinned := m.room()
+	return m.used.Load() > evictable+pinned
+}
 
 // share returns the bytes that each State may keep while memory is short. A quarter of what is
 // not pinned is left for the changes that Copies gather.
 func (m *Memory) share() int64 {
-	return (m.limit - min(m.pinned.Load(), m.limit/2)) / 4 * 3 / max(m.states.Load(), 1)
+	evictable, _ := m.room()
+	return evictable / 4 * 3 / max(m.states.Load(), 1)
 }

@@ -72,6 +72,11 @@ func (s *Space) Delete(key []byte) {
 func (s *Space) write(slot int, e entry, key, value []byte, hash uint64) entry {
 	s.touch()
 	before := 0
+	if e == nil || s.state.copy != nil && !e.has(flagDirty) {
+		s.state.grown(len(key) + len(value))
+	} else if more := len(value) - e.valueLen(); more > 0 {
+		s.state.grown(more)
+	}
 	if e == nil {
 		slot, e = s.insert(key, value, hash)
 	} else {

@@ -11,6 +11,7 @@ type State struct {
 	copy   *Copy // nil if there is no changelog
 	seed   maphash.Seed
 	err    error
+	grown  func(bytes int) // see OnGrowth
 
 	spaces  [Spaces]*Space
 	buckets [Spaces]*Buckets
@@ -43,7 +44,13 @@ type State struct {
 
 // New returns an empty State that has no changelog and lives only in memory. Maintain fails once
 // it outgrows its part of the memory.
-func New(memory *Memory) *State { return &State{memory: memory, seed: maphash.MakeSeed()} }
+func New(memory *Memory) *State {
+	return &State{memory: memory, seed: maphash.MakeSeed(), grown: func(int) {}}
+}
+
+// OnGrowth sets a function that is told whenever Put or Delete adds bytes to the memory or to the
+// next commit. If it panics, the State must be closed.
+func (s *State) OnGrowth(grown func(bytes int)) { s.grown = grown }
 
 // Open returns the State that a Copy holds, which must have flushed the whole changelog. It reads
 // one key of each bucket; the rest is loaded on demand and by Maintain. The caller keeps feeding

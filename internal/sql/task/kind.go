@@ -28,6 +28,7 @@ type Kind struct {
 	opts   Options
 	copies copies
 	log    processingLog
+	level  level3
 
 	mu      sync.Mutex
 	queries map[job.ID]*query
@@ -46,6 +47,7 @@ type query struct {
 // NewKind returns the kind, to be registered with the job runtime under KindName.
 func NewKind(o Options) *Kind {
 	k := &Kind{opts: o, queries: map[job.ID]*query{}}
+	k.level.broker = o.Broker
 	k.copies.init(&k.opts)
 	k.log = processingLog{opts: &k.opts, waiting: map[string][]logEntry{}}
 	return k

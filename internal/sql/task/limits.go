@@ -20,6 +20,9 @@ const (
 	// standbyInterval how often an idle standby notes that its copy is current.
 	upkeepInterval  = time.Second
 	standbyInterval = 10 * time.Minute
+	// restingInterval replaces upkeepInterval once the copy is flushed, for a state of at most smallStateBytes.
+	restingInterval = 30 * time.Second
+	smallStateBytes = 16 << 10
 	// Expired windows are deleted from a sink once per retention period, but within these bounds.
 	shortestTrimInterval = time.Second
 	longestTrimInterval  = time.Hour

@@ -25,12 +25,17 @@ type task struct {
 
 // Step implements job.Task.
 func (t *task) Step(now time.Time, budget job.Budget) (more bool, err error) {
+	hadLevel := t.env.kind.level.Reached()
 	switch more, err = t.step(now.UnixMilli(), budget); {
+	case errors.Is(err, exec.ErrStepTooLarge):
+		return false, t.stepTooLarge(err, hadLevel)
 	case errors.Is(err, store.ErrLost):
 		t.env.kind.opts.Logger.Warn("a task of a query restores its state again", "query", t.env.job.Job.Name, "error", err)
 		return false, job.ErrReopen
 	case errors.Is(err, exec.ErrReopen):
 		return false, job.ErrReopen
+	case t.state != nil && t.state.working != nil:
+		t.env.job.WakeAfter(t.state.upkeepDelay())
 	}
 	return more, err
 }
@@ -46,7 +51,6 @@ func (t *task) step(now int64, budget job.Budget) (more bool, err error) {
 		if more, err = t.state.follow(now, budget); err != nil || t.state.working == nil {
 			return more, err
 		}
-		env.job.WakeAfter(upkeepInterval)
 	}
 	if t.exec == nil {
 		if err := t.start(); err != nil {
@@ -63,6 +67,7 @@ func (t *task) step(now int64, budget job.Budget) (more bool, err error) {
 
 // start creates the exec.Task.
 func (t *task) start() (err error) {
+	t.config.Memory, t.config.Level = t.env.job.MemoryLimit(), &t.env.kind.level
 	if t.state != nil {
 		t.config.State, t.env.state = t.state.working, t.state.working
 	}

@@ -213,3 +213,5 @@ func Verify(inputs, outputs []string) error {
 	}
 	return nil
 }
+
+func (*task) Memory(bool) job.TaskMemory { return job.TaskMemory{} }

@@ -110,7 +110,7 @@ func (p *process) startJobs(c clock.Clock, logger *slog.Logger) {
 	kinds := map[string]job.Kind{jobtest.KindName: jobtest.Count{Broker: p.broker}, task.KindName: p.sqlKind(c, logger), mirror.KindName: p.mirrorKind(c, logger)}
 	p.addConnectors(kinds, c, logger)
 	p.jobs = job.Start(job.Options{
-		Broker: p.broker, Kinds: kinds, Clock: c, Logger: logger,
+		Broker: p.broker, Kinds: kinds, Clock: c, Logger: logger, Memory: w.jobMemory(),
 		Workers: 1, CommitBytes: 64, InboxBytes: 256, OutboxBytes: 1024, Asker: unreliableAsker{p, job.LocalAsker(p.broker)},
 		Go: func(work func()) {
 			p.later(max(upTo(w.clients, 2*time.Millisecond), p.workerStalled-w.clock.Mono()), work)

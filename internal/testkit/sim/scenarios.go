@@ -54,6 +54,7 @@ var scenarios = []scenario{
 	{"sns", func(o *Options) { o.Queues, o.Shards, o.Safety = 0, 3, 40*time.Second }, (*world).notifyOverPowerCuts},
 	{"sns-too-early", func(o *Options) { oldPrograms(o); o.Safety = 10 * time.Second }, (*world).notifyTooEarly},
 	{"legacy-query", func(o *Options) { o.Queues, o.Jobs, o.Safety = 0, true, 25*time.Second }, (*world).continueLegacyQuery},
+	{scarceMemory, func(o *Options) { o.Queues, o.Shards, o.Jobs, o.Safety = 0, 3, true, 30*time.Second }, (*world).squeezeQueries},
 	{"moving-jobs", func(o *Options) { o.Queues, o.Shards, o.Jobs, o.NetDelay = 0, 3, true, 30*time.Millisecond }, (*world).moveBusyJobs},
 	{"moving-queries", func(o *Options) { o.Queues, o.Shards, o.Jobs, o.Safety = 0, 3, true, 40*time.Second }, (*world).moveQueries},
 	{"skewed-backfill", func(o *Options) { o.Queues, o.Shards, o.Jobs, o.Safety = 0, 3, true, 40*time.Second }, (*world).backfillJoin},

@@ -47,6 +47,8 @@ type Task struct {
 	Revision uint64
 	// Scarce makes Reserve fail.
 	Scarce bool
+	// Encoded has the bytes that each call of Encode has asked for.
+	Encoded []int
 
 	current []plugin.Partition
 	next    []int64
@@ -174,6 +176,12 @@ func (t *Task) Store(input int, state []byte) { t.current[input].State = bytes.C
 
 // Reserve implements plugin.SinkTask.
 func (t *Task) Reserve(int) bool { return !t.Scarce }
+
+// Encode implements plugin.SinkTask.
+func (t *Task) Encode(_ context.Context, bytes int, encode func() error) error {
+	t.Encoded = append(t.Encoded, bytes)
+	return encode()
+}
 
 // Reject implements plugin.SinkTask, with errors.tolerance=all.
 func (t *Task) Reject(r *plugin.SinkRecord, _ error) error {

@@ -83,6 +83,9 @@ func (q *request) newSQLQuery(query *sql.Query) *sqlQuery {
 	if s.Unknown > 0 && query.State == sql.Running {
 		x.Mark, x.Word = "warn", "Partly unknown"
 	}
+	if s.Suspended != "" {
+		x.Mark, x.Word = "warn", "Suspended"
+	}
 	x.Lag, x.In, x.Out, x.Problems = s.Lag, s.Counters[exec.RecordsIn], s.Counters[exec.RecordsOut], problemsOf(&s.Counters)
 	for _, p := range x.Problems {
 		if p.Dropped {

@@ -137,6 +137,7 @@ func writeResources(s *scrape) {
 	}
 	s.one(gauge, "polylog_redis_sorted_set_fill_ratio", "Size of the largest sorted set here, or memory of all Redis values and DynamoDB items, whichever is nearer its limit; at 1 new members are refused.", fill)
 	writeBudget(s)
+	writeJobs(s)
 	s.one(gauge, "polylog_rewrite_debt_ratio", "Files that wait to be rewritten, as a fraction of the limit; at 1 producers are throttled.", h.Debt)
 }
 

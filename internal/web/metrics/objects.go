@@ -14,6 +14,7 @@ func writeObjects(s *scrape) {
 	writeEachPartition(s)
 	writeEachGroup(s)
 	writeEachQuery(s)
+	writeEachJob(s)
 	writeEachMirror(s)
 	writeEachConnector(s)
 	writeRabbit(s, queues, true)

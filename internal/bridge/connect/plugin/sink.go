@@ -81,6 +81,9 @@ type SinkTask interface {
 	// Reserve charges the sink's own buffers to the node's memory budget, in place of the previous size, and
 	// never waits. If memory is scarce it releases all and returns false; the sink must then free its buffers.
 	Reserve(bytes int) bool
+	// Encode waits until the node has memory for an encoder, calls encode with about that many bytes reserved,
+	// and returns its error or that of ctx. Other tasks wait meanwhile, so encode must not use the network.
+	Encode(ctx context.Context, bytes int, encode func() error) error
 	// Reject gives up a record; it uses only r.Input and r.Raw. With errors.tolerance=all the record goes
 	// to the dead-letter topic, if there is one. Otherwise Reject returns an error that fails the
 	// connector. A sink that keeps its offsets outside must Commit before it moves them past the record.

@@ -160,6 +160,8 @@ type Status struct {
 	Rejected int64         `json:"rejected" doc:"The records that were skipped or dead-lettered."`
 	Retries  int64         `json:"retries" doc:"The times that a task started again after a temporary error."`
 	Lost     int64         `json:"lost" doc:"The offsets that were deleted before the sink read them."`
+
+	MemoryBytes int64 `json:"memoryBytes" doc:"The memory of the connector's tasks, on all nodes."`
 }
 
 // The results of Status.Summary besides the states.

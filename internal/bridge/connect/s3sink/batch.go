@@ -145,7 +145,7 @@ func (in *intent) tag(connector string, p *plugin.Partition) tag {
 }
 
 // upload stores a file, unless an earlier attempt has stored it.
-func (b *batch) upload(ctx context.Context, to Bucket, tag string, f *file) error {
+func (b *batch) upload(ctx context.Context, task plugin.SinkTask, to Bucket, tag string, f *file) error {
 	found, err := to.Tag(ctx, f.key)
 	if err != nil || found == tag {
 		return retried(err)
@@ -157,7 +157,14 @@ func (b *batch) upload(ctx context.Context, to Bucket, tag string, f *file) erro
 	if format.encodes() {
 		content = &spool{dir: f.spool.dir}
 		defer content.discard()
-		if err := f.spool.read(func(rows *io.SectionReader) error { return format.encode(content, rows, f.table) }); err != nil {
+		err := task.Encode(ctx, format.encoderBytes(f.spool.size), func() error {
+			err := f.spool.read(func(rows *io.SectionReader) error { return format.encode(content, rows, f.table) })
+			if err == nil && content.size >= unreservedBytes { // the reservation ends before the upload
+				err = content.spill()
+			}
+			return err
+		})
+		if err != nil {
 			return plugin.Temporary(err)
 		}
 	}

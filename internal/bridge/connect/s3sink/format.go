@@ -93,6 +93,15 @@ func (f *format) appendValue(dst []byte, value data.Datum, cache tables) (_ []by
 // encodes reports whether a file differs from its spool.
 func (f *format) encodes() bool { return f.Codec != "" || f.Gzip }
 
+// encoderBytes estimates the memory of encode and of its result, for a spool of the given size.
+func (f *format) encoderBytes(spooled int64) int {
+	bytes := compressorBytes + int(min(spooled, maxBufferedBytes))
+	if f.Codec != "" {
+		bytes += parquetfile.WriterBytes(spooled)
+	}
+	return bytes
+}
+
 // encode writes the file for the content of a spool.
 func (f *format) encode(dst io.Writer, spooled io.Reader, t table) error {
 	if f.Codec != "" {

@@ -13,6 +13,8 @@ const (
 	// that may be outside the memory budget.
 	maxBufferedBytes = 4 << 20
 	unreservedBytes  = 128 << 10
+	// compressorBytes is about the memory of a compressor.
+	compressorBytes = 1 << 20
 	// maxLayoutBytes bounds the settings that an intent repeats.
 	maxLayoutBytes = 1500
 	// maxChecked bounds the topics' directories that a partition's state lists as checked, and maxListings

@@ -266,7 +266,7 @@ func (r *run) close(ctx context.Context, input int) error {
 		}
 	}
 	for _, f := range b.files {
-		if err := b.upload(ctx, r.bucket, own.String(), f); err != nil {
+		if err := b.upload(ctx, r.task, r.bucket, own.String(), f); err != nil {
 			return err
 		}
 		r.buffered -= int64(len(f.spool.buffer))

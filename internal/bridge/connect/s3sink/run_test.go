@@ -277,6 +277,9 @@ func TestNewSchemaBeginsParquetFile(t *testing.T) {
 	if err := m.run(t, task, "format.class="+formatParquet); err != nil {
 		t.Fatal(err)
 	}
+	if len(task.Encoded) != 2 || task.Encoded[0] <= compressorBytes {
+		t.Errorf("the encoders have reserved %v bytes", task.Encoded)
+	}
 	want := []string{"topics/t/partition=0/t+0+0000000000.snappy.parquet", "topics/t/partition=0/t+0+0000000002.snappy.parquet"}
 	if got := slices.Sorted(maps.Keys(m.files)); !slices.Equal(got, want) {
 		t.Fatal(got)

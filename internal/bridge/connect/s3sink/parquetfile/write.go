@@ -31,6 +31,9 @@ func (c Codec) compression() compress.Codec {
 	return &parquet.Uncompressed
 }
 
+// WriterBytes estimates the memory of Write for rows of the given size: a row group and its pages.
+func WriterBytes(rows int64) int { return int(min(rows, rowGroupBytes) + min(rows, pageBufferBytes)) }
+
 // Write reads rows that AppendRow has made, and writes them as one Parquet file.
 func (t *Table) Write(dst io.Writer, rows *bufio.Reader, codec Codec) error {
 	w := parquet.NewWriter(dst, t.schema, parquet.Compression(codec.compression()), parquet.DataPageVersion(1),

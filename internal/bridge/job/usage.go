@@ -1,0 +1,191 @@
+package job
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/polylog-mq/polylog/internal/record"
+	jobstate "github.com/polylog-mq/polylog/internal/state/job"
+	"github.com/polylog-mq/polylog/internal/state/member"
+)
+
+// ErrNoMemory refuses a new job.
+var ErrNoMemory = errors.New("not enough memory for another query, connector or mirror")
+
+// Peers carries requests to the runtimes of the other nodes.
+type Peers interface {
+	Handle(service string, handler func(request []byte) (answer []byte))
+	// AskAll returns the answers of the other nodes that are not empty.
+	AskAll(ctx context.Context, service string, request []byte) [][]byte
+}
+
+const (
+	// serviceUsage takes a []ID and answers with a []Usage in that order, both as JSON.
+	serviceUsage = "jobs.usage"
+	// serviceAdmit takes a new job's fixedCosts as JSON, and answers with a text if the node has no room.
+	serviceAdmit = "jobs.admit"
+)
+
+// Usage is the memory of a job, in bytes.
+type Usage struct {
+	// Job is set by LocalUsage.
+	Job *Job `json:"-"`
+	// Fixed is an estimate of what the job's tasks and hidden partitions take even when idle.
+	Buffers, State, Fixed int64
+	// SuspendedAt lists the nodes that have suspended the job.
+	SuspendedAt []record.NodeID
+	urgency     Urgency
+}
+
+// Total returns all the job's memory.
+func (u Usage) Total() int64 { return u.Buffers + u.State + u.Fixed }
+
+// Suspension describes the job's suspension to a user, or returns "".
+func (u Usage) Suspension() string {
+	if len(u.SuspendedAt) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("it is suspended at node %d, which is short of memory, and resumes by itself: run polylog health there", slices.Min(u.SuspendedAt))
+}
+
+// fixedCosts is Usage.Fixed for each replica of a shard.
+type fixedCosts map[record.ShardID]int64
+
+// fixedCostsOf assumes that each task sends to all tasks of the next stage. A query with one stage may
+// write to any partition of its sink, which usually has as many as its source.
+func fixedCostsOf(j *Job) fixedCosts {
+	costs, inStage := fixedCosts{}, map[int]int64{}
+	for i := range j.Tasks {
+		inStage[int(j.Tasks[i].Stage)]++
+	}
+	for i := range j.Tasks {
+		stage := int(j.Tasks[i].Stage)
+		costs[j.Tasks[i].Home] += taskBytes + linkBytes*(inStage[stage-1]+inStage[stage+1])
+		if len(inStage) == 1 && len(j.Writes) > 0 {
+			costs[j.Tasks[i].Home] += outboxBytes * min(int64(len(j.Tasks)-1), assumedOutboxes)
+		}
+	}
+	return costs
+}
+
+func (rt *Runtime) localCost(costs fixedCosts) (bytes int64) {
+	for home, cost := range costs {
+		if !rt.broker.Remote(home) {
+			bytes += cost
+		}
+	}
+	return bytes
+}
+
+// MemoryLimits returns Options.Memory.
+func (rt *Runtime) MemoryLimits() MemoryLimits { return rt.opts.Memory }
+
+// LocalUsage returns the memory of every job at this node, as of its tasks' last turns.
+func (rt *Runtime) LocalUsage() (all []Usage) {
+	for _, j := range rt.definitions().All() {
+		all = append(all, rt.usageOf(j))
+	}
+	return all
+}
+
+func (rt *Runtime) usageOf(j *Job) Usage {
+	if j == nil {
+		return Usage{}
+	}
+	u := Usage{Job: j, Fixed: rt.localCost(fixedCostsOf(j))}
+	rt.mu.Lock()
+	defer rt.mu.Unlock()
+	for task := range j.Tasks {
+		if r := rt.runners[jobstate.Key{Job: j.ID, Task: int32(task)}]; r != nil {
+			held := &r.share.held
+			u.Buffers, u.State, u.urgency = u.Buffers+int64(held.Buffers+held.Reserved), u.State+int64(held.State), max(u.urgency, held.Urgency)
+		}
+	}
+	if j.State == jobstate.Running && rt.suspensions[j.ID].lasts() {
+		u.SuspendedAt = []record.NodeID{rt.broker.NodeID()}
+	}
+	return u
+}
+
+func (rt *Runtime) usagesOf(ids []ID) []Usage {
+	all, jobs := make([]Usage, len(ids)), rt.definitions()
+	for i, id := range ids {
+		all[i] = rt.usageOf(jobs.Job(id))
+	}
+	return all
+}
+
+// Usage returns the memory of some jobs, in their order, summed over the nodes that answer within a second.
+func (rt *Runtime) Usage(ctx context.Context, ids ...ID) []Usage {
+	all := rt.usagesOf(ids)
+	for _, answer := range rt.askPeers(ctx, serviceUsage, ids) {
+		var others []Usage
+		if json.Unmarshal(answer, &others) != nil || len(others) != len(ids) {
+			continue
+		}
+		for i, o := range others {
+			u := &all[i]
+			u.Buffers, u.State, u.Fixed, u.SuspendedAt = u.Buffers+o.Buffers, u.State+o.State, u.Fixed+o.Fixed, append(u.SuspendedAt, o.SuspendedAt...)
+		}
+	}
+	return all
+}
+
+// Admit returns ErrNoMemory if a new job would take a node above its MemoryLimits.Fixed. Call it before proposing
+// the job: one that exists always runs. A node that does not answer within a second has no say.
+func (rt *Runtime) Admit(ctx context.Context, j *Job) error {
+	costs := fixedCostsOf(j)
+	for _, reason := range append(rt.askPeers(ctx, serviceAdmit, costs), rt.objection(costs)) {
+		if len(reason) > 0 {
+			return fmt.Errorf("%w: %s", ErrNoMemory, reason)
+		}
+	}
+	return nil
+}
+
+// objection returns why this node has no room for a new job, or nil.
+func (rt *Runtime) objection(costs fixedCosts) []byte {
+	needed, limit, used := rt.localCost(costs), rt.opts.Memory.Fixed, int64(0)
+	for _, u := range rt.LocalUsage() {
+		used += u.Fixed
+	}
+	if limit == 0 || needed == 0 || used+needed <= limit {
+		return nil
+	}
+	return fmt.Appendf(nil, "it needs %d KiB at node %d even when idle, and the others take %d of the %d MiB allowed there; "+
+		"remove some, use fewer partitions, or raise memory.refuse-above or jobs.memory", needed>>10, rt.broker.NodeID(), used>>20, limit>>20)
+}
+
+func (rt *Runtime) askPeers(ctx context.Context, service string, request any) [][]byte {
+	if rt.opts.Peers == nil || rt.broker.FeatureLevel() < member.Level3 {
+		return nil
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer rt.opts.Clock.AfterFunc(peerTimeout, cancel).Stop()
+	text, _ := json.Marshal(request) // numbers always encode
+	return rt.opts.Peers.AskAll(ctx, service, text)
+}
+
+func (rt *Runtime) servePeers() {
+	if rt.opts.Peers == nil {
+		return
+	}
+	rt.opts.Peers.Handle(serviceUsage, func(request []byte) (answer []byte) {
+		var ids []ID
+		if json.Unmarshal(request, &ids) == nil {
+			answer, _ = json.Marshal(rt.usagesOf(ids)) // numbers always encode
+		}
+		return answer
+	})
+	rt.opts.Peers.Handle(serviceAdmit, func(request []byte) []byte {
+		var costs fixedCosts
+		if json.Unmarshal(request, &costs) != nil {
+			return nil
+		}
+		return rt.objection(costs)
+	})
+}

@@ -1,0 +1,80 @@
+package sim
+
+import (
+	"encoding/json"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/bridge/job"
+	"github.com/polylog-mq/polylog/internal/lib/fault"
+	"github.com/polylog-mq/polylog/internal/sql/task"
+	jobstate "github.com/polylog-mq/polylog/internal/state/job"
+)
+
+const scarceMemory = "scarce-memory"
+
+// memoryBugs names the scenario that is written to catch each planted bug of jobs' memory.
+var memoryBugs = map[fault.Bug]string{
+	fault.FreeUncommittedRows: scarceMemory, fault.WindowUpdatedTwice: scarceMemory, fault.StepsStarveDeliveries: scarceMemory,
+}
+
+// jobMemory returns the limits of a node's jobs. Scarce memory is less than one task's buffers, and divides a
+// row's windows among several steps.
+func (w *world) jobMemory() job.MemoryLimits {
+	if w.o.scenario != scarceMemory {
+		return job.MemoryLimits{}
+	}
+	return job.MemoryLimits{Buffers: 1 << 10}
+}
+
+// squeezeQueries runs queries that must free their buffers after every step, while nodes suspend them and
+// leaders move.
+func (w *world) squeezeQueries() {
+	for _, q := range sqlQueries() {
+		if q.backfill == 0 && len(q.sources) > 1 {
+			w.startQueries(q)
+		}
+	}
+	hopping := sqlQuery{
+		name: "hopping", sources: []string{"S1"}, sink: "TABLE", windowed: true, final: true,
+		text: "SELECT g AS g, COUNT(*) AS total, SUM(n) AS summed, WINDOWSTART AS since FROM s1 " +
+			"WINDOW HOPPING (SIZE 12 SECONDS, ADVANCE BY 1 SECOND, GRACE PERIOD 3600 SECONDS) GROUP BY g",
+	}
+	c := &jobClient{w: w, plan: w.mergingChanges(hopping.jobPlan(w))}
+	w.actors = append(w.actors, c)
+	c.begin()
+	w.every(time.Second, func() {
+		n := w.randomNode()
+		if n == nil || n.jobs == nil {
+			return
+		}
+		n.jobs.ResumeOne()
+		switch all := n.jobs.LocalUsage(); {
+		case w.healed || len(all) == 0:
+		case w.clients.IntN(4) == 0:
+			n.jobs.Suspend(all[w.clients.IntN(len(all))].Job)
+		default:
+			w.transfer(n.id)
+		}
+	})
+}
+
+// mergingChanges makes a table's query hold its rows back until each commit.
+func (w *world) mergingChanges(j *jobPlan) *jobPlan {
+	define := j.define
+	j.define = func(p *process, done func(*jobstate.Create)) {
+		define(p, func(c *jobstate.Create) {
+			if c != nil {
+				spec, err := task.Decode(c.Spec)
+				if err == nil {
+					spec.Plan.Settings.EveryChange = false
+					c.Spec, err = json.Marshal(spec)
+				}
+				if err != nil {
+					w.fail("%s: %v", j.name, err)
+				}
+			}
+			done(c)
+		})
+	}
+	return j
+}
