@@ -388,7 +388,9 @@ func avroScalarReader(s *schema.Shape, t *types.Type) avroReader {
 	from := scalarType(s)
 	switch {
 	case from.Kind == types.Decimal && t.Kind != types.Bytes:
-		return func(in *avroInput) types.Value { return in.check(readDecimal(read(in).Bytes, s.Scale, t, in.arena)) }
+		return func(in *avroInput) types.Value {
+			return in.check(readDecimal(read(in).Bytes, s.Scale, t, types.HalfUp, in.arena))
+		}
 	case from.Kind == types.Decimal, from.Kind == t.Kind && (!isInteger(t.Kind) || t.Kind == types.BigInt):
 		return read
 	}

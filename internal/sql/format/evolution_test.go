@@ -25,6 +25,19 @@ func TestEveryFormatRoundsDecimals(t *testing.T) {
 	}
 }
 
+func TestNoRoundingToAScaleThatNobodyChose(t *testing.T) {
+	s := Spec{Name: Protobuf}
+	c := compile(schema.Protobuf, `syntax = "proto3"; import "confluent/type/decimal.proto"; message M { confluent.type.Decimal a = 1; }`)
+	data := append(schema.AppendID(nil, 1), "\x00\x0a\x05\x0a\x01\x7d\x18\x02"...) // 1.25
+	for want, columns := range map[string][]types.Field{
+		"column `A`: " + types.ErrInexact.Error(): must(s.Infer(c)), "[1.3]": columnsOf(types.DecimalOf(4, 1)),
+	} {
+		if got := show(must(NewDecoder(s, columns, nil, registry{1: c})), columns, data); got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}
+
 func avroRecord(name, fields string) string {
 	return `{"type":"record","name":"` + name + `","fields":[` + fields + `]}`
 }

@@ -311,6 +311,10 @@ func wellKnownReader(d protoreflect.FieldDescriptor, t *types.Type) protoReader 
 	if from == nil {
 		return mismatchReader(t)
 	}
+	rounding := types.HalfUp
+	if t.Kind == types.Decimal && t.Equal(from) && schema.FieldParameters(d)["scale"] == "" {
+		rounding = types.Exact // nobody chose the scale 0 that was inferred, so a fraction is reported
+	}
 	var unwrap protoReader
 	if inner := wrappedField(d); inner != nil {
 		unwrap = protoScalarReader(inner, t)
@@ -324,7 +328,7 @@ func wellKnownReader(d protoreflect.FieldDescriptor, t *types.Type) protoReader 
 		case unwrap != nil:
 			return unwrap(m[1], a)
 		case from.Kind == types.Decimal:
-			return readDecimal(m[1].bytes, int(field(3)), t, a)
+			return readDecimal(m[1].bytes, int(field(3)), t, rounding, a)
 		case from.Kind == types.Timestamp:
 			v.Int = int64(m[1].number)*1000 + field(2)/1e6
 		case from.Kind == types.Time:

@@ -174,7 +174,7 @@ func truncate(kind types.Kind, text []byte) (types.Value, error) {
 }
 
 // readDecimal returns a big-endian, signed integer divided by 10^scale as a value of type to.
-func readDecimal(unscaled []byte, scale int, to *types.Type, a *types.Arena) (types.Value, error) {
+func readDecimal(unscaled []byte, scale int, to *types.Type, r types.Rounding, a *types.Arena) (types.Value, error) {
 	if len(unscaled) > types.MaxPrecision || scale < -types.MaxPrecision || scale > types.MaxPrecision {
 		return types.NullValue, errRange
 	}
@@ -190,7 +190,7 @@ func readDecimal(unscaled []byte, scale int, to *types.Type, a *types.Arena) (ty
 	}
 	z := twos.Set(new(big.Int), unscaled)
 	if to.Kind == types.Decimal {
-		return types.DecimalValue(a, to, z, scale, types.HalfUp)
+		return types.DecimalValue(a, to, z, scale, r)
 	}
 	wide := types.DecimalOf(types.MaxPrecision, max(scale, 0))
 	v, err := types.DecimalValue(a, wide, z, scale, types.Exact)
