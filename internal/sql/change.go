@@ -48,7 +48,7 @@ func (x *execution) change(ctx context.Context) (Answer, error) {
 		overtaken := errors.Is(err, relation.ErrStale) || errors.Is(err, job.ErrUnknown) || errors.Is(err, broker.ErrTopicExists)
 		switch {
 		case err == nil:
-			x.result.Warnings = slices.Concat(x.result.Warnings, c.warnings(), c.placementWarnings())
+			x.result.Warnings = slices.Concat(x.result.Warnings, c.warnings(ctx), c.placementWarnings())
 			return command, nil
 		case errors.Is(err, errNeedsLegacy):
 			c.legacy = true

@@ -133,7 +133,7 @@ func (e *Engine) PersistentQueries(ctx context.Context) (all []TenantQuery) {
 	for _, tenant := range e.broker.Metadata.Jobs().Relations.Tenants() {
 		stored = append(stored, e.definitions(tenant).queries...)
 	}
-	for i, q := range e.describeWithStatus(ctx, stored) {
+	for i, q := range e.describeWithStatus(ctx, stored, func(*storedQuery) bool { return true }) {
 		all = append(all, TenantQuery{stored[i].Tenant, q})
 	}
 	return all

@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/polylog-mq/polylog/internal/bridge/job"
+	"github.com/polylog-mq/polylog/internal/sql/exec"
 	jobstate "github.com/polylog-mq/polylog/internal/state/job"
 )
 
@@ -21,7 +22,7 @@ func (x *execution) flush(ctx context.Context) (Answer, error) {
 	if x.engine.broker.Metadata.Backup().Paused {
 		return nil, errorf(Invalid, nil, "no query runs, because the cluster was restored: 'polylog backup resume' ends the pause")
 	}
-	var waiting []*storedQuery
+	var waiting, blocked []*storedQuery
 	var failures []error
 	for _, q := range x.engine.definitions(x.tenant).queries {
 		switch {
@@ -31,7 +32,7 @@ func (x *execution) flush(ctx context.Context) (Answer, error) {
 		case q.State == jobstate.Paused:
 			x.warn("The query %s was not flushed, because it is paused.", q.Name)
 		default:
-			failure := x.engine.describeQueries(ctx, []*storedQuery{q}, false)[0].Failure
+			failure := x.describeQueries(ctx, []*storedQuery{q}, false)[0].Failure
 			failures = append(failures, errorf(Invalid, nil, "the query %s was not flushed, because it has failed: %s", q.Name, failure))
 		}
 	}
@@ -47,7 +48,7 @@ func (x *execution) flush(ctx context.Context) (Answer, error) {
 		if len(wave) == 0 { // the planner refuses cycles
 			wave, later = later, nil
 		}
-		failed, err := x.flushWave(ctx, wave)
+		failed, err := x.flushWave(ctx, wave, &blocked)
 		if err != nil {
 			return nil, err
 		}
@@ -59,32 +60,68 @@ func (x *execution) flush(ctx context.Context) (Answer, error) {
 	return &Command{ID: "flush/ALL/execute", Message: "The running queries have processed all earlier records.", Sequence: x.revision()}, nil
 }
 
-// flushWave flushes queries at the same time, and returns their failures. err is the context's.
-func (x *execution) flushWave(ctx context.Context, wave []*storedQuery) (failures []error, err error) {
+// flushWave flushes queries at the same time, and returns their failures. It adds the queries that are blocked
+// to blocked, and leaves out their readers. err is the context's.
+func (x *execution) flushWave(ctx context.Context, wave []*storedQuery, blocked *[]*storedQuery) (failures []error, err error) {
 	var cancels []func()
 	defer func() {
 		for _, cancel := range cancels {
 			cancel()
 		}
 	}()
-	outcomes := make([]error, len(wave))
-	err = awaitAll(ctx, wave, func(q *storedQuery, done func(error)) {
-		outcome := &outcomes[len(cancels)]
-		cancels = append(cancels, x.engine.opts.Jobs.Flush(q.ID, func(err error) {
-			*outcome = err
-			done(nil)
-		}))
-	})
-	if err != nil {
-		return nil, err
+	outcomes := make([]chan error, len(wave))
+	for i, q := range wave {
+		if !slices.ContainsFunc(*blocked, func(writer *storedQuery) bool { return writer.spec.Plan.Feeds(q.spec.Plan) }) {
+			outcomes[i] = make(chan error, 1)
+			cancels = append(cancels, x.engine.opts.Jobs.Flush(q.ID, func(err error) { outcomes[i] <- err }))
+		}
 	}
 	alarms := sync.OnceValue(func() []byte { return bytes.Join(x.engine.askPeers(ctx, serviceAlarm, nil), []byte("; ")) })
 	for i, q := range wave {
-		if failure := x.flushFailure(q, outcomes[i], alarms); failure != nil {
+		if outcomes[i] == nil {
+			if *blocked = append(*blocked, q); x.seesQuery(q) {
+				x.warn("The query %s was not flushed, because it waits for a query that was not flushed.", q.Name)
+			}
+			continue
+		}
+		outcome := x.awaitFlush(ctx, q, outcomes[i])
+		if err := context.Cause(ctx); err != nil {
+			return nil, err
+		}
+		if errors.As(outcome, new(*job.BlockedError)) {
+			*blocked = append(*blocked, q)
+		}
+		if failure := x.flushFailure(q, outcome, alarms); failure != nil {
 			failures = append(failures, failure)
 		}
 	}
 	return failures, nil
+}
+
+// awaitFlush returns the outcome of a query's flush, and warns if a stopped writer holds the query back. A join
+// cannot even consume its input then, so it is not waited for. A writer may stop at any time.
+func (x *execution) awaitFlush(ctx context.Context, q *storedQuery, outcome <-chan error) error {
+	for warned := false; ; {
+		if held := x.heldWarning(ctx, q.spec.Plan); held != "" && !warned {
+			if warned = true; x.seesQuery(q) {
+				x.warn("The query %s was not flushed completely, because %s.", q.Name, held)
+			}
+			if exec.JoinsStream(q.spec.Plan) {
+				return nil
+			}
+		}
+		again := make(chan struct{})
+		timer := x.engine.opts.Clock.AfterFunc(heldInterval, func() { close(again) })
+		select {
+		case err := <-outcome:
+			timer.Stop()
+			return err
+		case <-ctx.Done():
+			timer.Stop()
+			return context.Cause(ctx)
+		case <-again:
+		}
+	}
 }
 
 // flushFailure returns the *Error that the outcome of a query's flush causes, or nil. alarms describes those

@@ -37,6 +37,8 @@ const (
 const (
 	// maxAttempts bounds how often a statement is planned while other statements keep coming first.
 	maxAttempts = 20
+	// heldInterval is how often a FLUSH checks whether a stopped query holds it up.
+	heldInterval = time.Second
 	// statusTimeout bounds the wait for the status of queries.
 	statusTimeout = 5 * time.Second
 	// lingerInterval is the time between two looks at the output of dropped queries. Each look is a log entry.

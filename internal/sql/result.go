@@ -144,7 +144,7 @@ type Query struct {
 	State State
 	// Failure is the reason for the state Failed.
 	Failure string
-	// Warning says why the results of a persistent query may be wrong, and what to do. It is usually "".
+	// Warning says why the results of a persistent query may be wrong or are held back, and what to do. It is usually "".
 	Warning string
 	// Owner is the user with whose rights the query runs, or "" for an anonymous client.
 	Owner   string

@@ -82,7 +82,7 @@ func (r *Rows) open(ctx context.Context, s *Session, statement Statement) error 
 		return err
 	}
 	l := r.running.logs
-	r.Warnings = slices.Concat(planned.Warnings, s.sourceWarnings(d, p), s.pastRowWarnings(p))
+	r.Warnings = slices.Concat(planned.Warnings, s.sourceWarnings(d, p), s.pastRowWarnings(p), s.chainWarnings(ctx, d, p))
 	for _, name := range topics {
 		if p.Mode == plan.Push && s.engine.forgetsSettled(l.topics[name]) {
 			r.Warnings = append(r.Warnings, fmt.Sprintf(
@@ -91,7 +91,7 @@ func (r *Rows) open(ctx context.Context, s *Session, statement Statement) error 
 	}
 	options := local.Options{
 		Topics: l, Schemas: l, Memory: s.engine.opts.Memory, Random: randomSource{},
-		Send: r.add, Report: r.running.report, Yield: r.running.yield,
+		Send: r.add, Report: r.running.report, Yield: r.running.yield, Chain: r.running.followWriters(p),
 	}
 	if r.MergeBytes > 0 {
 		r.merger = &merger{limit: exec.NewRowLimit(p), maxBytes: min(r.MergeBytes, maxMergeBytes), send: r.add}

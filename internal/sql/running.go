@@ -17,6 +17,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/sql/local"
 	"github.com/polylog-mq/polylog/internal/sql/plan"
 	"github.com/polylog-mq/polylog/internal/sql/syntax"
+	"github.com/polylog-mq/polylog/internal/sql/task"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
@@ -61,6 +62,8 @@ type running struct {
 	ctx       context.Context //nolint:containedctx // the query lives as long as this context
 	cancel    context.CancelCauseFunc
 	logs      *logs
+	// chain is nil unless the query has windows or joins a stream.
+	chain *task.Chain
 
 	client *budget.Client
 	buffer budget.Reservation
@@ -96,7 +99,7 @@ type running struct {
 // number of parts. The caller must close it.
 func (s *Session) start(ctx context.Context, info Query, parts int, topics []string, onlyUnsettled bool) (_ *running, err error) {
 	e := s.engine
-	r := &running{caller: s.caller, info: info, topics: topics, status: local.Status{More: true}}
+	r := &running{caller: s.caller, info: info, topics: topics, status: local.Status{More: true}, woken: make(chan struct{}, 1)}
 	r.info.ID = fmt.Sprintf("%s%d_%d", clientQueryPrefix, e.broker.NodeID(), rand.Uint64N(1e15))
 	r.info.State, r.info.Owner, r.info.Created, r.info.Properties = Running, s.who.Name, e.opts.Clock.Now(), plan.HonouredProperties(s.Properties)
 	if err := r.checkRights(); err != nil {
@@ -276,13 +279,7 @@ func (r *running) wait() {
 	}
 	r.buffer.Resize(r.work.heldBytes())
 	if r.waiter == nil {
-		r.woken = make(chan struct{}, 1)
-		r.waiter = r.engine.broker.NewWaiter(func() {
-			select {
-			case r.woken <- struct{}{}:
-			default:
-			}
-		})
+		r.waiter = r.engine.broker.NewWaiter(r.wake)
 	}
 	timeout := longestWait
 	if ms := r.status.WakeAt - r.engine.now(); ms < longestWait.Milliseconds() {
@@ -299,6 +296,14 @@ func (r *running) wait() {
 	}
 	r.waiter.Cancel()
 	r.watch()
+}
+
+// wake ends the current or the next wait. Any goroutine may call it.
+func (r *running) wake() {
+	select {
+	case r.woken <- struct{}{}:
+	default:
+	}
 }
 
 // report keeps the latest problem with a record, for SHOW QUERIES EXTENDED.
@@ -331,6 +336,9 @@ func (r *running) close() bool {
 	}
 	r.closed = true
 	r.cancel(nil)
+	if r.chain != nil {
+		r.chain.Close()
+	}
 	r.engine.clients.remove(r)
 	r.client.Close()
 	_ = r.engine.opts.Memory.Pin(-r.pinned) // releasing never fails

@@ -28,7 +28,7 @@ func (x *execution) show(ctx context.Context, tree *syntax.Show) (Answer, error)
 		}
 		return list, nil
 	case "QUERIES":
-		queries := append(x.engine.describeQueries(ctx, x.visibleQueries(d), tree.Extended), x.clientQueries(ctx, tree.Extended)...)
+		queries := append(x.describeQueries(ctx, x.visibleQueries(d), tree.Extended), x.clientQueries(ctx, tree.Extended)...)
 		slices.SortFunc(queries, func(a, b *Query) int { return cmp.Compare(a.ID, b.ID) })
 		return &QueryList{Extended: tree.Extended, Queries: queries}, nil
 	case "TOPICS":
@@ -136,7 +136,7 @@ func (c *caller) describeRelations(ctx context.Context, d *definitions, stored [
 	users := slices.DeleteFunc(c.visibleQueries(d), func(q *storedQuery) bool {
 		return !slices.ContainsFunc(slices.Concat(q.Reads, q.Writes), func(name string) bool { return byName[name] != nil })
 	})
-	for _, q := range c.engine.describeQueries(ctx, users, extended) {
+	for _, q := range c.describeQueries(ctx, users, extended) {
 		for _, name := range q.Sources {
 			if r := byName[name]; r != nil {
 				r.Readers = append(r.Readers, q)
@@ -164,7 +164,7 @@ func (x *execution) explain(ctx context.Context, tree *syntax.Explain) (Answer, 
 	if tree.Statement == nil {
 		q, unknown := x.visibleQuery(x.engine.definitions(x.tenant), tree.ID)
 		if unknown == nil {
-			return x.engine.describeQueries(ctx, []*storedQuery{q}, true)[0], nil
+			return x.describeQueries(ctx, []*storedQuery{q}, true)[0], nil
 		}
 		running, err := x.clientQuery(ctx, tree.ID.Text, false)
 		if running == nil || running.Plan == nil {

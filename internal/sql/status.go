@@ -59,7 +59,7 @@ func (q *storedQuery) describe() *Query {
 
 func (e *Engine) describeQuery(q *storedQuery) *Query {
 	d := q.describe()
-	d.Warning = e.recoveryWarning(q)
+	d.Warning = cmp.Or(e.recoveryWarning(q), e.upgradeWarning(q.Tenant, q.spec.Plan))
 	if d.State == Running && e.broker.Metadata.Backup().Paused {
 		d.State = Paused
 	}
@@ -72,9 +72,10 @@ func (e *Engine) describeQuery(q *storedQuery) *Query {
 }
 
 // describeQueries describes persistent queries, in their order.
-func (e *Engine) describeQueries(ctx context.Context, stored []*storedQuery, withStatus bool) (all []*Query) {
+func (c *caller) describeQueries(ctx context.Context, stored []*storedQuery, withStatus bool) (all []*Query) {
+	e := c.engine
 	if withStatus {
-		all = e.describeWithStatus(ctx, stored)
+		all = e.describeWithStatus(ctx, stored, c.seesQuery)
 		e.addPeersMemory(ctx, stored, all)
 		return all
 	}
@@ -85,9 +86,11 @@ func (e *Engine) describeQueries(ctx context.Context, stored []*storedQuery, wit
 }
 
 // describeWithStatus asks the shards of all queries at once, and leaves out each status that does not
-// arrive in time.
-func (e *Engine) describeWithStatus(ctx context.Context, stored []*storedQuery) []*Query {
-	all := e.describeQueries(ctx, stored, false)
+// arrive in time. Warnings name only the queries that sees accepts.
+func (e *Engine) describeWithStatus(ctx context.Context, stored []*storedQuery, sees func(*storedQuery) bool) (all []*Query) {
+	for _, q := range stored {
+		all = append(all, e.describeQuery(q))
+	}
 	if len(stored) == 0 {
 		return all
 	}
@@ -102,16 +105,21 @@ func (e *Engine) describeWithStatus(ctx context.Context, stored []*storedQuery) 
 	type answer struct {
 		index  int
 		status *job.Status
+		held   string
 	}
-	answers := make(chan answer, len(stored))
+	answers := make(chan answer, 2*len(stored))
 	for i, q := range stored {
-		e.opts.Jobs.Status(q.ID, func(s *job.Status, _ error) { answers <- answer{i, s} })
+		e.opts.Jobs.Status(q.ID, func(s *job.Status, _ error) { answers <- answer{index: i, status: s} })
+		e.askHeldWarning(e.definitions(q.Tenant), q.spec.Plan, q.spec.Sources, sees, func(w string) { answers <- answer{index: i, held: w} })
 	}
-	for range stored {
+	for range cap(answers) {
 		select {
 		case a := <-answers:
+			q, d := stored[a.index], all[a.index]
+			if d.State == Running {
+				d.Warning = cmp.Or(d.Warning, a.held)
+			}
 			if a.status != nil {
-				q, d := stored[a.index], all[a.index]
 				d.Status, d.Warning = e.sumUp(q, a.status), cmp.Or(d.Warning, e.clockWarning(q, a.status))
 				u := usages[a.index]
 				d.Status.BufferBytes, d.Status.FixedBytes, d.Status.Suspended = u.Buffers, u.Fixed, u.Suspension()

@@ -1,6 +1,7 @@
 package sql
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -153,15 +154,15 @@ func (c *caller) relationWarnings(d *definitions, r *Relation) (warnings []strin
 }
 
 // warnings returns those of a change that has succeeded.
-func (c *change) warnings() []string {
+func (c *change) warnings(ctx context.Context) []string {
 	p := c.planned
 	if p.Plan != nil {
 		hasExpired := func(oldestKept int64) bool { return p.Replaces == "" && c.readsBefore(p.Plan, oldestKept) }
 		warnings := slices.Concat(p.Warnings, c.sourceWarnings(c.known, p.Plan), c.sinkWarnings(p.Plan, hasExpired), c.sink.warnings())
 		if p.Replaces == "" {
-			warnings = append(warnings, c.pastRowWarnings(p.Plan)...)
+			warnings = slices.Concat(warnings, c.pastRowWarnings(p.Plan), newWriterWarnings(c.known, p.Plan))
 		}
-		return warnings
+		return append(warnings, c.chainWarnings(ctx, c.known, p.Plan)...)
 	}
 	if r := p.Relation; r != nil && r.Table && !slices.ContainsFunc(p.CreateTopics, func(t plan.Topic) bool { return t.Name == r.Topic }) {
 		return slices.Concat(p.Warnings, c.tombstoneWarnings(c.known, r.Name, r.Topic), c.compactionWarnings(c.engine.definitions(c.tenant), r.Topic))

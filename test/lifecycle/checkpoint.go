@@ -12,8 +12,8 @@ import (
 )
 
 // checkpoint stops the producers, waits until every result is exact and every health check is ok, and
-// stops the workers. It returns the results that differ by a known failure.
-func (w *world) checkpoint() (excused []judge.Difference) {
+// stops the workers.
+func (w *world) checkpoint() {
 	w.producers.stop()
 	for queue := range workers {
 		w.await(func() error { return errors.Join(w.nodes[0].drained(queue), w.standby.drained(queue)) })
@@ -29,9 +29,8 @@ func (w *world) checkpoint() (excused []judge.Difference) {
 		}
 		differences, err := judge.Compare(w.judgeDir, &w.ledger, found)
 		w.check(err)
-		excused = differences
 		for _, d := range differences {
-			err = errors.Join(err, w.excuse(d))
+			err = errors.Join(err, errors.New(d.String()))
 		}
 		if err != nil {
 			return fmt.Errorf("results are wrong:\n%w", err)
@@ -39,7 +38,6 @@ func (w *world) checkpoint() (excused []judge.Difference) {
 		return nil
 	})
 	w.workers.stop()
-	return excused
 }
 
 func (w *world) awaitHealth() {

@@ -17,10 +17,7 @@ type event struct {
 	needsSmallDisks bool
 }
 
-const (
-	upgradeEvent     = "upgrade"
-	pausedQueryEvent = "paused-query"
-)
+const upgradeEvent = "upgrade"
 
 // events lists all events, the upgrade first.
 var events = []event{
@@ -28,7 +25,7 @@ var events = []event{
 	{name: "restart", run: restart},
 	{name: "kill", run: kill},
 	{name: "more-partitions", run: morePartitions},
-	{name: pausedQueryEvent, run: pausedQuery},
+	{name: "paused-query", run: pausedQuery},
 	{name: "new-schema", run: newSchema},
 	{name: "join-and-retire", run: joinAndRetire},
 	{name: "come-and-go", run: comeAndGo},
@@ -51,6 +48,7 @@ func upgrade(w *world) {
 	w.standby.Machine.Binary = ""
 	w.standby.Restart()
 	w.finishUpgrade()
+	w.startChain()
 }
 
 func restart(w *world) {

@@ -3,7 +3,7 @@
 package lifecycle
 
 import (
-	_ "embed" // for shop.sql
+	_ "embed" // for the queries
 	"fmt"
 	"strings"
 	"time"
@@ -15,6 +15,9 @@ import (
 
 //go:embed shop.sql
 var shopSQL string
+
+//go:embed chain.sql
+var chainSQL string
 
 // definitions are the commands that create the shop's users, topics and queues.
 var definitions = []string{
@@ -50,6 +53,14 @@ func (w *world) openShop() {
 		w.nodes[0].run("topic alter %s -c local.retention.ms=30000", topic)
 	}
 	w.createConnectors()
+}
+
+// startChain sends chain.sql as one request, because SET lasts no longer.
+func (w *world) startChain() {
+	w.change(func() error {
+		_, err := w.nodes[0].sql().Execute(chainSQL)
+		return err
+	})
 }
 
 func (w *world) createConnectors() {

@@ -31,6 +31,9 @@ func (rt *Runtime) Flush(id ID, done func(error)) (cancel func()) {
 	return func() { f.ended.Store(true) }
 }
 
+// FlushNumber returns a number that grows with each request to flush the task.
+func (e *Env) FlushNumber() uint64 { return e.flushAsked }
+
 // flush is one call of Runtime.Flush.
 type flush struct {
 	rt    *Runtime

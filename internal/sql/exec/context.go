@@ -49,6 +49,8 @@ type taskContext struct {
 	// mark is how far the task has come, and flushing makes it send every change of that at once.
 	mark     mark
 	flushing bool
+	// lastRowAt is the clock's time when a row was last sent or written.
+	lastRowAt int64
 	// changed means that there is something to commit.
 	changed bool
 	// sorter is the stage's sort, or nil. heldBytes is the memory of rows outside the state.

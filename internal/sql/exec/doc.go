@@ -20,6 +20,9 @@
 // lowest stream time of the senders that are not idle, or the highest if all are. An idle sender holds
 // it at the present, or at its own stream time if that is later. It never goes back.
 //
+// A source whose topic other queries write is chained: it takes its stream time from those writers
+// (see [Rounds]), and its receivers confirm its idleness with barriers.
+//
 // # Determinism
 //
 // What a task emits for a given order of input rows does not depend on the size of batches or on

@@ -69,7 +69,8 @@ type Env interface {
 	HasRoom() bool
 
 	// RequestEnds asks for the end offsets of all partitions of the query's sources. The answer must
-	// be no older than the request. Only joins with a stream, and windows, ask.
+	// be no older than the request. A source's writers first process and deliver the input that they
+	// have, so the answer can take any time.
 	RequestEnds()
 	// Ends returns the answer to the last request, if it has arrived. The task keeps the slice.
 	Ends() (ends []SourceOffset, ok bool)

@@ -29,8 +29,6 @@ type exchangeWriter struct {
 	corrects bool
 
 	receivers []receiver
-	// lastRowAt is the clock's time when a row was last sent.
-	lastRowAt int64
 
 	record                         record.Record
 	key, previousKey, value, bytes []byte
@@ -104,11 +102,11 @@ func (w *exchangeWriter) consume(b *batch) error {
 // sendChange sends a row, and its previous row unless that is -1.
 func (w *exchangeWriter) sendChange(b *batch, previous, row int) error {
 	c, keys := w.c, b.columns[:w.exchange.Keys]
-	if w.boundsTime && !w.table && b.time[row] > c.now+maxClockLead.Milliseconds() {
+	if w.boundsTime && !w.table && InFuture(b.time[row], c.now) {
 		return c.reject(b, row, Problem{Reason: BadTimestamp, Err: errFutureTimestamp}, nil)
 	}
 	time := c.mark.time
-	if c.stage.Source != nil {
+	if c.stage.Source != nil && !c.mark.chained {
 		time = max(time, b.time[row])
 	}
 	w.key = appendKey(w.key[:0], keys, row)
@@ -150,7 +148,7 @@ func (w *exchangeWriter) send(streamTime int64) error {
 		progress = min(progress, streamTime)
 	}
 	c.mark.time, c.mark.progress, c.mark.idle = streamTime, max(c.mark.progress, progress), false
-	w.receivers[to].hasRows, w.lastRowAt = true, c.now
+	w.receivers[to].hasRows, c.lastRowAt = true, c.now
 	return c.env.Emit(Target{Kind: ToInbox, Index: to}, &w.record)
 }
 

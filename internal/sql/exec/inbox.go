@@ -29,6 +29,8 @@ type inbox struct {
 	mark mark
 	// unconfirmed means that the mark says idle, but may be out of date: see resumption.
 	unconfirmed bool
+	// confirmed is the time up to which the watermark may pass a chained sender that is idle: see confirmation.
+	confirmed int64
 }
 
 // inboxes feeds a stage from the exchanges of its inputs.
@@ -38,9 +40,10 @@ type inboxes struct {
 	// operator is nil in a stage without state.
 	operator operator
 	// merge is nil unless the stage is a join with a stream, or passes a table on to one.
-	merge      *merge
-	clock      watermarkClock
-	resumption resumption
+	merge        *merge
+	clock        watermarkClock
+	resumption   resumption
+	confirmation confirmation
 	// disorder is nil unless the stage computes a joined table whose past it cannot correct.
 	disorder *disorder
 	// batches has a batch for each side.
@@ -63,6 +66,7 @@ type takenRecord struct {
 
 func newInboxes(c *taskContext) (*inboxes, error) {
 	s := &inboxes{c: c, limit: c.config.BatchRows, busy: true, clock: newWatermarkClock(c)}
+	s.confirmation = confirmation{wanted: noTime, dueAt: Never}
 	for side := range c.stage.Inputs {
 		s.batches = append(s.batches, newBatch(c.inputColumns(side)))
 	}
@@ -71,7 +75,7 @@ func newInboxes(c *taskContext) (*inboxes, error) {
 		if side < 0 {
 			return nil, fmt.Errorf("stage %d does not send to stage %d", sender.Stage, c.config.ID.Stage)
 		}
-		s.all = append(s.all, &inbox{cursor: cursor{Input: c.env.Input(i)}, number: i, sender: sender, side: side, mark: unheard()})
+		s.all = append(s.all, &inbox{cursor: cursor{Input: c.env.Input(i)}, number: i, sender: sender, side: side, mark: unheard(), confirmed: noTime})
 		s.all[i].corrects = sendsCorrections(c.plan.Stages[sender.Stage])
 		s.all[i].timeless = side == 1 && c.stage.Join != nil && c.stage.Join.Kind == plan.StreamTable
 	}
@@ -83,7 +87,7 @@ func newInboxes(c *taskContext) (*inboxes, error) {
 	}
 	if s.merge != nil && !c.bounded() {
 		s.resumption.ends = s.merge
-	} else if c.stage.Window() != nil && !c.bounded() {
+	} else if !c.bounded() { // a later stage or query may have windows
 		s.resumption.ends = newMerge(c, s.all)
 	}
 	return s, nil
@@ -111,10 +115,13 @@ func (s *inboxes) start(position []byte) (steps []*plan.Step, err error) {
 
 // wakeAt returns when the task needs a step even if no input arrives, or Never.
 func (s *inboxes) wakeAt() int64 {
-	if s.merge != nil && s.merge.asking || s.resumption.asking() {
-		return s.c.now + retryInterval
+	switch {
+	case s.merge != nil && s.merge.asking:
+		return s.merge.retryAt()
+	case s.resumption.asking() || s.confirmation.asking():
+		return s.resumption.ends.retryAt()
 	}
-	return s.clock.wakeAt(s.operator)
+	return min(s.clock.wakeAt(s.operator), max(s.confirmation.dueAt, s.c.now+retryInterval))
 }
 
 // step processes about one batch of rows, and reports whether there may be more.
@@ -132,7 +139,7 @@ func (s *inboxes) step() (more bool, err error) {
 			return false, err
 		}
 		s.resumption.update(s.all)
-		if s.advance(s.clock.read(s.all)); s.busy {
+		if s.advance(s.confirm(s.clock.read(s.all))); s.busy {
 			budget--
 			continue
 		}
@@ -275,9 +282,10 @@ func (s *inboxes) deliver() (int, error) {
 	b.clear()
 	s.taken = s.taken[:0]
 	watermark, others, corrects := s.clock.watermark, int64(0), sendsCorrections(s.c.stage)
+	confirmed := s.confirmedTime()
 	for last := (*inbox)(nil); in != nil && in.side == side && len(s.taken) < s.limit; in = s.pick(last) {
 		if in != last {
-			others, last = s.clock.lowestBesides(s.all, in), in
+			others, last = min(s.clock.lowestBesides(s.all, in), confirmed), in
 		}
 		s.taken = append(s.taken, takenRecord{from: in, firstRow: len(b.rows), time: in.mark.time, progress: in.mark.progress})
 		if corrects {
@@ -385,6 +393,7 @@ func (s *inboxes) publish() {
 	m.time, m.idle, m.loaded = max(m.time, time), true, true
 	for _, in := range s.all {
 		m.idle, m.loaded = m.idle && !in.holdsBack(), m.loaded && in.mark.loaded
+		m.chained = m.chained || in.mark.chained && !in.timeless
 		if s.merge == nil {
 			m.progress = max(m.progress, in.mark.progress)
 		}

@@ -25,6 +25,9 @@ type lookupJoin struct {
 	// caughtUp means that this holds for the table's next rows too. streamTime is the time that the stream has reached.
 	caughtUp   bool
 	streamTime int64
+	// chained means that queries write the stream. They may keep rows back although the join has caught up.
+	chained   bool
+	watermark int64
 	// misses holds, in missSlots slots, the hash of a key that was missed, how often, and the highest
 	// timestamp of those rows. It serves only the counter JoinRowNewer, which tells users that they
 	// need polylog.join.table.first. A key displaces another that has the same slot.
@@ -75,17 +78,19 @@ func (o *lookupJoin) pass(p tablePosition) (changed bool) {
 // are among them, so that a long table is not kept whole for a stream of current records.
 func (o *lookupJoin) release() {
 	v := o.versions
-	if v.heldTime = math.MaxInt64; o.caughtUp {
+	if v.heldTime = o.streamTime; o.caughtUp {
+		if !o.chained {
+			v.heldTime = math.MaxInt64
+		}
 		o.pass(o.position())
 		return
 	}
-	v.heldTime = o.streamTime
 	for n := 0; n < 2 && v.held < v.end && v.load(v.held).until <= o.streamTime; n++ {
 		o.pass(tablePosition{version: v.held + 1})
 	}
 }
 
-func (*lookupJoin) advance(int64) {}
+func (o *lookupJoin) advance(watermark int64) { o.watermark = watermark }
 
 // resume removes the versions that are too many once the stream has caught up.
 func (o *lookupJoin) resume() (more bool, err error) {

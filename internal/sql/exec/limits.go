@@ -63,6 +63,11 @@ const (
 	// pageSessions is the most sessions of a page. A list of slowSessions is worth raising the feature level for.
 	pageSessions = 128
 	slowSessions = 2048
+	// A chained source scans the timestamps of a backlog from largeBacklog records on, and keeps the lowest of
+	// about backlogRanges ranges. After scansPerRead batches it processes one, so that its progress shows.
+	largeBacklog  = 16 << 10
+	backlogRanges = 4096
+	scansPerRead  = 64
 	// mergeBytes is the size at which a sink writes the changes that it holds back for merging.
 	mergeBytes = 1 << 20
 )
@@ -71,6 +76,8 @@ const (
 const (
 	// markInterval is the shortest time between two marks that follow no rows.
 	markInterval = 100
+	// quietInterval is how long a chained source must have no rows before its time passes its own timestamps.
+	quietInterval = 500
 	// retryInterval is how long a task waits after the answer "not yet".
 	retryInterval = 10
 	// clockInterval is the step of a watermark that runs with the clock. While no result is due, a task

@@ -26,11 +26,13 @@ type merge struct {
 	// loading means that the stream waits for all that the table held at the query's start.
 	loading bool
 	// above lists, for each side, the stages whose rows reach it.
-	above [2][]int
+	above [][]int
 
 	// barrier is in force, and requested waits for its end offsets if asking is set.
 	barrier, requested barrier
 	asking             bool
+	// askedAt is the clock's time of the last request.
+	askedAt int64
 	// barriers counts the barriers that have come into force.
 	barriers int
 	// reached says for each inbox whether its mark is at the barrier.
@@ -54,12 +56,12 @@ func newMerge(c *taskContext, all []*inbox) *merge {
 	} else if latestOf(c.stage) != nil {
 		m.tableSide, m.loading = 0, c.plan.Settings.TableFirst
 	}
-	for side, stage := range c.stage.Inputs {
+	for _, stage := range c.stage.Inputs {
 		above := []int{stage}
 		for i := 0; i < len(above); i++ {
 			above = append(above, c.plan.Stages[above[i]].Inputs...)
 		}
-		m.above[side] = above
+		m.above = append(m.above, above)
 	}
 	if inputs := c.stage.Inputs; ReadsAhead(c.plan, c.config.ID.Stage, inputs[len(inputs)-1]) {
 		m.ordered = slices.DeleteFunc(slices.Clone(all), func(in *inbox) bool { return in.side == rightSide })
@@ -175,7 +177,7 @@ func (m *merge) renew() bool {
 		for i, in := range m.all {
 			m.requested.arrived[i] = in.HighWatermark()
 		}
-		m.asking = true
+		m.asking, m.askedAt = true, m.c.now
 		env.RequestEnds()
 	}
 	ends, ok := env.Ends()
@@ -189,6 +191,21 @@ func (m *merge) renew() bool {
 		m.marked(in)
 	}
 	return true
+}
+
+// await asks for barriers until m.barriers has reached a number, and reports whether it has.
+func (m *merge) await(number int) bool {
+	for m.barriers < number {
+		if !m.renew() {
+			return false
+		}
+	}
+	return true
+}
+
+// retryAt returns when to look for the requested barrier again. A paused writer can delay it for days.
+func (m *merge) retryAt() int64 {
+	return m.c.now + min(max((m.c.now-m.askedAt)/2, retryInterval), sendersClockSleep)
 }
 
 // nextBarrier returns the value of m.barriers from which the barrier was requested after this call.

@@ -56,11 +56,8 @@ func AheadOfClock(p *plan.Plan, id TaskID, position []byte, now int64) (streamTi
 	if source := p.Stages[id.Stage].Source; source == nil || source.Table || !p.HasWindows() {
 		return noTime, false
 	}
-	r := codec.NewReader(position)
-	version := r.Byte()
-	var m mark
-	m.read(&r)
-	return m.time, version == positionVersion && r.Err() == nil && m.time > now+maxClockLead.Milliseconds()
+	streamTime = ReadWriterMark(position).Time
+	return streamTime, InFuture(streamTime, now)
 }
 
 // restore reads a position, and returns the operator's part of it.

@@ -8,7 +8,7 @@ import "slices"
 // too and merely have not said so yet. So each of them holds the watermark back until it resumes, or
 // until its mark has reached the end offsets that the sources had after the input resumed.
 type resumption struct {
-	// ends provides the barriers. It is nil in a stage that has no use for a watermark.
+	// ends provides the barriers. It is nil in a query over history or a pull query.
 	ends *merge
 	// active means that a sender was not idle at the last look.
 	active bool
@@ -28,18 +28,14 @@ func (r *resumption) update(all []*inbox) {
 	if active && !r.active {
 		r.awaited = m.nextBarrier()
 		for _, in := range all {
-			in.unconfirmed = in.mark.idle && !in.timeless
+			in.unconfirmed = in.mark.idle && !in.timeless && !in.mark.chained // see confirmation
 			r.pending = r.pending || in.unconfirmed
 		}
 	}
 	if r.active = active; !r.pending {
 		return
 	}
-	for m.barriers < r.awaited {
-		if !m.renew() {
-			break
-		}
-	}
+	m.await(r.awaited)
 	r.pending = false
 	for i, in := range all {
 		in.unconfirmed = in.unconfirmed && in.mark.idle && (m.barriers < r.awaited || !m.reached[i])

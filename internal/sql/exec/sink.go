@@ -67,6 +67,7 @@ func (w *sinkWriter) consume(b *batch) error {
 		if err := c.begin(b, row); err != nil {
 			return err
 		}
+		c.noteResult(b.time[row])
 		bad := w.encode(b, row)
 		to, hash := Target{Kind: ToSink, Index: c.config.HomePartition}, uint32(0)
 		if r.Key != nil {

@@ -24,6 +24,8 @@ type source struct {
 	limit int
 	// loadEnd is the partition's end offset when the task first ran, or -1: see mark.loaded.
 	loadEnd record.Offset
+	// chain is nil unless the task takes its time from its topic's writers.
+	chain *chainClock
 }
 
 func newSource(c *taskContext) (*source, error) {
@@ -50,6 +52,11 @@ func (s *source) openDecoder() error {
 // step processes one batch of records, and reports whether there may be more.
 func (s *source) step() (more bool, err error) {
 	c, in := s.c, &s.cursor
+	if k := s.chain; k != nil {
+		if worked, err := k.backlog.step(in.Input, k.goalEnd); worked || err != nil {
+			return worked, err
+		}
+	}
 	before := in.Next()
 	err = in.fill()
 	if n := in.Lost() - s.lost; n > 0 {
@@ -65,12 +72,12 @@ func (s *source) step() (more bool, err error) {
 	}
 	in.release()
 	c.changed = c.changed || in.Next() != before
-	return more, err
+	return more || s.chain != nil && s.chain.backlog.input != nil, err
 }
 
-// publish brings the task's mark up to date. lastRowAt is the clock's time when it last sent a row.
-// The result is the time at which the task will become idle, or Never.
-func (s *source) publish(lastRowAt int64) (idleAt int64) {
+// publish brings the task's mark up to date. The result is the time at which the clock will change
+// the mark, or Never.
+func (s *source) publish() (wakeAt int64) {
 	c, offset := s.c, s.cursor.Next()
 	if fault.On(fault.MarkOvertakesRows) {
 		offset = s.cursor.HighWatermark()
@@ -81,14 +88,18 @@ func (s *source) publish(lastRowAt int64) (idleAt int64) {
 		s.loadEnd = s.cursor.HighWatermark()
 	}
 	c.mark.loaded = s.loadEnd >= 0 && offset >= s.loadEnd
-	if c.stage.Exchange == nil || offset < s.cursor.HighWatermark() {
-		return Never
+	mayIdle, wakeAt := c.stage.Exchange != nil || c.plan.Sink != nil, int64(Never)
+	if s.chain != nil {
+		mayIdle, wakeAt = s.chain.publish()
 	}
-	if idleAt = lastRowAt + c.plan.Settings.Idle; idleAt > c.now {
-		return idleAt
+	if !mayIdle || offset < s.cursor.HighWatermark() {
+		return wakeAt
+	}
+	if idleAt := c.lastRowAt + c.plan.Settings.Idle; idleAt > c.now {
+		return min(wakeAt, idleAt)
 	}
 	c.mark.idle = true
-	return Never
+	return wakeAt
 }
 
 // process decodes records and passes their rows on. It returns how many records are done.

@@ -25,6 +25,8 @@ type Config struct {
 	// End is the offset at which a source task ends in a query over history or a pull query. Its input
 	// must show no record from there on.
 	End record.Offset
+	// Upstream, if set, lets a source task follow the queries that write its topic.
+	Upstream Upstream
 	// Senders lists all tasks of the stage's inputs. A later owner may list more, in any order.
 	Senders []TaskID
 
@@ -102,6 +104,8 @@ type Task struct {
 	exchange *exchangeWriter
 	sink     *sinkWriter
 	started  bool
+	// committed is the mark of the last commit, in a task with a sink.
+	committed mark
 }
 
 // New returns a task that continues from a position, which is empty at first. It keeps nothing of
@@ -134,6 +138,7 @@ func New(config Config, env Env, position []byte) (_ *Task, err error) {
 	if position, err = t.restore(position); err != nil {
 		return nil, err
 	}
+	t.committed.set(&c.mark)
 	steps := c.stage.Steps
 	if t.inboxes != nil {
 		if steps, err = t.inboxes.start(position); err != nil {
@@ -170,12 +175,15 @@ func (t *Task) newOutput() (_ consumer, err error) {
 func (t *Task) Step(now int64) (status Status, err error) {
 	c := &t.c
 	c.now, c.functions.Now, c.isFull, c.lambdas.spent = now, now, c.env.Full(), 0
-	if !t.started && t.exchange != nil {
-		t.exchange.lastRowAt = now // time without an owner is not idle time
+	if !t.started {
+		c.lastRowAt = now // time without an owner is not idle time
 	}
 	t.started = true
 	if c.stopped != nil && !c.changed {
 		return Status{}, c.stopped
+	}
+	if err := t.joinChain(); err != nil {
+		return Status{}, err
 	}
 	status.WakeAt = Never
 	if status.More, err = t.boundedWork(); errors.Is(err, ErrNotYet) {
@@ -223,14 +231,12 @@ func (t *Task) inputEnded() bool {
 // publish brings the task's mark up to date, and returns when the clock next gives the task work.
 func (t *Task) publish() (wakeAt int64) {
 	c := &t.c
-	switch {
-	case t.inboxes != nil:
+	if t.inboxes != nil {
 		wakeAt = t.inboxes.wakeAt()
-	case t.exchange != nil:
-		wakeAt = t.source.publish(t.exchange.lastRowAt)
-	default:
-		wakeAt = t.source.publish(c.now)
+	} else {
+		wakeAt = t.source.publish()
 	}
+	c.changed = c.changed || t.sink != nil && c.stopped == nil && t.owesMark()
 	c.mark.done = t.inputEnded() && (c.sorter == nil || len(c.sorter.rows) == 0)
 	if t.exchange != nil {
 		if due := t.exchange.nextMark(); due <= c.now {
@@ -249,6 +255,7 @@ func (t *Task) Commit() error {
 	case t.exchange != nil:
 		return t.exchange.sendMarks()
 	case t.sink != nil:
+		t.committed.set(&t.c.mark)
 		return t.sink.flush()
 	}
 	return nil

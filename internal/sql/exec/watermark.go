@@ -63,8 +63,7 @@ func (w *watermarkClock) read(all []*inbox) int64 {
 	}
 }
 
-// lowestBesides returns the lowest stream time of the senders, except one. An idle sender counts as having
-// reached the present, because its next rows are likely to be current.
+// lowestBesides returns the lowest stream time of the senders, except one.
 func (w *watermarkClock) lowestBesides(all []*inbox, except *inbox) int64 {
 	lowest := int64(math.MaxInt64)
 	for _, in := range all {
@@ -73,11 +72,15 @@ func (w *watermarkClock) lowestBesides(all []*inbox, except *inbox) int64 {
 		case in.holdsBack():
 			lowest = min(lowest, in.mark.time)
 		default:
-			lowest = min(lowest, max(in.mark.time, w.c.now-w.c.now%clockInterval))
+			lowest = min(lowest, idleTime(in.mark.time, w.c.now))
 		}
 	}
 	return lowest
 }
+
+// idleTime returns the time that an idle sender counts as having reached: at least the present, because its next
+// rows are likely to be current.
+func idleTime(streamTime, now int64) int64 { return max(streamTime, now-now%clockInterval) }
 
 // wakeAt returns when the clock should next move the watermark, or Never. Each move costs a commit, so
 // the task sleeps until its operator has results, but not for long if later stages follow its watermark.

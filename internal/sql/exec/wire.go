@@ -25,6 +25,7 @@ const (
 	flagIdle = 1 << iota
 	flagDone
 	flagLoaded
+	flagChained
 )
 
 var errInbox = errors.New("an inbox holds a record that this version cannot read")
@@ -46,13 +47,15 @@ type mark struct {
 	// time is the sender's stream time, from which receivers compute their watermarks.
 	time int64
 	// progress is the timestamp that the sender has reached, for which a join waits. For a source it
-	// equals time.
+	// is the highest that it has sent, and equals time unless the source is chained.
 	progress int64
 	// idle means that the sender does not hold the watermark back, and done that it has ended.
 	idle, done bool
 	// loaded means that the sender has processed all that its sources held at the query's start. It is
 	// set only with plan.Settings.TableFirst, and not in a query over history, where done says this.
 	loaded bool
+	// chained means that the time depends on queries that write a source: see Rounds.
+	chained bool
 	// offsets are how far the source partitions above the sender have been processed, sorted by task.
 	offsets []SourceOffset
 }
@@ -62,7 +65,7 @@ func unheard() mark { return mark{time: noTime, progress: noTime} }
 
 func (m *mark) equal(o *mark) bool {
 	return m.time == o.time && m.progress == o.progress && m.idle == o.idle && m.done == o.done && m.loaded == o.loaded &&
-		slices.Equal(m.offsets, o.offsets)
+		m.chained == o.chained && slices.Equal(m.offsets, o.offsets)
 }
 
 // set makes m a copy of o.
@@ -83,6 +86,9 @@ func (m *mark) append(dst []byte) []byte {
 	if m.loaded {
 		flags |= flagLoaded
 	}
+	if m.chained {
+		flags |= flagChained
+	}
 	dst = codec.AppendVarint(codec.AppendVarint(append(dst, flags), m.time), m.progress)
 	dst = codec.AppendUvarint(dst, uint(len(m.offsets)))
 	for _, o := range m.offsets {
@@ -93,7 +99,7 @@ func (m *mark) append(dst []byte) []byte {
 
 func (m *mark) read(r *codec.Reader) {
 	flags := r.Byte()
-	m.idle, m.done, m.loaded = flags&flagIdle != 0, flags&flagDone != 0, flags&flagLoaded != 0
+	m.idle, m.done, m.loaded, m.chained = flags&flagIdle != 0, flags&flagDone != 0, flags&flagLoaded != 0, flags&flagChained != 0
 	m.time, m.progress = r.Varint(noTime, math.MaxInt64), r.Varint(noTime, math.MaxInt64)
 	m.offsets = m.offsets[:0]
 	for range r.Count(math.MaxInt32, 3) {

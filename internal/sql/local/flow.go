@@ -36,6 +36,8 @@ type Topics interface {
 type Options struct {
 	Topics  Topics
 	Schemas format.Schemas
+	// Chain, if set, makes the query follow the writers of its sources.
+	Chain Chain
 	// Memory is the setting sql.memory.
 	Memory *store.Memory
 	// Random feeds RANDOM and UUID.
@@ -172,6 +174,9 @@ func (f *flow) addPartitions(atStart bool) error {
 				end = math.MaxInt64
 			}
 			w.inputs = []*reader{{partition: topicPartition{f.Topics, stage.Source.Topic, p}, next: start, committed: start, until: end}}
+			if f.Chain != nil {
+				w.config.Upstream = upstream{f.Chain.Feed(w.config.ID), w}
+			}
 			f.connect(w)
 		}
 	}

@@ -19,6 +19,10 @@ type worker struct {
 	senders int
 
 	inputs []*reader
+	// scanned is the input of a running exec.Upstream.Scan, or nil.
+	scanned *reader
+	// barrier is the result of the last Chain.RequestEnds.
+	barrier func() ([]exec.SourceOffset, bool)
 	// outputs are the task's inboxes at its receivers, or the sink's partitions.
 	outputs []*memoryLog
 	// pending has the records for each output since the last commit, and last the dead letters.
@@ -103,6 +107,9 @@ func (w *worker) reachableBytes() int {
 	bytes := w.largestPending
 	if w.task != nil {
 		bytes += w.task.BufferBytes()
+	}
+	if w.scanned != nil {
+		bytes += w.scanned.bufferBytes()
 	}
 	if w.flow.bounded() {
 		bytes += w.stateBytes()
@@ -226,11 +233,20 @@ func (w *worker) blocked() bool {
 	return w.stage.Exchange != nil && slices.ContainsFunc(w.outputs, func(l *memoryLog) bool { return l.bytes >= w.flow.inboxBytes() })
 }
 
-// RequestEnds implements exec.Env. There is nothing to do, since Ends asks the topics.
-func (w *worker) RequestEnds() {}
+// RequestEnds implements exec.Env. Without writers there is nothing to do, since Ends asks the topics.
+func (w *worker) RequestEnds() {
+	if f := w.flow; f.Chain != nil && !f.bounded() {
+		w.barrier = f.Chain.RequestEnds()
+	}
+}
 
 // Ends implements exec.Env.
-func (w *worker) Ends() ([]exec.SourceOffset, bool) { return w.flow.ends() }
+func (w *worker) Ends() ([]exec.SourceOffset, bool) {
+	if w.barrier != nil {
+		return w.barrier()
+	}
+	return w.flow.ends()
+}
 
 // Report implements exec.Env.
 func (w *worker) Report(p exec.Problem) {

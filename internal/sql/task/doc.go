@@ -14,5 +14,7 @@
 // offsets, its position, the changes of its state and its output, so each result is written once.
 // Only the entries of the processing log are written outside commits.
 //
+// A query that reads the sink of others asks them for their time, and its barriers wait for them: see [Chain].
+//
 // The stored form of a job is in docs/format/sql-jobs.md.
 package task

@@ -37,6 +37,7 @@ type environment struct {
 	deadLetters *job.Output
 	schemas     schemas
 	ends        endsRequest
+	chain       *Chain
 }
 
 // endsRequest is the latest request for the end offsets of the query's sources.
@@ -47,6 +48,8 @@ type endsRequest struct {
 	answer []exec.SourceOffset
 	// retryAt is the monotonic time at which a failed request is repeated, or 0.
 	retryAt time.Duration
+	// barrier replaces answer and retryAt if a source has writers.
+	barrier *barrier
 }
 
 // checkDefinition interrupts a step once the query was terminated, paused or replaced, or the node stops.
@@ -66,10 +69,11 @@ func (e *environment) connect(c *exec.Config) error {
 		Plan: p, ID: e.id, SinkOwners: e.spec.SinkOwners, KeySchemaID: e.spec.KeySchemaID, ValueSchemaID: e.spec.ValueSchemaID,
 		Schemas: &e.schemas, Random: randomSource{}, Yield: e.checkDefinition,
 	}
-	e.schemas.env = e
+	e.schemas.env, e.chain = e, e.kind.NewChain(e.job.Job.Tenant, p, e.spec.Sources, e.job.Wake)
 	stage := p.Stages[e.id.Stage]
 	if stage.Source != nil {
 		e.inputs = []*input{{Input: e.job.Source(0)}}
+		c.Upstream = &upstream{Rounds: e.chain.Feed(e.id), env: e}
 	}
 	next := slices.IndexFunc(p.Stages, func(s *plan.Stage) bool { return slices.Contains(s.Inputs, e.id.Stage) })
 	for number := range tasks { // the tasks of a stage are in the order of their indexes
@@ -187,7 +191,10 @@ func (e *environment) HasRoom() bool { return !e.job.Full() && (e.state == nil |
 // does not wait for an open transaction.
 func (e *environment) RequestEnds() {
 	number, tasks := e.ends.number+1, e.job.Job.Tasks
-	e.ends = endsRequest{number: number}
+	e.ends = endsRequest{number: number, barrier: e.chain.newBarrier()}
+	if e.ends.barrier != nil {
+		return
+	}
 	askEnds(e.job.Ask, tasks, func(ends []job.Ends, err error) {
 		switch {
 		case e.ends.number != number:
@@ -205,6 +212,9 @@ func (e *environment) RequestEnds() {
 
 // Ends implements exec.Env.
 func (e *environment) Ends() ([]exec.SourceOffset, bool) {
+	if e.ends.barrier != nil {
+		return e.ends.barrier.ends()
+	}
 	if e.ends.retryAt != 0 && e.job.Mono() >= e.ends.retryAt {
 		e.RequestEnds()
 	}

@@ -9,10 +9,11 @@ import (
 	"github.com/polylog-mq/polylog/internal/bridge/job"
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/lib/clock"
+	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/sql/store"
 )
 
-// Options holds the dependencies of a Kind. All are required.
+// Options holds the dependencies of a Kind. All but Asker are required.
 type Options struct {
 	Broker *broker.Broker
 	Clock  clock.Clock
@@ -20,6 +21,8 @@ type Options struct {
 	// Memory is the setting sql.memory.
 	Memory *store.Memory
 	Store  LocalStore
+	// Asker answers the questions about the writers of a topic. Default: job.LocalAsker.
+	Asker job.Asker
 }
 
 // Kind implements job.StandbyKind for persistent queries. It is safe for concurrent use. Until a
@@ -29,9 +32,12 @@ type Kind struct {
 	copies copies
 	log    processingLog
 	level  level3
+	index  atomic.Pointer[writerIndex]
+	closed atomic.Bool
 
-	mu      sync.Mutex
-	queries map[job.ID]*query
+	mu       sync.Mutex
+	queries  map[job.ID]*query
+	samplers map[record.TopicID]*sampler
 }
 
 // query is what the tasks of one job share at this node.
@@ -46,8 +52,12 @@ type query struct {
 
 // NewKind returns the kind, to be registered with the job runtime under KindName.
 func NewKind(o Options) *Kind {
-	k := &Kind{opts: o, queries: map[job.ID]*query{}}
+	if o.Asker == nil {
+		o.Asker = job.LocalAsker(o.Broker)
+	}
+	k := &Kind{opts: o, queries: map[job.ID]*query{}, samplers: map[record.TopicID]*sampler{}}
 	k.level.broker = o.Broker
+	k.index.Store(&writerIndex{})
 	k.copies.init(&k.opts)
 	k.log = processingLog{opts: &k.opts, waiting: map[string][]logEntry{}}
 	return k
@@ -55,7 +65,10 @@ func NewKind(o Options) *Kind {
 
 // Close stops the upkeep of the local store. The caller has closed the job runtime, and closes the
 // local store afterwards.
-func (k *Kind) Close() { k.copies.close() }
+func (k *Kind) Close() {
+	k.closed.Store(true)
+	k.copies.close()
+}
 
 // MemoryBytes returns the part of sql.memory that the tasks of a query take at this node.
 func (k *Kind) MemoryBytes(id job.ID) int64 {

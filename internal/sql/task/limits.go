@@ -36,6 +36,16 @@ const (
 	logDelay = 100 * time.Millisecond
 	// askDelay is the pause before a request that has failed is repeated.
 	askDelay = 50 * time.Millisecond
+	// The rounds of a topic's writers are roundInterval apart. Without news that grows to quietRoundInterval,
+	// and it is idleRoundInterval while all writers are idle.
+	roundInterval      = 100 * time.Millisecond
+	quietRoundInterval = 5 * time.Second
+	idleRoundInterval  = time.Minute
+	// The pauses between two looks at a writer grow from firstPollDelay to longestPollDelay.
+	firstPollDelay   = 2 * time.Millisecond
+	longestPollDelay = 500 * time.Millisecond
+	// heldPatience is how long a survey waits for a writer before it looks at the stopped queries again.
+	heldPatience = 5 * time.Second
 	// feedRecords is how many records a copy takes between two looks at the clock.
 	feedRecords = 4096
 )

@@ -20,6 +20,8 @@ type task struct {
 	exec *exec.Task
 	// flushed means that the commit being gathered completes a flush, so its marks must not wait.
 	flushed bool
+	// awaited is the number of the last flush for which exec.Task.AwaitTime was called.
+	awaited uint64
 	trimmer windowTrimmer
 }
 
@@ -102,7 +104,7 @@ func (t *task) runBatch(now int64) (more bool, err error) {
 	}
 	// A mark has had its effects only after a whole step that followed it, since a step may end
 	// just after reading one.
-	if env.FlushDue() && !status.Owing && !wasFull && !t.env.Full() && !t.exec.Stopped() && (wasDue || !status.More) {
+	if env.FlushDue() && !status.Owing && !wasFull && !t.env.Full() && !t.exec.Stopped() && (wasDue || !status.More) && t.timeIsCurrent() {
 		env.Flushed()
 		t.flushed = true
 	}
@@ -110,6 +112,18 @@ func (t *task) runBatch(now int64) (more bool, err error) {
 		return false, nil // the step after the next commit frees memory
 	}
 	return status.More, nil
+}
+
+// timeIsCurrent reports whether a flush that is due need not wait for the writers of the query's sources.
+func (t *task) timeIsCurrent() bool {
+	if number := t.env.job.FlushNumber(); number != t.awaited {
+		t.awaited = number
+		t.exec.AwaitTime()
+	}
+	if in := t.env.inputs[0]; in.End() < in.HighWatermark() { // a flush does not wait for an open transaction
+		return true
+	}
+	return t.exec.TimeIsCurrent() || t.env.ends.barrier != nil && t.env.ends.barrier.held
 }
 
 // Checkpoint implements job.Task.
@@ -141,6 +155,7 @@ func (t *task) Committed() {
 
 // Close implements job.Task.
 func (t *task) Close(deleted bool) {
+	t.env.chain.Close()
 	if t.state != nil {
 		t.state.close(deleted)
 	}

@@ -29,6 +29,8 @@ type Campaign struct {
 	Clusters bool
 	// SQL runs only SQL queries; see Options.OnlySQL.
 	SQL bool
+	// Chains runs only chains of SQL queries; see Options.OnlyChains.
+	Chains bool
 	// Mirror runs only a mirror; see Options.OnlyMirror.
 	Mirror bool
 	// Connect runs only connectors; see Options.OnlyConnectors.
@@ -83,6 +85,9 @@ func (c Campaign) Run() Summary {
 			o := Derive(seed, nodes)
 			if c.SQL {
 				o = o.OnlySQL()
+			}
+			if c.Chains {
+				o = o.OnlyChains()
 			}
 			if c.Mirror {
 				o = o.OnlyMirror()
@@ -260,11 +265,15 @@ func Plant(b fault.Bug, seeds uint64) (c Caught) {
 	}
 	for seed := uint64(1); seed <= seeds; seed++ {
 		for _, nodes := range Sizes(0) {
-			if catches(fmt.Sprintf("seed %d, %d nodes", seed, nodes), func() Result { return Run(Derive(seed, nodes)) }) {
+			o := Derive(seed, nodes)
+			if slices.Contains(chainBugs, b) {
+				o = o.OnlyChains()
+			}
+			if catches(fmt.Sprintf("seed %d, %d nodes", seed, nodes), func() Result { return Run(o) }) {
 				return c
 			}
 		}
-		if seed == 1 && slices.ContainsFunc(scenarios, inScenario) {
+		if seed == 1 && !slices.Contains(chainBugs, b) && slices.ContainsFunc(scenarios, inScenario) {
 			return c
 		}
 	}

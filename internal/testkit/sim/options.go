@@ -60,6 +60,7 @@ type Options struct {
 	Schemas         bool          // a client of the schema registry
 	Jobs            bool          // jobs and their clients
 	SQL             bool          // see OnlySQL
+	Chains          bool          // see OnlyChains
 	Mirror          bool          // see OnlyMirror
 	Connectors      bool          // connectors and their outside systems
 	Connect         bool          // see OnlyConnectors
@@ -186,7 +187,9 @@ func (o Options) Command() string {
 	if o.Gateways > 0 {
 		args += fmt.Sprintf(" -gateways %d", o.Gateways)
 	}
-	if o.SQL {
+	if o.Chains {
+		args += " -chains"
+	} else if o.SQL {
 		args += " -sql"
 	}
 	if o.Mirror {

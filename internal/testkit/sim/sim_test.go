@@ -58,6 +58,17 @@ func TestSQLSeeds(t *testing.T) {
 	}
 }
 
+// TestChainSeeds runs random chains of SQL queries under random faults.
+func TestChainSeeds(t *testing.T) {
+	for seed := *from; seed < *from+*seeds; seed++ {
+		o := Derive(seed, 3).OnlyChains()
+		o.Safety = 90 * time.Second
+		if r := Run(o); r.Failure != nil {
+			t.Fatal(r.Failure)
+		}
+	}
+}
+
 // TestMirrorSeeds promotes a mirror or fails over to it under random faults, with object storage in every third seed.
 func TestMirrorSeeds(t *testing.T) {
 	for seed := *from; seed < *from+*seeds; seed++ {

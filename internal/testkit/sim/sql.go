@@ -22,9 +22,13 @@ func (o Options) OnlySQL() Options {
 	return o
 }
 
-// makeSQLActors creates the clients of a run with Options.SQL: three of the queries, chosen by the seed.
+// makeSQLActors creates the clients of a run with Options.SQL: a chain, or three of the queries, chosen by the seed.
 func (w *world) makeSQLActors() {
 	w.makeQueueActors()
+	if w.o.Chains {
+		w.startChain(w.o.Seed)
+		return
+	}
 	queries := sqlQueries()
 	for i := range 3 {
 		w.startQueries(queries[(3*int(w.o.Seed%1000)+i)%len(queries)])
@@ -72,15 +76,20 @@ func (q sqlQuery) jobPlan(w *world) *jobPlan {
 		w.fail("%s: %v", q.name, err)
 	}
 	j.define = func(p *process, done func(*jobstate.Create)) {
-		task.Define(p.broker, p.jobs, "", task.Query{Plan: sandbox.Queries()[0].Plan, Statement: q.text}, func(c *jobstate.Create, err error) {
-			if err == nil {
-				c.Name, c.Owner = q.name, jobstate.Owner{Loopback: true}
-				c.Reads, c.Writes = nil, nil // the simulated cluster declares no streams and tables
-			}
-			done(c)
-		})
+		defineQuery(p, q.name, task.Query{Plan: sandbox.Queries()[0].Plan, Statement: q.text}, done)
 	}
 	return j
+}
+
+// defineQuery implements jobPlan.define.
+func defineQuery(p *process, name string, q task.Query, done func(*jobstate.Create)) {
+	task.Define(p.broker, p.jobs, "", q, func(c *jobstate.Create, err error) {
+		if err == nil {
+			c.Name, c.Owner = name, jobstate.Owner{Loopback: true}
+			c.Reads, c.Writes = nil, nil // the simulated cluster declares no streams and tables
+		}
+		done(c)
+	})
 }
 
 // sqlKind returns the kind of job that runs queries. With an odd seed, all state must be evicted.
@@ -90,7 +99,7 @@ func (p *process) sqlKind(c clock.Clock, logger *slog.Logger) job.Kind {
 		n.sqlStore = n.sqlStore.Crash()
 	}
 	memory := sqlstore.NewMemory([]int64{64 << 20, 4 << 10}[n.w.o.Seed%2])
-	return task.NewKind(task.Options{Broker: p.broker, Clock: c, Logger: logger, Memory: memory, Store: localStore{n}})
+	return task.NewKind(task.Options{Broker: p.broker, Clock: c, Logger: logger, Memory: memory, Store: localStore{n}, Asker: unreliableAsker{p, job.LocalAsker(p.broker)}})
 }
 
 // localStore is a node's local store of SQL state, which loses its latest writes in a crash.

@@ -22,6 +22,19 @@ type Record struct {
 // key is the column ID. No partition ever becomes idle. A table's result is its final rows, but with
 // everyChange a GROUP BY without a window also has the rows that it replaced.
 func Interpret(query string, topics map[string][][]Record, everyChange bool) [][]any {
+	q, rows := interpret(query, topics, everyChange)
+	return each(rows, func(r row) []any {
+		return each(q.Items, func(item syntax.Item) any { return r.columns[item.Alias.Text] })
+	})
+}
+
+// Stream is Interpret for a query whose result is a stream with the key ID. It returns records for the next query.
+func Stream(query string, topics map[string][][]Record) []Record {
+	_, rows := interpret(query, topics, false)
+	return each(rows, func(r row) Record { return Record{Time: r.time, Key: r.columns["ID"], Columns: r.columns} })
+}
+
+func interpret(query string, topics map[string][][]Record, everyChange bool) (*syntax.Query, []row) {
 	statement, err := syntax.Parse(query)
 	if err != nil {
 		panic(err)
@@ -38,7 +51,5 @@ func Interpret(query string, topics map[string][][]Record, everyChange bool) [][
 		}
 	}
 	q := statement.(*syntax.Query)
-	return each(keep(in.query(q).rows, func(r row) bool { return !r.replaced }), func(r row) []any {
-		return each(q.Items, func(item syntax.Item) any { return r.columns[item.Alias.Text] })
-	})
+	return q, keep(in.query(q).rows, func(r row) bool { return !r.replaced })
 }

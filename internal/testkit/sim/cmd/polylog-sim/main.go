@@ -33,6 +33,7 @@ type flags struct {
 	twice        bool
 	clusters     bool
 	sql          bool
+	chains       bool
 	mirror       bool
 	connect      bool
 	tiers        bool
@@ -67,6 +68,7 @@ func main() {
 	flag.BoolVar(&f.twice, "twice", false, "run every seed twice and compare")
 	flag.BoolVar(&f.clusters, "clusters", false, "skip the runs that never have more than one node")
 	flag.BoolVar(&f.sql, "sql", false, "run only persistent SQL queries and their clients")
+	flag.BoolVar(&f.chains, "chains", false, "run only a random chain of SQL queries")
 	flag.BoolVar(&f.mirror, "mirror", false, "run only a mirror of a simulated Kafka, and switch to it")
 	flag.BoolVar(&f.connect, "connect", false, "run only connectors, between simulated databases, a bucket and an endpoint")
 	flag.BoolVar(&f.tiers, "tiers", false, "run every seed with object storage, not only 3 of 13")
@@ -164,6 +166,9 @@ func (f *flags) one() error {
 	f.plantChosen()
 	for _, nodes := range sim.Sizes(f.nodes) {
 		o := sim.Derive(f.seed, nodes)
+		if f.chains {
+			o = o.OnlyChains()
+		}
 		if f.mirror {
 			o = o.OnlyMirror()
 		}
@@ -204,7 +209,7 @@ func (f *flags) one() error {
 func (f *flags) campaign() error {
 	c := sim.Campaign{
 		First: f.from, Seeds: f.seeds, For: f.limit, Nodes: f.nodes, Gateways: f.gateways, Safety: f.safety,
-		Twice: f.twice, SQL: f.sql, Mirror: f.mirror, Connect: f.connect, Tiers: f.tiers, Clusters: f.clusters, KeepGoing: f.keepGoing, Out: os.Stdout,
+		Twice: f.twice, SQL: f.sql, Chains: f.chains, Mirror: f.mirror, Connect: f.connect, Tiers: f.tiers, Clusters: f.clusters, KeepGoing: f.keepGoing, Out: os.Stdout,
 	}
 	s := c.Run()
 	fmt.Print(s.String())
@@ -217,7 +222,7 @@ func (f *flags) campaign() error {
 		}
 		return s.Failures[0]
 	}
-	if lacking := s.Undercovered(); lacking != "" && !f.sql && !f.mirror && !f.connect {
+	if lacking := s.Undercovered(); lacking != "" && !f.sql && !f.chains && !f.mirror && !f.connect {
 		return fmt.Errorf("the campaign does not count: %s", lacking)
 	}
 	return nil

@@ -1,0 +1,152 @@
+package sql
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/polylog-mq/polylog/internal/bridge/job"
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/sql/exec"
+	"github.com/polylog-mq/polylog/internal/sql/local"
+	"github.com/polylog-mq/polylog/internal/sql/plan"
+	"github.com/polylog-mq/polylog/internal/sql/syntax"
+	jobstate "github.com/polylog-mq/polylog/internal/state/job"
+)
+
+// writersOf returns the queries whose sink is a topic.
+func (d *definitions) writersOf(topic string) (writers []*storedQuery) {
+	for _, q := range d.queries {
+		if q.spec.Plan != nil && q.spec.Plan.Sink.Topic == topic {
+			writers = append(writers, q)
+		}
+	}
+	return writers
+}
+
+// sourceTopics returns the topic that each stage of a plan reads, or 0.
+func (c *caller) sourceTopics(p *plan.Plan) []record.TopicID {
+	ids := make([]record.TopicID, len(p.Stages))
+	for i, stage := range p.Stages {
+		if stage.Source == nil {
+			continue
+		}
+		if t := c.engine.broker.Metadata.TopicOf(c.tenant, stage.Source.Topic); t != nil {
+			ids[i] = t.ID
+		}
+	}
+	return ids
+}
+
+// followWriters returns local.Options.Chain.
+func (r *running) followWriters(p *plan.Plan) local.Chain {
+	if !exec.UsesTime(p) {
+		return nil
+	}
+	r.chain = r.engine.opts.Tasks.NewChain(r.tenant, p, r.sourceTopics(p), r.wake)
+	return r.chain
+}
+
+// waitsForTime reports whether a plan, which may be nil, has results that wait for the writers of its sources.
+func waitsForTime(p *plan.Plan) bool {
+	return p != nil && (p.Mode == plan.Persistent || p.Mode == plan.Push) && exec.UsesTime(p)
+}
+
+// upgradeWarning returns a Query.Warning if a query cannot follow the writers of its sources yet, or else "".
+func (e *Engine) upgradeWarning(tenant string, p *plan.Plan) string {
+	if e.opts.Tasks.ChainsAreExact() || !waitsForTime(p) {
+		return ""
+	}
+	d := e.definitions(tenant)
+	for _, s := range p.Sources() {
+		if r := d.relation(s.Relation); len(d.writersOf(s.Topic)) > 0 || r != nil && r.declared != nil && r.declared.Derived {
+			return fmt.Sprintf("its windows and joins can drop or miss rows of %s, which another query writes, until the cluster's upgrade is finished: "+
+				"run 'polylog cluster finish-upgrade'", syntax.FormatName(s.Relation))
+		}
+	}
+	return ""
+}
+
+// askHeldWarning passes done a Query.Warning if stopped writers hold a query back, or else "". It names only
+// the writers that sees accepts. done is called as by job.Asker.Ask.
+func (e *Engine) askHeldWarning(d *definitions, p *plan.Plan, sources []record.TopicID, sees func(*storedQuery) bool, done func(string)) {
+	if !waitsForTime(p) {
+		done("")
+		return
+	}
+	e.opts.Tasks.HeldBy(sources, func(writers []*job.Job) {
+		var names []string
+		for _, j := range writers {
+			state := "paused"
+			if j.State == jobstate.Failed {
+				state = "failed"
+			}
+			if q := d.query(j.Name); q != nil && sees(q) {
+				names = append(names, "the "+state+" query "+j.Name)
+			} else {
+				names = append(names, "a "+state+" query of another user")
+			}
+		}
+		if len(names) == 0 {
+			done("")
+			return
+		}
+		done("its windows and joins wait for the unread input of " + strings.Join(slices.Compact(names), " and ") + ": RESUME or TERMINATE that query")
+	})
+}
+
+// heldWarning waits for askHeldWarning, but no longer than for a status.
+func (c *caller) heldWarning(ctx context.Context, p *plan.Plan) string {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer c.engine.opts.Clock.AfterFunc(statusTimeout, cancel).Stop()
+	warning, _ := broker.AwaitValueContext(ctx, func(done func(string, error)) { // it is "" after the timeout
+		c.engine.askHeldWarning(c.engine.definitions(c.tenant), p, c.sourceTopics(p), c.seesQuery, func(w string) { done(w, nil) })
+	})
+	return warning
+}
+
+// chainWarnings returns the warnings for a new query that reads what other queries write.
+func (c *caller) chainWarnings(ctx context.Context, d *definitions, p *plan.Plan) (warnings []string) {
+	if !exec.UsesTime(p) {
+		return nil
+	}
+	for _, w := range []string{c.engine.upgradeWarning(c.tenant, p), c.heldWarning(ctx, p)} {
+		if w != "" {
+			warnings = append(warnings, "The query runs, but "+w+".")
+		}
+	}
+	for _, stage := range p.Stages {
+		if stage.Join == nil || stage.Join.Kind != plan.StreamTable || p.Settings.TableFirst {
+			continue
+		}
+		for _, s := range p.SourcesOf(stage.Inputs[1]) {
+			if slices.ContainsFunc(d.writersOf(s.Topic), func(q *storedQuery) bool { return mergesChanges(q.spec.Plan) }) {
+				warnings = append(warnings, fmt.Sprintf("The query that writes %s merges the changes of a key, so the join can miss the row that the table "+
+					"had at a record's time. To keep every change, create the table after SET 'cache.max.bytes.buffering'='0'.", syntax.FormatName(s.Relation)))
+			}
+		}
+	}
+	return slices.Compact(warnings)
+}
+
+func mergesChanges(p *plan.Plan) bool { return p.Sink.Table && !p.Settings.EveryChange }
+
+// newWriterWarnings returns a warning if the results of a new query reach windows or joins that already run.
+func newWriterWarnings(d *definitions, p *plan.Plan) []string {
+	for reached, i := []*plan.Plan{p}, 0; i < len(reached); i++ {
+		for _, q := range d.queries {
+			switch reader := q.spec.Plan; {
+			case reader == nil || !reached[i].Feeds(reader) || slices.Contains(reached, reader):
+			case exec.UsesTime(reader):
+				return []string{fmt.Sprintf("Queries with windows or joins already depend on %s, and their time never goes back, so this query's "+
+					"older rows may be late for them. To include those rows, create these queries anew.", syntax.FormatName(p.Sink.Relation))}
+			default:
+				reached = append(reached, reader)
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,89 @@
+package exec
+
+import (
+	"math"
+	"slices"
+
+	"github.com/polylog-mq/polylog/internal/lib/codec"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/sql/plan"
+)
+
+// WriterMark is the committed mark of a task that writes a sink. The sink's readers take their time from it.
+type WriterMark struct {
+	// Time is the task's stream time in ms, and negative if it has none.
+	Time int64
+	Idle bool
+	mark mark
+}
+
+// ReadWriterMark returns the mark in a position. If there is none, the mark promises nothing.
+func ReadWriterMark(position []byte) WriterMark {
+	r := codec.NewReader(position)
+	version := r.Byte()
+	var m mark
+	if m.read(&r); version != positionVersion || r.Err() != nil {
+		m = unheard()
+	}
+	return WriterMark{Time: m.time, Idle: m.idle, mark: m}
+}
+
+// Processed returns the offset below which the records of a source task have had their effects, or -1.
+func (m *WriterMark) Processed(source TaskID) record.Offset { return m.mark.offset(source) }
+
+// SetTime combines the writers' marks as a receiver combines those of its senders. before has the marks from the
+// start of the round. after has the later ones, in which only confirmed idleness is left. now is in Unix ms.
+func (r *Round) SetTime(before, after []WriterMark, now int64) {
+	highest, lowest := int64(noTime), int64(math.MaxInt64)
+	for _, m := range before {
+		highest = max(highest, m.Time)
+	}
+	r.Idle = true
+	for _, m := range after {
+		if r.Idle = r.Idle && m.Idle; m.Idle {
+			m.Time = idleTime(m.Time, now)
+		}
+		lowest = min(lowest, m.Time)
+	}
+	r.Time = min(highest, lowest)
+}
+
+// InFuture reports whether a timestamp is further ahead of now than a query with windows accepts.
+func InFuture(time, now int64) bool { return time > now+maxClockLead.Milliseconds() }
+
+// Delays reports whether a query keeps rows until its watermark has passed them: see delayer.
+func Delays(p *plan.Plan) bool {
+	return slices.ContainsFunc(p.Stages, func(s *plan.Stage) bool {
+		return s.Window() != nil && s.Steps[0].Aggregate.Final || s.Join != nil && s.Join.Deferred && (s.Join.LeftOuter || s.Join.RightOuter)
+	})
+}
+
+// JoinsStream reports whether a query has a join whose rows wait for barriers.
+func JoinsStream(p *plan.Plan) bool {
+	return slices.ContainsFunc(p.Stages, func(s *plan.Stage) bool {
+		return s.Join != nil && (s.Join.Kind == plan.StreamStream || s.Join.Kind == plan.StreamTable)
+	})
+}
+
+// UsesTime reports whether a query's results depend on its watermarks or its barriers.
+func UsesTime(p *plan.Plan) bool { return p.HasWindows() || JoinsStream(p) }
+
+// noteResult moves the mark of a source task that has written a row straight to the sink.
+func (c *taskContext) noteResult(time int64) {
+	c.lastRowAt = c.now
+	if time > c.mark.progress && c.stage.Source != nil && !InFuture(time, c.now) {
+		if c.mark.progress = time; !c.mark.chained {
+			c.mark.time = time
+		}
+	}
+}
+
+// owesMark reports whether the sink's readers need a commit of the task's mark, even without rows.
+func (t *Task) owesMark() bool {
+	m := t.c.mark
+	m.progress = t.committed.progress
+	if s := t.inboxes; s != nil && s.clock.idleSince != Never && m.time-t.committed.time < longestClockSleep {
+		m.time = t.committed.time // it runs with the clock
+	}
+	return !m.equal(&t.committed)
+}
