@@ -154,6 +154,7 @@ func (w *watermark) look() {
 	if w.jobs != nil {
 		if w.jobs.SetPressed(w.above(m, pressedPercent)); suspends {
 			w.jobs.Suspend(largest)
+			w.again = time.Time{} // the next check must release the job's memory before it raises the alarm
 		} else if !m.Low && largest == nil {
 			w.jobs.ResumeOne()
 		}

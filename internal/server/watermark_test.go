@@ -193,5 +193,13 @@ func TestJobsGiveWayBeforeProducers(t *testing.T) {
 				t.Fatalf("%s: jobs %+v, alarm %v, error %v", c.what, *jobs, w.now().Low, err)
 			}
 		}
+		m.used, m.takes = 50, time.Second
+		w.look() // a job resumes
+		m.used = 105
+		w.look()
+		m.spare = 40
+		if w.look(); w.now().Low {
+			t.Error("after a slow collection, the suspended job's garbage raises the alarm")
+		}
 	})
 }

@@ -51,7 +51,9 @@ func (w *world) squeezeQueries() {
 		switch all := n.jobs.LocalUsage(); {
 		case w.healed || len(all) == 0:
 		case w.clients.IntN(4) == 0:
-			n.jobs.Suspend(all[w.clients.IntN(len(all))].Job)
+			if u := all[w.clients.IntN(len(all))]; len(u.SuspendedAt) == 0 { // or the backoff could outlast the run
+				n.jobs.Suspend(u.Job)
+			}
 		default:
 			w.transfer(n.id)
 		}
