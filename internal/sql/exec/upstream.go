@@ -112,9 +112,8 @@ func (k *chainClock) publish() (mayIdle bool, wakeAt int64) {
 		k.take(latest)
 		k.reach(known)
 	}
-	highest := max(c.mark.progress, k.backlog.highest)
-	if (highest > k.seen || next > k.seenTo) && (k.requested == 0 || k.round != nil && k.round.Number >= k.requested) {
-		k.seen, k.seenTo, k.requested = highest, next, k.upstream.Request()
+	if (k.highest() > k.seen || next > k.seenTo) && (k.requested == 0 || k.round != nil && k.round.Number >= k.requested) {
+		k.request()
 	}
 	time := min(max(k.promised.writers, min(k.promised.seen, c.mark.progress)), k.backlog.lowestFrom(next))
 	wakeAt = Never
@@ -126,6 +125,14 @@ func (k *chainClock) publish() (mayIdle bool, wakeAt int64) {
 		k.flushRound = 0
 	}
 	return latest != nil && (latest.Idle || k.untimed(latest)), wakeAt
+}
+
+// highest returns the highest timestamp that the task has passed on or scanned.
+func (k *chainClock) highest() int64 { return max(k.c.mark.progress, k.backlog.highest) }
+
+// request asks for a round that follows all that the task has seen.
+func (k *chainClock) request() {
+	k.seen, k.seenTo, k.requested = k.highest(), k.input.Next(), k.upstream.Request()
 }
 
 // take sets the goal from a new round.
@@ -157,7 +164,8 @@ func (t *Task) AwaitTime() {
 	if t.inboxes != nil {
 		t.inboxes.confirmation.flushGoal = t.inboxes.confirmation.wanted
 	} else if k := t.source.chain; k != nil {
-		k.flushRound = k.upstream.Request()
+		k.request()
+		k.flushRound = k.requested
 	}
 }
 
