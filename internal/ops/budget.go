@@ -19,6 +19,13 @@ func checkMemoryAndBudget(s Node) (status, message string) {
 	if problem := cmp.Or(suspendedJobs(s.Jobs()), BudgetProblem(s.Budget().Usage())); problem != "" && status == ok {
 		return warning, message + ": " + problem
 	}
+	if jobs := s.Jobs(); jobs != nil && status != ok {
+		if suspended := suspendedJobs(jobs); suspended != "" {
+			message += "; " + suspended
+		} else if largest := jobs.Suspendable(); largest != nil {
+			message += "; the first job to be suspended is " + largest.Name
+		}
+	}
 	return status, message
 }
 

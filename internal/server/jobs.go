@@ -22,7 +22,10 @@ func (s *Server) newJobMemory() job.MemoryLimits {
 	total := cmp.Or(s.memory.planned(s.memory.now().Limit), assumedMemory)
 	setting, _ := s.opts.Config.Jobs.Memory.Of(total) // it was checked when it was read
 	buffers := max(int64(setting), leastJobMemory)
-	return job.MemoryLimits{Buffers: buffers, Fixed: max(int64(total)/fixedJobsDivisor, 2*buffers), Transfers: budget.New(buffers, s.log)}
+	return job.MemoryLimits{
+		Buffers: buffers, Fixed: max(int64(total)/fixedJobsDivisor, 2*buffers), Transfers: budget.New(buffers, s.log),
+		Check: s.memory.afterAllocation,
+	}
 }
 
 // jobsAndState implements sheddable. Many small states can fill sql.memory without any job being worth a suspension.

@@ -61,11 +61,14 @@ const (
 	memoryLooks  = time.Second
 	memoryRelief = 10
 	memorySlack  = 16
-	// From pressedPercent of the limit jobs get fewer buffers, and from suspendPercent the largest are suspended.
-	// Up to gracePercent, the alarm waits one check for the effect of a suspension.
+	// From collectPercent of the limit jobs wait for their garbage to be released, from pressedPercent they get
+	// fewer buffers, and from suspendPercent the largest are suspended. For graceTime after jobs have given way,
+	// the alarm waits until gracePercent, if the machine has that much to spare.
+	collectPercent = 75
 	pressedPercent = 85
 	suspendPercent = 95
-	gracePercent   = 115
+	gracePercent   = 125
+	graceTime      = 4 * time.Second
 	// leastJobMemory is the least that jobs.memory counts as, in bytes.
 	leastJobMemory = 16 << 20
 	// A new job is refused if idle jobs would take more than the memory limit divided by fixedJobsDivisor.

@@ -44,6 +44,9 @@ type watermark struct {
 	waits int64     // the budget's wait count when the last overload ended
 	quiet int       // consecutive checks that found the budget unused
 	jobs  sheddable // nil until the node runs jobs
+	// lowest is the least usage since afterAllocation last released memory. graceEnds is as in graceTime.
+	lowest    uint64
+	graceEnds time.Time
 }
 
 // sheddable is the part of job.Runtime through which jobs give way before producers are refused.
@@ -149,13 +152,16 @@ func (w *watermark) look() {
 		m.Used, m.Cache = w.used()
 		suspends = largest != nil && w.above(m, suspendPercent) // only now is it known not to be garbage
 	}
+	if w.lowest = min(w.lowest, m.Used); largest != nil {
+		w.graceEnds = time.Now().Add(graceTime)
+	}
 	was := m.Low
-	m.Low = w.exceeded(m) && (was || !suspends || w.above(m, gracePercent))
+	m.Low = w.exceeded(m) && (was || !w.inGrace(m))
 	if w.jobs != nil {
 		if w.jobs.SetPressed(w.above(m, pressedPercent)); suspends {
 			w.jobs.Suspend(largest)
 			w.again = time.Time{} // the next check must release the job's memory before it raises the alarm
-		} else if !m.Low && largest == nil {
+		} else if !w.exceeded(m) && largest == nil {
 			w.jobs.ResumeOne()
 		}
 	}
@@ -166,6 +172,29 @@ func (w *watermark) look() {
 			"used-bytes", m.Used, "limit-bytes", m.Limit)
 	case was && !m.Low:
 		w.log.Info("memory use is below the limit: records are accepted again", "used-bytes", m.Used, "limit-bytes", m.Limit)
+	}
+}
+
+// inGrace reports whether the alarm should wait, because jobs are giving way. The local store and the log hold
+// their large values for a while after they have stopped.
+func (w *watermark) inGrace(m shard.Memory) bool {
+	return time.Now().Before(w.graceEnds) && !w.above(m, gracePercent) && (w.total == 0 || float64(m.Used+m.Cache) < float64(w.total)*memoryShare)
+}
+
+// afterAllocation implements job.MemoryLimits.Check. It costs a collection only if usage is high and has grown,
+// so jobs keep their speed beside memory that is in steady use.
+func (w *watermark) afterAllocation() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	m := w.now()
+	if m.Used, m.Cache = w.used(); m.Low || !w.above(m, collectPercent) || m.Used < w.lowest+m.Limit/memorySlack {
+		return
+	}
+	w.giveBack()
+	m.Used, m.Cache = w.used()
+	if w.lowest, w.graceEnds = m.Used, time.Now().Add(graceTime); w.above(m, pressedPercent) {
+		w.again = time.Time{}
+		w.look()
 	}
 }
 

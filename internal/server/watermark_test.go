@@ -184,10 +184,12 @@ func TestJobsGiveWayBeforeProducers(t *testing.T) {
 			{"only garbage", 99, 30, fakeJobs{false, 2, 0}, false},
 			{"nearly none", 97, 0, fakeJobs{true, 1, 1}, false},
 			{"none, but a job can give way", 105, 0, fakeJobs{true, 0, 2}, false},
+			{"the jobs' memory is still being freed", 105, 0, fakeJobs{true, 0, 2}, false},
 			{"the last resort", 105, 0, fakeJobs{true, 0, 2}, true},
 			{"recovered", 50, 0, fakeJobs{false, 1, 1}, false},
 			{"too much to wait", 130, 0, fakeJobs{true, 0, 2}, true},
 		} {
+			<-time.After(graceTime / 2)
 			m.used, m.spare = c.used, c.spare
 			if err := w.set("100MiB"); err != nil || *jobs != c.want || w.now().Low != c.alarm {
 				t.Fatalf("%s: jobs %+v, alarm %v, error %v", c.what, *jobs, w.now().Low, err)
@@ -198,8 +200,32 @@ func TestJobsGiveWayBeforeProducers(t *testing.T) {
 		m.used = 105
 		w.look()
 		m.spare = 40
-		if w.look(); w.now().Low {
-			t.Error("after a slow collection, the suspended job's garbage raises the alarm")
+		if w.look(); m.spare > 0 {
+			t.Error("after a slow collection, the suspended job's garbage stays")
 		}
 	})
+}
+
+func TestJobsWaitForTheirGarbage(t *testing.T) {
+	m, jobs := new(machine), &fakeJobs{running: 1}
+	w := newWatermark(m.readFile, m.giveBack, nothingCached, slog.New(slog.DiscardHandler))
+	w.govern(jobs)
+	if err := w.set("100MiB"); err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct {
+		what                         string
+		used, spare, left, suspended int
+	}{
+		{"enough memory", 70, 30, 70, 0},
+		{"garbage", 120, 60, 60, 0},
+		{"more garbage at once", 120, 40, 80, 0},
+		{"high but steady use", 83, 3, 83, 0},
+		{"memory in use", 99, 1, 98, 1},
+	} {
+		m.used, m.spare = c.used, c.spare
+		if w.afterAllocation(); m.used != c.left || jobs.suspended != c.suspended || w.now().Low {
+			t.Fatalf("%s: %d MiB are left, jobs %+v, alarm %v", c.what, m.used, *jobs, w.now().Low)
+		}
+	}
 }

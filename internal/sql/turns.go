@@ -26,6 +26,7 @@ func (r *running) turn() (err error) {
 	if err := r.admit(); err != nil {
 		return err
 	}
+	before := w.heldBytes()
 	for deadline, now := r.turnStart+turnTime, e.now(); ; {
 		if r.status, err = w.step(now); err != nil {
 			return err
@@ -36,6 +37,7 @@ func (r *running) turn() (err error) {
 		}
 		if !r.status.More || rows >= batchRows || bytes >= batchBytes || e.opts.Clock.Mono() >= deadline || !r.buffer.Try(r.stepBytes()) {
 			r.buffer.Resize(w.heldBytes() + bytes)
+			e.opts.Jobs.Allocated(w.heldBytes() + bytes - before)
 			break
 		}
 	}

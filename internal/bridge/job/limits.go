@@ -35,6 +35,8 @@ const (
 	// A task that writes to a sink without an exchange is charged outboxBytes for each of up to assumedOutboxes.
 	outboxBytes     = 2 << 10
 	assumedOutboxes = 16
+	// checkBytes is how much steps allocate between two calls of MemoryLimits.Check.
+	checkBytes = 4 << 20
 	// pressedDivisor divides the memory for buffers while the node is short of memory.
 	pressedDivisor = 4
 	// smallJobBytes is the memory of buffers and state below which a job is never suspended.

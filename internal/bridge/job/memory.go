@@ -28,11 +28,16 @@ type MemoryLimits struct {
 	// Transfers, which may be nil, is the budget from which kinds reserve outside their steps. Its reservations
 	// take up to half of the pool.
 	Transfers *budget.Budget
+	// Check, which may be nil, is called between steps whenever they have allocated a few MiB. It may block, to
+	// release their garbage, and may call the runtime.
+	Check func()
 }
 
 // pool is the memory of all runners' buffers.
 type pool struct {
 	used atomic.Int64
+	// unchecked is the bytes that were allocated since the last MemoryLimits.Check.
+	unchecked atomic.Int64
 	// pressed is set while the node is short of memory.
 	pressed atomic.Bool
 
@@ -62,10 +67,21 @@ type memory struct {
 	// is full, and refused means that a step found it full.
 	limit                       int64
 	granted, refused, suspended bool
+	// grown is by how many bytes the turn has raised held, before any were freed.
+	grown int
 }
 
 // MemoryLimit returns MemoryLimits.Buffers. A step should stay far below it.
 func (e *Env) MemoryLimit() int { return int(e.runner.rt.opts.Memory.Buffers) }
+
+// Allocated notes that a step, of a task or of a client's query, has allocated memory. It may block for a
+// garbage collection: steps with large values leave garbage faster than a periodic check can see it.
+func (rt *Runtime) Allocated(bytes int) {
+	if check := rt.opts.Memory.Check; check != nil && bytes > 0 && rt.pool.unchecked.Add(int64(bytes)) >= checkBytes {
+		rt.pool.unchecked.Store(0)
+		check()
+	}
+}
 
 // poolLimit returns the present size of the pool.
 func (rt *Runtime) poolLimit() int64 {
@@ -160,7 +176,10 @@ func (r *runner) deliverySize() int { return int(min(max(r.deliveryRoom(), 1), d
 // account frees the buffers that the pool cannot afford, and counts what remains.
 func (r *runner) account() {
 	m := &r.memory
-	if r.measure(false); m.held.Buffers == r.deliveringBytes {
+	before := m.held.Buffers + m.held.State
+	r.measure(false)
+	m.grown = m.held.Buffers + m.held.State - before
+	if m.held.Buffers == r.deliveringBytes {
 		return
 	}
 	idle := !r.again && (r.env == nil || r.env.Settled())

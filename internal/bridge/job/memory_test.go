@@ -99,7 +99,11 @@ func TestOnlyIdleTasksLoseTheirBuffers(t *testing.T) {
 	for _, name := range "abcdefg" {
 		all[string(name)] = &hog{steps: 50}
 	}
-	r := all.start(t, job.MemoryLimits{Buffers: 8 << 20}, nil)
+	checks := 0
+	r := all.start(t, job.MemoryLimits{Buffers: 8 << 20, Check: func() { checks++ }}, nil)
+	if checks != 1 {
+		t.Errorf("7 MiB of buffers cause %d checks", checks)
+	}
 	for name, h := range all {
 		if h.steps > 0 || h.allocations != 1 {
 			t.Errorf("%s: %+v", name, h)

@@ -126,7 +126,8 @@ func withRoom(buffer []byte, n int) []byte {
 	if n <= cap(buffer)-len(buffer) {
 		return buffer
 	}
-	return append(make([]byte, 0, (len(buffer)+n)*3/2), buffer...)
+	spare := (len(buffer) + min(n, DefaultCommitBytes)) / 2 // a huge record is seldom followed by more
+	return append(make([]byte, 0, len(buffer)+n+spare), buffer...)
 }
 
 // take returns the commit's batches, which are valid until the next Add.

@@ -50,7 +50,9 @@ func (rt *Runtime) work() {
 		if r == nil {
 			return
 		}
-		if rt.endTurn(r, r.turn(events)) {
+		unused := r.turn(events)
+		rt.Allocated(r.memory.grown) // within the turn, so that Close waits for it
+		if rt.endTurn(r, unused) {
 			r.close()
 		}
 		runtime.Gosched() // the shards' loops may be waiting for this core
