@@ -186,7 +186,7 @@ func (p *entityPrinter) source(d *ksqltypes.SourceDescription) {
 func (p *entityPrinter) queries(title string, all []ksqltypes.Query, withStatus bool) {
 	columns := []string{title, "TYPE", "STATE", "SINK", "OWNER"}
 	if withStatus {
-		columns = append(columns, "LAG", "IN", "OUT", "DROPPED", "NOT DROPPED")
+		columns = append(columns, "LAG", "IN FLIGHT", "IN", "OUT", "DROPPED", "NOT DROPPED")
 	}
 	if p.wide {
 		columns = append(columns, "STATEMENT")
@@ -195,9 +195,10 @@ func (p *entityPrinter) queries(title string, all []ksqltypes.Query, withStatus 
 		q := &all[i]
 		cells := []any{q.ID, typeOfQuery(q.QueryType, &q.Details), q.State, strings.Join(q.Sinks, ","), q.Owner}
 		if s := q.Status; withStatus && s != nil {
-			cells = append(cells, fmt.Sprint(s.Lag, yes("+?", s.UnknownTasks > 0)), s.RecordsIn, s.RecordsOut, ksqltypes.FormatCounts(s.Dropped), ksqltypes.FormatCounts(s.Events))
+			cells = append(cells, fmt.Sprint(s.Lag, yes("+?", s.UnknownTasks > 0)), s.InFlight, s.RecordsIn, s.RecordsOut,
+				ksqltypes.FormatCounts(s.Dropped), ksqltypes.FormatCounts(s.Events))
 		} else if withStatus {
-			cells = append(cells, "", "", "", "", "")
+			cells = append(cells, "", "", "", "", "", "")
 		}
 		return append(cells, strings.Join(strings.Fields(q.QueryString), " "))
 	})

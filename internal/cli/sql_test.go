@@ -77,6 +77,7 @@ func TestSQLScripts(t *testing.T) {
 		{[]string{"-e", "DESCRIBE FUNCTION abs; SHOW FUNCTIONS; SHOW PROPERTIES; SHOW QUERIES"}, 0, "RUNNING"},
 		{[]string{"-f", "wrong.sql"}, exitRefused, "\n  5 |   totl FROM orders;\n    |   ^\n"},
 		{[]string{"-e", "SHOW QUERIES EXTENDED"}, 0, "CSAS_LARGE"}, // the statement after the error has not run
+		{[]string{"-e", "SHOW QUERIES EXTENDED"}, 0, "IN FLIGHT"},
 		{[]string{"-e", "SHOW TYPES; SELECT totl FROM orders"}, exitRefused, "polylog: line 1, column 20: "},
 		{[]string{"-e", "SELECT FROM"}, exitRefused, "  1 | SELECT FROM\n    |        ^\n"},
 		{[]string{"-e", "DESCRIBE nothing"}, exitNotFound, "NOTHING"},

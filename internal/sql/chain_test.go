@@ -112,6 +112,9 @@ func TestPausedWriterHoldsItsReadersBack(t *testing.T) {
 		equal(t, strings.Contains(q.Warning, held), fmt.Sprint(q.ID != writer))
 	}
 	n.user("ann", nothing, nothing, "^(R|COUNTS)$").warnsOf("DESCRIBE counts EXTENDED", "a paused query of another user")
+	if s := n.writerOf("joined").Status; s.Lag+s.InFlight == 0 {
+		t.Errorf("the status shows none of the payments that wait for the join: %+v", s)
+	}
 
 	n.run("RESUME " + writer + "; FLUSH")
 	n.selects("SELECT SUM(n) FROM counts", "2310")

@@ -59,12 +59,13 @@ func (x *execution) control(ctx context.Context, tree *syntax.Control) (Answer, 
 		if err := x.authorizeQueryChange(q); err != nil {
 			return nil, err
 		}
-		if !x.engine.acceptsResults(tree, q) {
+		// The end of a pause accepts no results, because its user may not have seen the warning.
+		if tree.Verb != "RESUME" || q.State != job.Running {
 			chosen = append(chosen, q)
-		} else if err := x.engine.acceptResults(shard.ClientOf(ctx), q); err != nil {
+		} else if warned, err := x.engine.acceptResults(ctx, q); err != nil {
 			return nil, fmt.Errorf("the query %s keeps its warning: %w", q.Name, err)
-		} else {
-			command.Message = fmt.Sprintf("Query %s keeps its results, and no longer warns of the recovery.", q.Name)
+		} else if warned {
+			command.Message = fmt.Sprintf("Query %s keeps its results, and no longer warns of them.", q.Name)
 		}
 	}
 	var failures []error

@@ -41,6 +41,10 @@ const (
 	heldInterval = time.Second
 	// statusTimeout bounds the wait for the status of queries.
 	statusTimeout = 5 * time.Second
+	// lossInterval is how often SELECTs ask for the status of a query that writes their source, and lossTimeout
+	// bounds their wait for it.
+	lossInterval = time.Second
+	lossTimeout  = 250 * time.Millisecond
 	// lingerInterval is the time between two looks at the output of dropped queries. Each look is a log entry.
 	lingerInterval = 50 * time.Millisecond
 	// sinkReportInterval is the time between two log entries about the check of a table's topic.

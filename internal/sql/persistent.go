@@ -18,13 +18,14 @@ import (
 	jobstate "github.com/polylog-mq/polylog/internal/state/job"
 )
 
-// storedQuery is a persistent query. It is immutable.
+// storedQuery is a persistent query. It is immutable, except for the cache.
 type storedQuery struct {
 	*job.Job
 	// spec is empty, and so has no Plan, if err says why it cannot be read.
 	spec     task.Spec
 	err      error
 	planText func() string
+	losses   lossCache
 }
 
 func decodeQuery(j *job.Job) *storedQuery {

@@ -1,14 +1,15 @@
 package sql
 
 import (
+	"context"
 	"fmt"
 	"strings"
 
+	"github.com/polylog-mq/polylog/internal/bridge/job"
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
-	"github.com/polylog-mq/polylog/internal/sql/syntax"
-	"github.com/polylog-mq/polylog/internal/state/job"
+	"github.com/polylog-mq/polylog/internal/sql/task"
 )
 
 // QueriesIn returns the persistent queries of all tenants that use a shard, without a Status. It does not
@@ -37,20 +38,29 @@ func (e *Engine) recoveryWarning(q *storedQuery) string {
 	if len(ids) > 1 {
 		shards = "shards " + strings.Join(ids, ", ") + " were"
 	}
-	return fmt.Sprintf("results may be missing or repeated, because %s recovered: create the query anew, or accept its results with RESUME %s while it runs",
-		shards, syntax.FormatName(q.Name))
+	return "results may be missing or repeated, because " + shards + " recovered: " + q.remedy()
 }
 
-// acceptsResults reports whether a statement that names a query ends its recoveryWarning. The end of a pause
-// does not, because its user may not have seen the warning.
-func (e *Engine) acceptsResults(tree *syntax.Control, q *storedQuery) bool {
-	return tree.Verb == "RESUME" && q.State == job.Running && len(q.spec.RecoveredShards(e.broker)) > 0
-}
-
-func (e *Engine) acceptResults(client shard.Client, q *storedQuery) error {
-	command, err := q.spec.AcceptRecoveries(e.broker, q.Job)
+// acceptResults ends the recoveryWarning and the lossWarning of a running query, and reports whether it had any.
+func (e *Engine) acceptResults(ctx context.Context, q *storedQuery) (warned bool, _ error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer e.opts.Clock.AfterFunc(statusTimeout, cancel).Stop()
+	var losses task.Losses
+	status, err := broker.AwaitValueContext(ctx, func(done func(*job.Status, error)) { e.opts.Jobs.Status(q.ID, done) })
 	if err == nil {
-		_, err = broker.AwaitValue(func(done func(*job.Job, error)) { e.broker.Metadata.ChangeJob(client, command, done) })
+		q.noteLosses(status)
+		losses, err = task.LossesOf(status)
 	}
-	return err
+	switch lost := q.losses.latestWarning() != ""; {
+	case !lost && e.recoveryWarning(q) == "":
+		return false, nil
+	case err != nil && (lost || q.spec.Accepted != task.Losses{}): // a recovery can lower the counters
+		return true, errorf(Unavailable, nil, "some of its shards do not answer: try again")
+	}
+	command, err := q.spec.AcceptResults(e.broker, q.Job, losses)
+	if err == nil {
+		_, err = broker.AwaitValue(func(done func(*job.Job, error)) { e.broker.Metadata.ChangeJob(shard.ClientOf(ctx), command, done) })
+	}
+	return true, err
 }

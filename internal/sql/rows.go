@@ -74,6 +74,7 @@ func (r *Rows) open(ctx context.Context, s *Session, statement Statement) error 
 			relations = append(relations, source.Relation)
 		}
 	}
+	writers := s.engine.refreshLosses(ctx, d, p)
 	if r.running, err = s.start(ctx, info, planned.Parts, topics, p.Mode == plan.History); err != nil {
 		return err
 	}
@@ -102,6 +103,7 @@ func (r *Rows) open(ctx context.Context, s *Session, statement Statement) error 
 			return err
 		}
 	}
+	r.Warnings = append(r.Warnings, s.lossWarnings(writers)...) // as late as possible, for a look-up by key
 	return r.running.retry(func() (err error) {
 		defer r.running.endTurn()
 		if err = r.running.beginTurn(); err == nil { // compiling a large plan takes time and memory

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/bridge/job"
@@ -112,6 +113,7 @@ func (e *Engine) describeWithStatus(ctx context.Context, stored []*storedQuery, 
 		e.opts.Jobs.Status(q.ID, func(s *job.Status, _ error) { answers <- answer{index: i, status: s} })
 		e.askHeldWarning(e.definitions(q.Tenant), q.spec.Plan, q.spec.Sources, sees, func(w string) { answers <- answer{index: i, held: w} })
 	}
+collect:
 	for range cap(answers) {
 		select {
 		case a := <-answers:
@@ -121,11 +123,17 @@ func (e *Engine) describeWithStatus(ctx context.Context, stored []*storedQuery, 
 			}
 			if a.status != nil {
 				d.Status, d.Warning = e.sumUp(q, a.status), cmp.Or(d.Warning, e.clockWarning(q, a.status))
+				q.noteLosses(a.status)
 				u := usages[a.index]
 				d.Status.BufferBytes, d.Status.FixedBytes, d.Status.Suspended = u.Buffers, u.Fixed, u.Suspension()
 			}
 		case <-ctx.Done():
-			return all
+			break collect
+		}
+	}
+	for i, d := range all { // no other warning may hide this one, because RESUME ends it too
+		if lost := stored[i].losses.latestWarning(); lost != "" {
+			d.Warning = strings.TrimPrefix(d.Warning+"; "+lost, "; ")
 		}
 	}
 	return all

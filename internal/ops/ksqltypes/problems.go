@@ -11,17 +11,28 @@ import (
 // any object among the rows of /query-stream for an error, so its body has them only on request.
 const WarningTrailer = "Polylog-Warning"
 
+// events has the text before and after the number of rows, for the counters of kept rows that a client is warned of.
+var events = []struct{ counter, before, after string }{
+	{"expression-failed", "an expression failed for", " (a failure makes the whole expression NULL, so a condition does not match)"},
+	{"miscomputed", "an aggregate or an integer overflowed for", ""},
+	{"partly-read", "the columns did not fit", ""},
+}
+
 // Problems returns a phrase for each kind of row that the query has dropped or could not compute.
 func (e *Element) Problems() (phrases []string) {
 	if c := e.Counters; c != nil {
 		if len(c.Dropped) > 0 {
 			phrases = append(phrases, "rows were dropped: "+FormatCounts(c.Dropped))
 		}
-		for _, event := range [][2]string{{"expression-failed", "an expression failed for"}, {"partly-read", "the inferred columns did not fit"}} {
-			if n := c.Events[event[0]]; n == 1 {
-				phrases = append(phrases, event[1]+" 1 row")
+		for _, event := range events {
+			n := c.Events[event.counter]
+			if event.counter == "expression-failed" {
+				n -= c.Events["miscomputed"] // those have their own phrase
+			}
+			if n == 1 {
+				phrases = append(phrases, event.before+" 1 row"+event.after)
 			} else if n > 1 {
-				phrases = append(phrases, fmt.Sprintf("%s %d rows", event[1], n))
+				phrases = append(phrases, fmt.Sprintf("%s %d rows%s", event.before, n, event.after))
 			}
 		}
 	}

@@ -148,8 +148,10 @@ func (c *taskContext) yield() error {
 // count counts one event, such as a row that the operator has dropped.
 func (c *taskContext) count(what Counter) { c.counters[what]++ }
 
-// failed counts and reports that a function failed for a row. err contains no value of the row.
+// failed counts and reports that an aggregate has failed, or that an integer has wrapped around.
+// err contains no value of the row.
 func (c *taskContext) failed(err error) {
 	c.count(ExpressionFailed)
+	c.count(Miscomputed)
 	c.env.Report(Problem{Reason: ExpressionFailed, Err: err})
 }

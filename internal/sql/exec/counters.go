@@ -22,7 +22,8 @@ const (
 	JoinUsedNewer                   // a stream's row was joined with a table's row that has a later timestamp
 	Expired                         // a result was older than the sink's retention when it was written; the Env counts it
 	Misplaced                       // a record of a query's table is not in the partition to which the query writes its key
-	PartlyRead                      // a record of an undeclared topic became a row, but did not fit the inferred columns
+	PartlyRead                      // a record became a row, but did not fit its declared or inferred columns
+	Miscomputed                     // an aggregate exceeded its type or a limit, or a legacy integer wrapped around; a part of ExpressionFailed
 
 	counterCount
 )
@@ -30,7 +31,7 @@ const (
 var counterNames = [counterCount]string{
 	"records-in", "records-out", "expression-failed", "join-missed", "join-row-newer",
 	"undecodable", "bad-timestamp", "unwritable", "removed", "null-key", "null-value", "late",
-	"partly-late", "join-used-newer", "expired", "misplaced", "partly-read",
+	"partly-late", "join-used-newer", "expired", "misplaced", "partly-read", "miscomputed",
 }
 
 // String returns the counter's name in status reports and metrics.
@@ -40,7 +41,9 @@ func (c Counter) String() string { return counterNames[c] }
 func (c Counter) Dropped() bool { return c >= Undecodable && c <= Late || c == Misplaced }
 
 // Warns reports whether the client of a query is warned of the rows that the counter counts.
-func (c Counter) Warns() bool { return c.Dropped() || c == ExpressionFailed || c == PartlyRead }
+func (c Counter) Warns() bool {
+	return c.Dropped() || c == ExpressionFailed || c == PartlyRead || c == Miscomputed
+}
 
 // Counters holds a count for each Counter.
 type Counters [counterCount]int64

@@ -2,6 +2,7 @@ package exec
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"unicode/utf8"
 
@@ -164,6 +165,9 @@ func (d *recordDecoder) decode(r *record.Record, row int) (written bool, bad Pro
 	}
 	if d.timeColumn != nil {
 		d.timeColumn.Set(row, types.Value{Int: time})
+	}
+	if bad.Err == nil && (d.key.Loss() != nil || d.value.Loss() != nil) {
+		bad = Problem{Reason: PartlyRead, Err: cmp.Or(d.key.Loss(), d.value.Loss()), InKey: d.key.Loss() != nil}
 	}
 	return true, bad
 }

@@ -55,7 +55,9 @@ func (p *Problem) Error() string {
 func (p *Problem) Unwrap() error { return p.Err }
 
 // bad reports whether the problem makes a bad record, which ON_ERROR and DEAD_LETTER_TOPIC concern.
-func (p *Problem) bad() bool { return p.Err != nil && p.Reason != ExpressionFailed }
+func (p *Problem) bad() bool {
+	return p.Err != nil && p.Reason != ExpressionFailed && p.Reason != PartlyRead
+}
 
 // stopsAt reports whether the query must stop at a problem.
 func (c *taskContext) stopsAt(p *Problem) bool {

@@ -126,7 +126,7 @@ func (s *source) process(records []record.Record) (done int, err error) {
 				done++
 				break
 			}
-			written = written && c.plan.Mode != plan.Pull // a pull query has no earlier row to delete
+			written = written && (c.plan.Mode != plan.Pull || !bad.bad()) // a pull query has no earlier row to delete
 		}
 		if written {
 			b.rows = append(b.rows, done)

@@ -330,6 +330,9 @@ func (t *TableDecoder) Decode(r *record.Record, partition int) (key []byte, tomb
 	if !written {
 		return nil, false, bad
 	}
+	if bad.Reason == PartlyRead { // each query that reads the row reports that
+		bad = Problem{}
+	}
 	t.key = appendKey(t.key[:0], d.keyColumns, 0)
 	if spec := &d.source.KeyFormat; spec.Window != "" {
 		_, start, end, _ := spec.CutWindow(r.Key) // decode has checked the window

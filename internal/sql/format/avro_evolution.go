@@ -125,7 +125,7 @@ func (b *evolutionBuilder) addField(e *Evolution, f *schema.ShapeField, t *types
 		b.size += 1 + len(alias)
 	}
 	if f.HasDefault {
-		in := newAvroInput(f.Default, new(types.Arena))
+		in := newAvroInput(f.Default, &reading{Arena: new(types.Arena)})
 		v := b.compiler.reader(f.Shape, t, nil)(&in)
 		if e.BadDefault = in.err != nil; !e.BadDefault && !v.Null {
 			e.Default = types.AppendValue(nil, v)

@@ -18,16 +18,16 @@ var (
 
 // avroInput is the unread part of a payload. After the first error it yields zeros.
 type avroInput struct {
-	data  []byte
-	arena *types.Arena
-	err   error
+	data    []byte
+	reading *reading
+	err     error
 	// steps is the number of values that may still be visited. It bounds the work for values that
 	// take no bytes.
 	steps int
 }
 
-func newAvroInput(data []byte, a *types.Arena) avroInput {
-	return avroInput{data: data, arena: a, steps: maxEmptyValues + 8*len(data)}
+func newAvroInput(data []byte, a *reading) avroInput {
+	return avroInput{data: data, reading: a, steps: maxEmptyValues + 8*len(data)}
 }
 
 func (in *avroInput) fail(err error) {
@@ -176,7 +176,7 @@ func avroRowReader(s *schema.Shape, columns []types.Field, wanted []bool, unwrap
 		}
 	}
 	in := new(avroInput)
-	return func(data []byte, row []types.Value, a *types.Arena) (bool, error) {
+	return func(data []byte, row []types.Value, a *reading) (bool, error) {
 		*in = newAvroInput(data, a)
 		i := 0
 		if s.Kind == "union" && !unwrapped {
@@ -217,6 +217,8 @@ func (c avroCompiler) record(s *schema.Shape, columns []types.Field, wanted []bo
 				in.skip(r.shape, 1)
 			} else if row[r.column] = r.read(in); in.err != nil {
 				in.err = inColumn(columns[r.column].Name, in.err)
+			} else if in.reading.unnamed {
+				in.reading.nameLoss(columns[r.column].Name)
 			}
 		}
 	}
@@ -261,7 +263,7 @@ func (c avroCompiler) compile(s *schema.Shape, t *types.Type, e *Evolution) avro
 		return func(in *avroInput) types.Value {
 			setNull(fields)
 			read(in, fields)
-			return in.check(b.structOf(fields, in.arena))
+			return in.check(b.structOf(fields, in.reading.Arena))
 		}
 	case s.Kind == "array" && t.Elem != nil:
 		if c.items[t] == nil {
@@ -273,17 +275,17 @@ func (c avroCompiler) compile(s *schema.Shape, t *types.Type, e *Evolution) avro
 			for left := int64(0); in.next(&left); {
 				in.fail(b.addItem(t.Kind, read(in)))
 			}
-			return b.finish(in.arena)
+			return b.finish(in.reading.Arena)
 		}
 	case s.Kind == "map" && t.Kind == types.Map:
 		read := c.reader(s.Element, t.Elem, e)
 		return func(in *avroInput) types.Value {
 			b.reset()
 			for left := int64(0); in.next(&left); {
-				key := stringValue(in.take(in.long()))
+				key := stringValue(in.take(in.long()), in.reading)
 				in.fail(b.addEntry(key, read(in)))
 			}
-			return b.finish(in.arena)
+			return b.finish(in.reading.Arena)
 		}
 	}
 	return avroScalarReader(s, t)
@@ -305,7 +307,7 @@ func (c avroCompiler) union(s *schema.Shape, t *types.Type, e *Evolution) avroRe
 		setNull(fields)
 		readers[i] = func(in *avroInput) types.Value {
 			fields[positions[i]] = read(in)
-			return in.check(b.structOf(fields, in.arena))
+			return in.check(b.structOf(fields, in.reading.Arena))
 		}
 	}
 	return func(in *avroInput) types.Value {
@@ -370,7 +372,7 @@ func avroScalarReader(s *schema.Shape, t *types.Type) avroReader {
 	case "double":
 		read = func(in *avroInput) types.Value { return types.Value{Int: int64(in.fixed(8))} }
 	case "string":
-		read = func(in *avroInput) types.Value { return stringValue(in.take(in.long())) }
+		read = func(in *avroInput) types.Value { return stringValue(in.take(in.long()), in.reading) }
 	case "bytes":
 		read = func(in *avroInput) types.Value { return types.Value{Bytes: in.take(in.long())} }
 	case "fixed":
@@ -378,7 +380,7 @@ func avroScalarReader(s *schema.Shape, t *types.Type) avroReader {
 	case "enum":
 		read = func(in *avroInput) (v types.Value) {
 			if i := in.index(len(s.Symbols)); i >= 0 {
-				v.Bytes = in.arena.Keep(append(in.arena.Begin(), s.Symbols[i]...))
+				v.Bytes = in.reading.Keep(append(in.reading.Begin(), s.Symbols[i]...))
 			}
 			return v
 		}
@@ -389,12 +391,12 @@ func avroScalarReader(s *schema.Shape, t *types.Type) avroReader {
 	switch {
 	case from.Kind == types.Decimal && t.Kind != types.Bytes:
 		return func(in *avroInput) types.Value {
-			return in.check(readDecimal(read(in).Bytes, s.Scale, t, types.HalfUp, in.arena))
+			return in.check(readDecimal(read(in).Bytes, s.Scale, t, types.HalfUp, in.reading))
 		}
 	case from.Kind == types.Decimal, from.Kind == t.Kind && (!isInteger(t.Kind) || t.Kind == types.BigInt):
 		return read
 	}
-	return func(in *avroInput) types.Value { return in.check(convert(from, read(in), t, in.arena)) }
+	return func(in *avroInput) types.Value { return in.check(convert(from, read(in), t, in.reading)) }
 }
 
 // floorDiv divides by a positive number, and rounds down.

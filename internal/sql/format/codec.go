@@ -12,15 +12,15 @@ import (
 var errNoSchemaID = errors.New("the record does not name a registered schema: check that the format is the producer's")
 
 // readFunc is a rowReader without state of its own.
-type readFunc func(data []byte, row []types.Value, a *types.Arena) (null bool, err error)
+type readFunc func(data []byte, row []types.Value, a *reading) (null bool, err error)
 
-func (f readFunc) read(data, _ []byte, row []types.Value, a *types.Arena) (bool, error) {
+func (f readFunc) read(data, _ []byte, row []types.Value, a *reading) (bool, error) {
 	return f(data, row, a)
 }
 
 func newRowReader(s Spec, columns []types.Field, wanted []bool, schemas Schemas) (rowReader, error) {
 	if len(columns) == 0 {
-		return readFunc(func([]byte, []types.Value, *types.Arena) (bool, error) { return false, nil }), nil
+		return readFunc(func([]byte, []types.Value, *reading) (bool, error) { return false, nil }), nil
 	}
 	switch s.Name {
 	case Kafka:
@@ -52,7 +52,7 @@ type registryReader struct {
 	lastRef schema.Ref
 }
 
-func (r *registryReader) read(data, header []byte, row []types.Value, a *types.Arena) (bool, error) {
+func (r *registryReader) read(data, header []byte, row []types.Value, a *reading) (bool, error) {
 	ref, payload, found := schema.CutRef(header, data)
 	if !found {
 		return false, errNoSchemaID

@@ -23,7 +23,7 @@ func newDelimited(s Spec, columns []types.Field) *delimited {
 }
 
 func (d *delimited) reader(wanted []bool) readFunc {
-	return func(data []byte, row []types.Value, a *types.Arena) (_ bool, err error) {
+	return func(data []byte, row []types.Value, a *reading) (_ bool, err error) {
 		data = bytes.TrimRight(data, "\r\n")
 		count := 0
 		for more := true; more; count++ {
@@ -34,6 +34,8 @@ func (d *delimited) reader(wanted []bool) readFunc {
 			if count < len(row) && wanted[count] && len(field) > 0 {
 				if row[count], err = parseField(d.columns[count].Type, field, a); err != nil {
 					return false, inColumn(d.columns[count].Name, err)
+				} else if a.unnamed {
+					a.nameLoss(d.columns[count].Name)
 				}
 			}
 		}
@@ -45,7 +47,7 @@ func (d *delimited) reader(wanted []bool) readFunc {
 }
 
 // parseField reads a field that is not empty. Spaces around it are part of a STRING, and of no other type.
-func parseField(t *types.Type, field []byte, a *types.Arena) (types.Value, error) {
+func parseField(t *types.Type, field []byte, a *reading) (types.Value, error) {
 	if t.Kind != types.String && (field[0] <= ' ' || field[len(field)-1] <= ' ') {
 		field = bytes.Trim(field, " \t")
 		if last := len(field) - 1; last > 0 && field[0] == '"' && field[last] == '"' { // cutField sees no quote after a space
@@ -59,7 +61,7 @@ func parseField(t *types.Type, field []byte, a *types.Arena) (types.Value, error
 }
 
 // cutField returns the first field without its quotes, and whether another follows in rest.
-func (d *delimited) cutField(data []byte, a *types.Arena) (field, rest []byte, more bool, err error) {
+func (d *delimited) cutField(data []byte, a *reading) (field, rest []byte, more bool, err error) {
 	if len(data) == 0 || data[0] != '"' {
 		field, rest, more = bytes.Cut(data, d.delimiter)
 		return field, rest, more, nil

@@ -156,16 +156,17 @@ const DecoderRevision = 1
 
 // Decoder reads the keys or the values of records. It is not safe for concurrent use.
 type Decoder struct {
-	reader rowReader
-	wanted []int
-	values []types.Value
+	reader  rowReader
+	wanted  []int
+	reading reading
+	values  []types.Value
 }
 
 // rowReader is the part of a Decoder that depends on the format.
 type rowReader interface {
 	// read sets the wanted columns that data has; all are NULL before. It reports whether data
 	// is the format's own way to write a null record.
-	read(data, header []byte, row []types.Value, a *types.Arena) (null bool, err error)
+	read(data, header []byte, row []types.Value, a *reading) (null bool, err error)
 }
 
 // NewDecoder returns a decoder for all columns of a key or value, of which it converts those that
@@ -207,10 +208,11 @@ func (d *Decoder) Decode(data, header []byte, out []*types.Vector, row int, a *t
 // The slice is valid until the next call.
 func (d *Decoder) DecodeValues(data, header []byte, a *types.Arena) (values []types.Value, null bool, err error) {
 	d.clear()
+	d.reading = reading{Arena: a}
 	if data == nil {
 		return d.values, true, nil
 	}
-	if null, err = d.reader.read(data, header, d.values, a); err != nil {
+	if null, err = d.reader.read(data, header, d.values, &d.reading); err != nil {
 		d.clear()
 		return d.values, false, err
 	}

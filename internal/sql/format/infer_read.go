@@ -21,7 +21,6 @@ var (
 	errNoColumn  = errors.New("a field has no column: select it by name, or select ROWVAL")
 	errRepeated  = errors.New("two fields have the same name, ignoring case, and only one is used: select ROWVAL")
 	errNoColumns = errors.New("the value is not a JSON object, so its columns are NULL: select ROWVAL")
-	errNotText   = errors.New("bytes that are not UTF-8 were replaced: PRINT shows them")
 )
 
 // LenientDecoder reads the keys or values of an undeclared topic, whose columns are only inferred. It reads
@@ -62,8 +61,6 @@ func (d *LenientDecoder) Decode(data, header []byte, out []*types.Vector, row in
 	case err != nil:
 		return fmt.Errorf("its columns are NULL: %w", err)
 	case null:
-	case d.spec.Name == Kafka && d.columns[0].Type.Kind == types.String && !utf8.Valid(data):
-		return errNotText
 	case d.spec.Name == JSON || d.spec.Name == JSONSR:
 		if _, text, _ := schema.CutID(data); d.loss == nil && !utf8.Valid(text) {
 			return errNotText
@@ -71,7 +68,7 @@ func (d *LenientDecoder) Decode(data, header []byte, out []*types.Vector, row in
 	case d.allFields && (d.spec.Name == Avro || d.spec.Name == Protobuf) && !d.coversSchema(data, header):
 		return errNoColumn
 	}
-	return d.loss
+	return cmp.Or(d.loss, d.decoder.Loss())
 }
 
 // coversSchema reports whether the columns have all fields of the schema with which a record was decoded.

@@ -14,7 +14,7 @@ var errNotAnObject = errors.New("the value is not a JSON object: to read it into
 // ParseJSON reads what AppendJSON or the format JSON wrote. The result aliases text or the arena.
 // To read a row, pass a STRUCT of its columns.
 func ParseJSON(a *types.Arena, t *types.Type, text []byte) (types.Value, error) {
-	v, pos, err := newJSONReader(t).value(text, 0, a)
+	v, pos, err := newJSONReader(t).value(text, 0, &reading{Arena: a})
 	if err == nil {
 		err = checkEnd(text, pos)
 	}
@@ -50,7 +50,7 @@ func newJSONRow(s Spec, columns []types.Field, wanted []bool) *jsonRow {
 	return &jsonRow{}
 }
 
-func (r *jsonRow) read(data, _ []byte, row []types.Value, a *types.Arena) (null bool, err error) {
+func (r *jsonRow) read(data, _ []byte, row []types.Value, a *reading) (null bool, err error) {
 	c, pos := jsonscan.Peek(data, 0)
 	if c != '{' {
 		_, data, _ = schema.CutID(data)
@@ -103,7 +103,7 @@ func newJSONReader(t *types.Type) *jsonReader {
 }
 
 // value reads white space and a value, and returns the position after it.
-func (r *jsonReader) value(data []byte, pos int, a *types.Arena) (v types.Value, end int, err error) {
+func (r *jsonReader) value(data []byte, pos int, a *reading) (v types.Value, end int, err error) {
 	c, pos := jsonscan.Peek(data, pos)
 	kind := r.typ.Kind
 	switch {
@@ -123,7 +123,7 @@ func (r *jsonReader) value(data []byte, pos int, a *types.Arena) (v types.Value,
 	case c == '{' && kind == types.Struct:
 		setNull(r.fields)
 		if end, err = r.object.read(data, pos, r.fields, a); err == nil {
-			v, err = r.builder.structOf(r.fields, a)
+			v, err = r.builder.structOf(r.fields, a.Arena)
 		}
 		return v, end, err
 	}
@@ -137,10 +137,10 @@ func (r *jsonReader) value(data []byte, pos int, a *types.Arena) (v types.Value,
 		if n, ok := parseInteger(text); ok {
 			v, err = integerValue(kind, n)
 		} else {
-			v, err = truncate(kind, text)
+			v, err = truncate(kind, text, a)
 		}
 	case kind == types.String:
-		v = stringValue(a.Keep(jsonscan.AppendCompact(a.Begin(), text)))
+		v = stringValue(a.Keep(jsonscan.AppendCompact(a.Begin(), text)), a)
 	case number && r.typ.Numeric(), kind == types.Boolean:
 		v, err = parseText(r.typ, text, a)
 	default:
@@ -149,7 +149,7 @@ func (r *jsonReader) value(data []byte, pos int, a *types.Arena) (v types.Value,
 	return v, end, err
 }
 
-func stringContent(content []byte, escaped bool, a *types.Arena) []byte {
+func stringContent(content []byte, escaped bool, a *reading) []byte {
 	if escaped {
 		return a.Keep(jsonscan.AppendUnescaped(a.Begin(), content))
 	}
@@ -157,7 +157,7 @@ func stringContent(content []byte, escaped bool, a *types.Arena) []byte {
 }
 
 // items reads an array as an ARRAY or a MAP.
-func (r *jsonReader) items(data []byte, pos int, a *types.Arena) (v types.Value, end int, err error) {
+func (r *jsonReader) items(data []byte, pos int, a *reading) (v types.Value, end int, err error) {
 	r.builder.reset()
 	pos, more := jsonscan.Enter(data, pos, ']')
 	for ; more; pos, more = jsonscan.Advance(data, pos, ']') {
@@ -171,11 +171,11 @@ func (r *jsonReader) items(data []byte, pos int, a *types.Arena) (v types.Value,
 	if pos < 0 {
 		return v, pos, jsonscan.ErrSyntax
 	}
-	return r.builder.finish(a), pos, nil
+	return r.builder.finish(a.Arena), pos, nil
 }
 
 // entries reads an object as a MAP.
-func (r *jsonReader) entries(data []byte, pos int, a *types.Arena) (v types.Value, end int, err error) {
+func (r *jsonReader) entries(data []byte, pos int, a *reading) (v types.Value, end int, err error) {
 	r.builder.reset()
 	pos, more := jsonscan.Enter(data, pos, '}')
 	for ; more; pos, more = jsonscan.Advance(data, pos, '}') {
@@ -197,7 +197,7 @@ func (r *jsonReader) entries(data []byte, pos int, a *types.Arena) (v types.Valu
 	if pos < 0 {
 		return v, pos, jsonscan.ErrSyntax
 	}
-	return r.builder.finish(a), pos, nil
+	return r.builder.finish(a.Arena), pos, nil
 }
 
 // jsonObject reads the members of an object into columns or fields.
@@ -240,7 +240,7 @@ func newJSONObject(fields []types.Field, wanted []bool) *jsonObject {
 }
 
 // read reads the object at pos into row, and returns the position after it.
-func (o *jsonObject) read(data []byte, pos int, row []types.Value, a *types.Arena) (end int, err error) {
+func (o *jsonObject) read(data []byte, pos int, row []types.Value, a *reading) (end int, err error) {
 	clear(o.exact)
 	arenaLimit := a.Size() + maxObjectBytes
 	pos, more := jsonscan.Enter(data, pos, '}')
@@ -264,6 +264,8 @@ func (o *jsonObject) read(data []byte, pos int, row []types.Value, a *types.Aren
 			return pos, inColumn(o.fields[m.field].Name, err)
 		} else if o.exact[m.field] = m.exact; a.Size() > arenaLimit {
 			return pos, errTooLarge
+		} else if a.unnamed {
+			a.nameLoss(o.fields[m.field].Name)
 		}
 		pos, more = jsonscan.Advance(data, pos, '}')
 	}
@@ -274,7 +276,7 @@ func (o *jsonObject) read(data []byte, pos int, row []types.Value, a *types.Aren
 }
 
 // learn sets m to the member whose name is at pos, and returns the position after the colon.
-func (o *jsonObject) learn(m *jsonMember, data []byte, pos int, a *types.Arena) int {
+func (o *jsonObject) learn(m *jsonMember, data []byte, pos int, a *reading) int {
 	end, nameEnd, escaped := jsonscan.Key(data, pos)
 	if end < 0 {
 		return end

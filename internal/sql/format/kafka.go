@@ -21,7 +21,7 @@ func kafkaSize(t *types.Type) int {
 
 func kafkaReader(t *types.Type, wanted bool) readFunc {
 	size := kafkaSize(t)
-	return func(data []byte, row []types.Value, _ *types.Arena) (_ bool, err error) {
+	return func(data []byte, row []types.Value, a *reading) (_ bool, err error) {
 		switch {
 		case size != 0 && len(data) != size:
 			err = fmt.Errorf("in the format KAFKA the type %s has %d bytes, not %d", t, size, len(data))
@@ -31,7 +31,7 @@ func kafkaReader(t *types.Type, wanted bool) readFunc {
 		case size == 8:
 			row[0] = types.Value{Int: int64(binary.BigEndian.Uint64(data))}
 		case t.Kind == types.String:
-			row[0] = stringValue(data)
+			row[0] = stringValue(data, a)
 		default:
 			row[0] = types.Value{Bytes: data}
 		}

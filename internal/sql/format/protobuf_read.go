@@ -86,7 +86,7 @@ func wireType(kind protoreflect.Kind) protowire.Type {
 }
 
 // protoReader converts the content of one field, or one item of a repeated field.
-type protoReader func(v wireValue, a *types.Arena) (types.Value, error)
+type protoReader func(v wireValue, a *reading) (types.Value, error)
 
 // protoMessage reads one message type into columns or the fields of a STRUCT.
 type protoMessage struct {
@@ -124,7 +124,7 @@ type protoPair struct {
 
 func protoRowReader(c *schema.Compiled, columns []types.Field, wanted []bool) readFunc {
 	messages := map[protoreflect.MessageDescriptor]*protoMessage{}
-	return func(payload []byte, row []types.Value, a *types.Arena) (bool, error) {
+	return func(payload []byte, row []types.Value, a *reading) (bool, error) {
 		m, body, err := c.CutMessage(payload)
 		if err != nil {
 			return false, err
@@ -171,7 +171,7 @@ func (c protoCompiler) message(m protoreflect.MessageDescriptor, columns []types
 	return p
 }
 
-func (p *protoMessage) readRow(data []byte, row []types.Value, a *types.Arena) (_ bool, err error) {
+func (p *protoMessage) readRow(data []byte, row []types.Value, a *reading) (_ bool, err error) {
 	for _, f := range p.fields {
 		f.count, f.last = 0, wireValue{}
 		f.items.reset()
@@ -192,13 +192,15 @@ func (p *protoMessage) readRow(data []byte, row []types.Value, a *types.Arena) (
 		if f.column >= 0 {
 			if err := f.add(wire, v, a); err != nil {
 				return false, inColumn(f.name, err)
+			} else if a.unnamed {
+				a.nameLoss(f.name)
 			}
 		}
 	}
 	for _, f := range p.fields {
 		switch {
 		case f.repeated:
-			row[f.column] = f.items.finish(a)
+			row[f.column] = f.items.finish(a.Arena)
 			continue
 		case f.count == 0 && f.nullable, f.oneof >= 0 && p.chosen[f.oneof] != f:
 			row[f.column] = types.NullValue
@@ -208,13 +210,15 @@ func (p *protoMessage) readRow(data []byte, row []types.Value, a *types.Arena) (
 		}
 		if row[f.column], err = f.read(f.last, a); err != nil {
 			return false, inColumn(f.name, err)
+		} else if a.unnamed {
+			a.nameLoss(f.name)
 		}
 	}
 	return false, nil
 }
 
 // add takes one occurrence of the field.
-func (f *protoField) add(wire protowire.Type, v wireValue, a *types.Arena) error {
+func (f *protoField) add(wire protowire.Type, v wireValue, a *reading) error {
 	switch {
 	case wire == f.wire && f.repeated:
 		item, err := f.read(v, a)
@@ -247,7 +251,7 @@ func (f *protoField) add(wire protowire.Type, v wireValue, a *types.Arena) error
 }
 
 func mismatchReader(t *types.Type) protoReader {
-	return func(wireValue, *types.Arena) (types.Value, error) { return types.NullValue, mismatch(t.Kind) }
+	return func(wireValue, *reading) (types.Value, error) { return types.NullValue, mismatch(t.Kind) }
 }
 
 func (c protoCompiler) reader(d protoreflect.FieldDescriptor, t *types.Type) protoReader {
@@ -260,12 +264,12 @@ func (c protoCompiler) reader(d protoreflect.FieldDescriptor, t *types.Type) pro
 	case c[protoPair{m, t}] == nil:
 		var b builder
 		message, fields := c.message(m, t.Fields, nil), make([]types.Value, len(t.Fields))
-		c[protoPair{m, t}] = func(v wireValue, a *types.Arena) (types.Value, error) {
+		c[protoPair{m, t}] = func(v wireValue, a *reading) (types.Value, error) {
 			setNull(fields)
 			if _, err := message.readRow(v.bytes, fields, a); err != nil {
 				return types.NullValue, err
 			}
-			return b.structOf(fields, a)
+			return b.structOf(fields, a.Arena)
 		}
 	}
 	return c[protoPair{m, t}]
@@ -275,7 +279,7 @@ func protoScalarReader(d protoreflect.FieldDescriptor, t *types.Type) protoReade
 	kind, from := d.Kind(), protoScalarType(d)
 	if kind == protoreflect.EnumKind && t.Kind == types.String {
 		values := d.Enum().Values()
-		return func(w wireValue, a *types.Arena) (types.Value, error) {
+		return func(w wireValue, a *reading) (types.Value, error) {
 			if symbol := values.ByNumber(protoreflect.EnumNumber(w.number)); symbol != nil {
 				return types.Value{Bytes: a.Keep(append(a.Begin(), symbol.Name()...))}, nil
 			}
@@ -284,19 +288,27 @@ func protoScalarReader(d protoreflect.FieldDescriptor, t *types.Type) protoReade
 	} else if kind == protoreflect.EnumKind {
 		from = types.IntType
 	}
-	return func(w wireValue, a *types.Arena) (types.Value, error) {
+	return func(w wireValue, a *reading) (types.Value, error) {
 		v := types.Value{Int: int64(w.number)}
 		switch kind {
 		case protoreflect.BoolKind:
 			v = types.BoolValue(w.number != 0)
-		case protoreflect.Int32Kind, protoreflect.Sfixed32Kind, protoreflect.EnumKind:
+		case protoreflect.Uint64Kind, protoreflect.Fixed64Kind:
+			if v.Int < 0 {
+				a.lose(errUnsigned)
+			}
+		case protoreflect.Int32Kind: // without a registry, the writer's field may be wider
+			if v.Int = int64(int32(w.number)); v.Int != int64(w.number) {
+				a.lose(errNarrowed)
+			}
+		case protoreflect.Sfixed32Kind, protoreflect.EnumKind:
 			v.Int = int64(int32(w.number))
 		case protoreflect.Sint32Kind, protoreflect.Sint64Kind:
 			v.Int = protowire.DecodeZigZag(w.number)
 		case protoreflect.FloatKind:
 			v = types.DoubleValue(float64(math.Float32frombits(uint32(w.number))))
 		case protoreflect.StringKind:
-			v = stringValue(w.bytes)
+			v = stringValue(w.bytes, a)
 		case protoreflect.BytesKind:
 			v = types.Value{Bytes: w.bytes}
 		default:
@@ -319,7 +331,7 @@ func wellKnownReader(d protoreflect.FieldDescriptor, t *types.Type) protoReader 
 	if inner := wrappedField(d); inner != nil {
 		unwrap = protoScalarReader(inner, t)
 	}
-	return func(w wireValue, a *types.Arena) (v types.Value, _ error) {
+	return func(w wireValue, a *reading) (v types.Value, _ error) {
 		m, err := readSmallMessage(w.bytes)
 		field := func(number int) int64 { return int64(int32(m[number].number)) }
 		switch {
@@ -330,11 +342,17 @@ func wellKnownReader(d protoreflect.FieldDescriptor, t *types.Type) protoReader 
 		case from.Kind == types.Decimal:
 			return readDecimal(m[1].bytes, int(field(3)), t, rounding, a)
 		case from.Kind == types.Timestamp:
-			v.Int = int64(m[1].number)*1000 + field(2)/1e6
+			seconds := int64(m[1].number)
+			if v.Int = seconds*1000 + field(2)/1e6; seconds >= math.MaxInt64/1000 || seconds <= math.MinInt64/1000 {
+				a.lose(errCalendar)
+			}
 		case from.Kind == types.Time:
 			v.Int = ((field(1)*60+field(2))*60+field(3))*1000 + field(4)/1e6
 		default:
-			v.Int = time.Date(int(field(1)), time.Month(field(2)), int(field(3)), 0, 0, 0, 0, time.UTC).UnixMilli() / msPerDay
+			date := time.Date(int(field(1)), time.Month(field(2)), int(field(3)), 0, 0, 0, 0, time.UTC)
+			if v.Int = date.UnixMilli() / msPerDay; int64(date.Month()) != field(2) || int64(date.Day()) != field(3) {
+				a.lose(errCalendar)
+			}
 		}
 		return convert(from, v, t, a)
 	}

@@ -36,8 +36,9 @@ func (m mismatch) Error() string {
 }
 
 // stringValue returns text as a STRING, with U+FFFD in place of invalid UTF-8.
-func stringValue(text []byte) types.Value {
+func stringValue(text []byte, a *reading) types.Value {
 	if !utf8.Valid(text) {
+		a.lose(errNotText)
 		text = bytes.ToValidUTF8(text, []byte("\uFFFD"))
 	}
 	return types.Value{Bytes: text}
@@ -81,10 +82,10 @@ func parseInteger(text []byte) (n int64, ok bool) {
 }
 
 // parseText reads a scalar from a field of DELIMITED or from a string of JSON.
-func parseText(t *types.Type, text []byte, a *types.Arena) (types.Value, error) {
+func parseText(t *types.Type, text []byte, a *reading) (types.Value, error) {
 	switch t.Kind {
 	case types.String:
-		return stringValue(text), nil
+		return stringValue(text, a), nil
 	case types.Boolean:
 		if isTrue := bytes.EqualFold(text, []byte("true")); isTrue || bytes.EqualFold(text, []byte("false")) {
 			return types.BoolValue(isTrue), nil
@@ -96,10 +97,13 @@ func parseText(t *types.Type, text []byte, a *types.Arena) (types.Value, error) 
 		return parseTime(t.Kind, string(text))
 	case types.Double:
 		if f, err := strconv.ParseFloat(string(text), 64); err == nil || errors.Is(err, strconv.ErrRange) {
+			if err != nil {
+				a.lose(errInfinite)
+			}
 			return types.DoubleValue(f), nil
 		}
 	case types.Decimal:
-		return types.ParseDecimal(a, t, text, types.HalfUp)
+		return types.ParseDecimal(a.Arena, t, text, types.HalfUp)
 	case types.Bytes:
 		if b, err := base64.RawStdEncoding.AppendDecode(a.Begin(), bytes.TrimRight(text, "=\r\n")); err == nil {
 			return types.Value{Bytes: a.Keep(b)}, nil
@@ -150,9 +154,12 @@ func appendText(dst []byte, t *types.Type, v types.Value) []byte {
 }
 
 // convert returns v, a scalar of a writer's type that is not NULL, as a value of a column's type.
-func convert(from *types.Type, v types.Value, to *types.Type, a *types.Arena) (types.Value, error) {
+func convert(from *types.Type, v types.Value, to *types.Type, a *reading) (types.Value, error) {
 	switch {
 	case isInteger(from.Kind) && isInteger(to.Kind):
+		if (from.Kind == types.Date) != (to.Kind == types.Date) && !from.Numeric() && !to.Numeric() {
+			a.lose(errTimeUnit)
+		}
 		return integerValue(to.Kind, v.Int)
 	case from.Kind == to.Kind && from.Precision == to.Precision && from.Scale == to.Scale, from.Kind == types.String && to.Kind == types.Bytes:
 		return v, nil
@@ -165,16 +172,19 @@ func convert(from *types.Type, v types.Value, to *types.Type, a *types.Arena) (t
 }
 
 // truncate returns a number of JSON that has a fraction or an exponent as an integer.
-func truncate(kind types.Kind, text []byte) (types.Value, error) {
+func truncate(kind types.Kind, text []byte, a *reading) (types.Value, error) {
 	f, err := strconv.ParseFloat(string(text), 64)
 	if err != nil || math.Abs(f) >= 1<<63 {
 		return types.NullValue, errRange
+	}
+	if !equalsInteger(text, int64(f), a.Arena) {
+		a.lose(errTruncated)
 	}
 	return integerValue(kind, int64(f))
 }
 
 // readDecimal returns a big-endian, signed integer divided by 10^scale as a value of type to.
-func readDecimal(unscaled []byte, scale int, to *types.Type, r types.Rounding, a *types.Arena) (types.Value, error) {
+func readDecimal(unscaled []byte, scale int, to *types.Type, r types.Rounding, a *reading) (types.Value, error) {
 	if len(unscaled) > types.MaxPrecision || scale < -types.MaxPrecision || scale > types.MaxPrecision {
 		return types.NullValue, errRange
 	}
@@ -190,10 +200,10 @@ func readDecimal(unscaled []byte, scale int, to *types.Type, r types.Rounding, a
 	}
 	z := twos.Set(new(big.Int), unscaled)
 	if to.Kind == types.Decimal {
-		return types.DecimalValue(a, to, z, scale, r)
+		return types.DecimalValue(a.Arena, to, z, scale, r)
 	}
 	wide := types.DecimalOf(types.MaxPrecision, max(scale, 0))
-	v, err := types.DecimalValue(a, wide, z, scale, types.Exact)
+	v, err := types.DecimalValue(a.Arena, wide, z, scale, types.Exact)
 	if err != nil {
 		return v, err
 	}

@@ -62,7 +62,7 @@ func Replace(b *broker.Broker, j *job.Job, q Query) (*jobstate.Replace, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Spec{Query: q, SinkOwners: old.SinkOwners, SinkShards: old.SinkShards, Recoveries: old.Recoveries}
+	s := &Spec{Query: q, SinkOwners: old.SinkOwners, SinkShards: old.SinkShards, Recoveries: old.Recoveries, Accepted: old.Accepted}
 	if _, err := s.resolve(b, j.Tenant); err != nil {
 		return nil, err
 	}

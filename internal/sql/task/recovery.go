@@ -62,10 +62,11 @@ func (s *Spec) RecoveredShards(b *broker.Broker) (ids []record.ShardID) {
 	return ids
 }
 
-// AcceptRecoveries returns the command after which RecoveredShards is empty. s is the spec of j, which is running.
-func (s *Spec) AcceptRecoveries(b *broker.Broker, j *job.Job) (*jobstate.Update, error) {
+// AcceptResults returns the command after which RecoveredShards is empty, and Accepted is losses.
+// s is the spec of j, which is running.
+func (s *Spec) AcceptResults(b *broker.Broker, j *job.Job, losses Losses) (*jobstate.Update, error) {
 	next := *s
-	next.Recoveries = countRecoveries(s.topics(b))
+	next.Recoveries, next.Accepted = countRecoveries(s.topics(b)), losses
 	spec, err := json.Marshal(&next)
 	return &jobstate.Update{ID: j.ID, Revision: j.Revision, Spec: spec, Owner: j.Owner}, err
 }

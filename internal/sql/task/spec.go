@@ -52,6 +52,8 @@ type Spec struct {
 	// Recoveries has the number of recoveries of each shard that the query used when it was created, or when a
 	// user last accepted its results. Shards without any are left out.
 	Recoveries map[record.ShardID]uint32 `json:"recoveries,omitempty"`
+	// Accepted has the losses that the query had when a user last accepted its results.
+	Accepted Losses `json:"accepted,omitzero"`
 }
 
 // Decode reads Job.Spec. It refuses a plan of a later version.

@@ -37,7 +37,7 @@ type sqlProblem struct {
 }
 
 var counterReasons = map[exec.Counter]string{
-	exec.ExpressionFailed: "An expression failed",
+	exec.ExpressionFailed: "An expression failed, and was NULL as a whole",
 	exec.JoinMissed:       "The joined table had no row with the key",
 	exec.JoinRowNewer:     "The joined table got a row with the key only later",
 	exec.Undecodable:      "The key or the value could not be decoded",
@@ -50,13 +50,18 @@ var counterReasons = map[exec.Counter]string{
 	exec.PartlyLate:       "The row was late for some of its windows or matches",
 	exec.JoinUsedNewer:    "The row was joined with a table row from a later time",
 	exec.Misplaced:        "The record was not in the partition of its key",
-	exec.PartlyRead:       "The record did not fit the inferred columns",
+	exec.PartlyRead:       "The record did not fit the columns",
+	exec.Miscomputed:      "An aggregate or an integer overflowed, so a result is wrong or NULL",
 	exec.Expired:          "The result was older than the retention of its topic",
 }
 
 func problemsOf(counters *exec.Counters) (all []sqlProblem) {
 	for i, n := range counters {
-		if c := exec.Counter(i); n > 0 && c != exec.RecordsIn && c != exec.RecordsOut {
+		c := exec.Counter(i)
+		if c == exec.ExpressionFailed {
+			n -= counters[exec.Miscomputed] // those have their own reason
+		}
+		if n > 0 && c != exec.RecordsIn && c != exec.RecordsOut {
 			all = append(all, sqlProblem{c, cmp.Or(counterReasons[c], c.String()), n, c.Dropped()})
 		}
 	}

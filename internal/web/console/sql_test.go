@@ -27,7 +27,7 @@ func TestSQLEditor(t *testing.T) {
 	w.sql(createOrders+"INSERT INTO orders VALUES (1, '<b>');", `href="sql-relation?name=ORDERS"`)
 	w.sql("SELECT name, CAST(NULL AS INT) FROM orders", "<span>&lt;b&gt;</span>", `<span class="null">`, "1 row.")
 	w.sql("SELECT EXPLODE(GENERATE_SERIES(1, 501)) FROM orders", "<span>500</span>", "500 rows. There are more")
-	w.sql("SELECT 1 / (id - 1) FROM orders", "An expression failed: 1 row.")
+	w.sql("SELECT 1 / (id - 1) FROM orders", "An expression failed, and was NULL as a whole: 1 row.")
 	w.sql("PRINT orders FROM BEGINNING LIMIT 1; DESCRIBE orders; DESCRIBE FUNCTION abs; SHOW TOPICS", "0/0", "A stream over orders", "ABS(", "messages?name=orders")
 	w.sql("SELECT * FROM orders EMIT CHANGES", "needs JavaScript")
 	w.sql("SHOW TYPES;\r\nSELECT '😀', nick FROM orders; DROP STREAM orders", "Line 2, column 13:", `data-start="25" data-end="29">nick</mark>`)

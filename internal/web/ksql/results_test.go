@@ -86,7 +86,7 @@ func TestProblemsAreReported(t *testing.T) {
 		if r.line(`"queryId"`); r.rest() != "[null,null]\n" {
 			t.Error("a client that has asked for no report receives more than rows")
 		}
-		contains(t, strings.Join(r.Trailer.Values(ksqltypes.WarningTrailer), "\n"), "rows were dropped: undecodable 1", "an expression failed for 1 row", "the latest problem: ")
+		contains(t, strings.Join(r.Trailer.Values(ksqltypes.WarningTrailer), "\n"), "rows were dropped: undecodable 1", "an expression failed for 1 row (a failure makes the whole expression NULL", "the latest problem: ")
 		for _, accept := range []string{"application/json", ksqltypes.MediaType} {
 			text := c.open("POST /query-stream", strings.NewReader(`{"reportProblems":true,"sql":"`+query+`"}`), "Accept", accept).rest()
 			if contains(t, text, `"dropped":{"undecodable":1}`, `"lastProblem"`); !json.Valid([]byte(text)) {

@@ -75,6 +75,8 @@ func writeEachQuery(s *scrape) {
 	t.ints(counter, "polylog_sql_query_records_in_total", "Records that a query has read.", count(exec.RecordsIn))
 	t.ints(counter, "polylog_sql_query_records_out_total", "Records that a query has written.", count(exec.RecordsOut))
 	t.ints(counter, "polylog_sql_query_expression_errors_total", "Expressions that failed for a row, and yielded NULL.", count(exec.ExpressionFailed))
+	t.ints(counter, "polylog_sql_query_partly_read_total", "Records that became rows, but with a value that was changed to fit its column.", count(exec.PartlyRead))
+	t.ints(counter, "polylog_sql_query_miscomputed_total", "Aggregates that exceeded their type or a limit, and integers that wrapped around.", count(exec.Miscomputed))
 	t.ints(counter, "polylog_sql_query_join_misses_total", "Rows of a stream that found no row in the joined table.", count(exec.JoinMissed))
 	for _, q := range queries {
 		for i, n := range q.Status.Counters {

@@ -1,0 +1,91 @@
+package sql
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/sql/exec"
+)
+
+const declareNumbers = `CREATE STREAM j (k STRING, n INT, b STRING) WITH (KAFKA_TOPIC='j', VALUE_FORMAT='JSON', PARTITIONS=1);`
+
+func TestTruncatedNumberIsReportedButNotBad(t *testing.T) {
+	n := startNode(t, plentyOfMemory)
+	n.run(declareNumbers + `CREATE STREAM copied WITH (ON_ERROR='fail') AS SELECT n FROM j;
+		CREATE TABLE latest (k STRING PRIMARY KEY, n INT) WITH (KAFKA_TOPIC='j', VALUE_FORMAT='JSON')`)
+	n.put("j", n.engine.now(), `a={"n":2.9}`, `b={"n":2.0}`)
+	n.run("FLUSH")
+	const problem = "column `N`: a number lost digits"
+	n.wantPartlyRead(n.query("SELECT n FROM j"), 1, "offset 0: "+problem, "2", "2")
+	n.wantPartlyRead(n.query("SELECT n FROM latest WHERE k = 'a'"), 1, problem, "2")
+	n.wantPartlyRead(n.query("SELECT n FROM latest WHERE k = 'b'"), 0, "", "2")
+	n.selects("SELECT n FROM copied", "2", "2")
+	q := n.writerOf("copied")
+	equal(t, []any{q.State, q.Status.Counters[exec.PartlyRead], q.Warning}, "[RUNNING 1 ]")
+	n.warns(q.Status.Errors, problem)
+}
+
+// awaitWarning repeats a SELECT until it has renewed the cached status, and warns.
+func (n *node) awaitWarning(text string) {
+	n.t.Helper()
+	ctx, cancel := context.WithTimeout(n.t.Context(), time.Minute)
+	defer cancel()
+	for {
+		rows := n.query(text)
+		if rows.Close(); len(rows.Warnings) > 0 {
+			return
+		}
+		check(n.t, n.engine.sleep(ctx, retryInterval))
+	}
+}
+
+func TestLostResultsWarnUntilAccepted(t *testing.T) {
+	t.Parallel()
+	const overflowing = `{"k":"a","n":2000000000}`
+	for name, c := range map[string]struct{ create, record, want string }{
+		"too large": {
+			"CREATE OR REPLACE TABLE t AS SELECT k, COLLECT_LIST(b) AS v FROM j GROUP BY k",
+			`{"k":"a","b":"` + strings.Repeat("x", 600_000) + `"}`, "(unwritable 1)",
+		},
+		"narrow": {"CREATE OR REPLACE TABLE t WITH (VALUE_FORMAT='AVRO') AS SELECT k, SUM(n) AS v FROM j GROUP BY k", overflowing, "(miscomputed 1)"},
+		"legacy": {"SET 'polylog.semantics'='legacy'; CREATE OR REPLACE TABLE t AS SELECT k, SUM(n) AS v FROM j GROUP BY k", overflowing, "(miscomputed 1)"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			const lookUp = "SELECT v FROM t WHERE k = 'a'"
+			n := startNode(t, plentyOfMemory)
+			n.run(declareNumbers + c.create)
+			id := n.writerOf("t").ID
+			health := func() string { return n.engine.PersistentQueries(t.Context())[0].Warning }
+			n.produce("j", c.record, "malformed", "{}")
+			n.run("FLUSH")
+			equal(t, health(), "")
+			for range 2 {
+				n.produce("j", c.record)
+				n.run("FLUSH; PAUSE " + id + "; RESUME " + id)
+				n.awaitWarning(lookUp)
+				n.warns([]string{health()}, c.want)
+				n.warns(n.query(lookUp).Warnings, "RESUME "+id)
+				n.warns(n.user("reader", "", "", "^T$").query("SELECT v FROM t").Warnings, "A query of another user")
+				n.run("RESUME " + id + ";" + c.create)
+				equal(t, health(), "")
+				equal(t, n.query(lookUp).Warnings, "[]")
+			}
+		})
+	}
+}
+
+func TestFailureMakesTheWholeExpressionNull(t *testing.T) {
+	n := startNode(t, plentyOfMemory)
+	n.run(declareNumbers + "CREATE STREAM doubled AS SELECT n*2 AS m FROM j")
+	n.produce("j", `{"n":2000000000}`)
+	n.selects("SELECT n*2, n*2 IS NULL, n*2 IS NOT NULL, CASE WHEN n*2 > 0 THEN 1 ELSE 0 END, IFNULL(n*2, 7), ARRAY[n*2, 1] FROM j", "null null null null 7 [null,1]")
+	n.selects("SELECT COUNT(*) FROM j WHERE n*2 IS NULL", "0")
+	n.selects("SELECT COUNT(*) FROM j WHERE COALESCE(n*2, NULL) IS NULL", "1")
+	n.selects("SELECT COUNT(*) FROM (SELECT n*2 AS m FROM j) WHERE m IS NULL", "1")
+	n.selects("SELECT COUNT(n*2) + 1 FROM j", "1")
+	n.run("FLUSH")
+	equal(t, n.writerOf("doubled").Warning, "")
+}
