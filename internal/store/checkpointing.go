@@ -292,6 +292,9 @@ func (s *Store) settlePartitions(c *cut) {
 		if rec.Dropped || len(rec.LogStarts) > 0 || rec.Cleaned > 0 || rec.LocalStart > 0 {
 			s.pending.partitions[p.id] = rec
 		}
+		if rec.Dropped {
+			s.partitions.markDeleted(p)
+		}
 		if more {
 			s.partitions.toSave(p)
 			if p.compactionWaits() {

@@ -71,6 +71,8 @@ type Cold struct {
 	closed bool
 	tables *blockcache.LRU[string, *objectTable]
 	blocks *blockcache.LRU[blockcache.Key, *objectBlock]
+	// blocksUsedAt is the monotonic time at which a block was last requested or added.
+	blocksUsedAt time.Duration
 	// loads has the load of each table and block that is queued, running, or has just failed.
 	loads map[blockcache.Key]*load
 	// Each pending load is in one of these lists: needed by a reader, read-ahead, or running.
@@ -131,6 +133,15 @@ func (c *Cold) LimitCache(growth int64) {
 	c.disk.SetLimit(min(max(c.disk.Size()+growth, 0), c.o.CacheBytes))
 }
 
+// EvictIdle frees the blocks in memory if none was used for a while. The cache on disk keeps its copies.
+func (c *Cold) EvictIdle() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.o.Clock.Mono()-c.blocksUsedAt >= coldIdleTimeout {
+		c.blocks.Shrink(0)
+	}
+}
+
 // Status returns the current status.
 func (c *Cold) Status() ColdStatus {
 	c.mu.Lock()
@@ -161,6 +172,7 @@ func (c *Cold) block(o *Object, t *objectTable, i int, noWait bool) (*objectBloc
 	key := blockcache.Key{Object: o.Key, Block: i}
 	for tried := false; ; tried = true {
 		c.mu.Lock()
+		c.blocksUsedAt = c.o.Clock.Mono()
 		c.forgetAhead(key)
 		if b, ok := c.blocks.Get(key); ok {
 			c.mu.Unlock()
@@ -191,6 +203,7 @@ func (c *Cold) block(o *Object, t *objectTable, i int, noWait bool) (*objectBloc
 func (c *Cold) keep(key blockcache.Key, b *objectBlock) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.blocksUsedAt = c.o.Clock.Mono()
 	c.blocks.Put(key, b, int64(cap(b.data)+cap(b.runs)*int(unsafe.Sizeof(Run{}))))
 }
 

@@ -25,6 +25,8 @@ const (
 	// coldBlockMemory and coldTableMemory bound the decoded blocks and tables, in bytes.
 	coldBlockMemory = 24 << 20
 	coldTableMemory = 8 << 20
+	// coldIdleTimeout is the time without a read after which the decoded blocks are freed.
+	coldIdleTimeout = 30 * time.Second
 
 	// The read-ahead of a reader starts at minReaderAhead bytes, and grows to maxReaderAhead.
 	minReaderAhead = 4 << 20

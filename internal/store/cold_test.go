@@ -359,6 +359,21 @@ func TestCacheOnDiskIsUsedAndVerified(t *testing.T) {
 	}
 }
 
+func TestIdleBlocksLeaveMemory(t *testing.T) {
+	x := newTieredPair(t, 1<<20)
+	x.fill(10, 8, 1)
+	x.tier(x.end, 1<<20)
+	for _, idle := range []time.Duration{coldIdleTimeout - 1, coldIdleTimeout - 1, coldIdleTimeout, 0} {
+		if next, err := x.readAll(false); next != x.end || err != nil {
+			t.Fatalf("stopped at %d: %v", next, err)
+		}
+		x.clock.Advance(idle)
+		if x.cold.EvictIdle(); (x.cold.blocks.Size() == 0) != (idle == coldIdleTimeout) {
+			t.Errorf("%d bytes are in memory after %s without a read", x.cold.blocks.Size(), idle)
+		}
+	}
+}
+
 // A hanging bucket takes only maxLoads requests, and the timeout or Close ends running and queued loads.
 func TestHangingBucket(t *testing.T) {
 	for want, end := range map[error]func(*tieredPair){

@@ -149,6 +149,9 @@ func (s *Store) indexedRanges(f *file, parts map[record.PartitionID]*partition) 
 func (t *partitionTable) ownedBy(g record.ShardID, owns func(record.PartitionID) bool) map[record.PartitionID]*partition {
 	t.mu.RLock()
 	parts := maps.Clone(t.byID)
+	for id := range t.deleted {
+		parts[id] = t.find(id)
+	}
 	t.mu.RUnlock()
 	maps.DeleteFunc(parts, func(id record.PartitionID, p *partition) bool {
 		p.mu.RLock()
@@ -174,6 +177,7 @@ func (t *partitionTable) remove(parts map[record.PartitionID]*partition) (bytes 
 		if !fault.On(fault.TombstoneOnReturn) {
 			delete(t.byID, id)
 		}
+		delete(t.deleted, id)
 		delete(t.compacted, id)
 		delete(t.settling, id)
 	}

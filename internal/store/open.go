@@ -127,7 +127,8 @@ func (s *Store) restore(st *checkpoint.State) {
 	for _, rec := range st.Partitions {
 		p := s.partitions.make(rec.ID)
 		if rec.Dropped {
-			p.drop = drop{dropped: true, durable: true}
+			s.partitions.markDeleted(p)
+			continue
 		}
 		p.compaction.cleaned = rec.Cleaned
 		p.localStart = logStart{now: rec.LocalStart, saved: rec.LocalStart, durable: rec.LocalStart}

@@ -262,6 +262,9 @@ func (p *partition) saved() checkpoint.Partition {
 type partitionTable struct {
 	mu   sync.RWMutex
 	byID map[record.PartitionID]*partition
+	// deleted has the group of each partition whose drop is checkpointed. These are not in byID:
+	// temporary queues come and go by the million, and late runs of theirs must still be ignored.
+	deleted map[record.PartitionID]record.ShardID
 	// unsaved lists the partitions with a log start offset, drop or compaction that is not
 	// checkpointed yet.
 	unsaved []*partition
@@ -271,10 +274,40 @@ type partitionTable struct {
 	settling map[record.PartitionID]*partition
 }
 
+func newPartitionTable() partitionTable {
+	return partitionTable{
+		byID: map[record.PartitionID]*partition{}, deleted: map[record.PartitionID]record.ShardID{},
+		compacted: map[record.PartitionID]*partition{}, settling: map[record.PartitionID]*partition{},
+	}
+}
+
 func (t *partitionTable) get(id record.PartitionID) *partition {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
-	return t.byID[id]
+	return t.find(id)
+}
+
+// find returns a partition, or nil if it is unknown. For a deleted one, each call returns a new,
+// empty value. The caller holds t.mu.
+func (t *partitionTable) find(id record.PartitionID) *partition {
+	if p := t.byID[id]; p != nil {
+		return p
+	}
+	if g, ok := t.deleted[id]; ok {
+		return &partition{id: id, group: g, drop: drop{dropped: true, durable: true}}
+	}
+	return nil
+}
+
+// markDeleted frees a partition whose drop is checkpointed.
+func (t *partitionTable) markDeleted(p *partition) {
+	p.mu.RLock()
+	g := p.group
+	p.mu.RUnlock()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	delete(t.byID, p.id)
+	t.deleted[p.id] = g
 }
 
 func (t *partitionTable) make(id record.PartitionID) *partition {
@@ -283,7 +316,7 @@ func (t *partitionTable) make(id record.PartitionID) *partition {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if p := t.byID[id]; p != nil {
+	if p := t.find(id); p != nil {
 		return p
 	}
 	p := &partition{id: id}

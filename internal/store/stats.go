@@ -44,7 +44,7 @@ type Usage struct {
 	Wanted int64
 	// Tail is the bytes of entries in memory.
 	Tail int64
-	// Partitions is the number of partitions known to the store.
+	// Partitions is the number of partitions that the store indexes. A deleted one counts until the next checkpoint.
 	Partitions int
 }
 

@@ -182,7 +182,7 @@ func Open(o Options) (*Store, error) {
 		cache:      cache.New(cache.Options{Least: o.TailBytes, FileSize: o.WALFileSize, OffHeap: o.OffHeap}),
 		reader:     segment.NewReader(o.FS, maxHandles, cacheBytes),
 		pieces:     newPieces(o.WALFileSize),
-		partitions: partitionTable{byID: map[record.PartitionID]*partition{}, compacted: map[record.PartitionID]*partition{}, settling: map[record.PartitionID]*partition{}},
+		partitions: newPartitionTable(),
 		files:      fileTable{byID: map[checkpoint.FileID]*file{}},
 		groups:     map[record.ShardID]*Log{},
 		durable:    map[record.ShardID]checkpoint.Group{},

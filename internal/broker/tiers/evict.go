@@ -138,9 +138,14 @@ func (t *Tiers) evictForSpace() {
 	}
 }
 
-// limitCache keeps the cache of tiered records from filling the disk beyond shortPercent.
+// limitCache keeps the cache of tiered records from filling the disk beyond shortPercent, and frees
+// its memory after a replay.
 func (t *Tiers) limitCache() {
-	if cold := t.node.Cold; cold != nil && t.store.Health().Total > 0 {
+	cold := t.node.Cold
+	if cold == nil {
+		return
+	}
+	if cold.EvictIdle(); t.store.Health().Total > 0 {
 		cold.LimitCache(-t.usedAbove(shortPercent))
 	}
 }
