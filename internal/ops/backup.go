@@ -44,6 +44,7 @@ func describeBackup(s *backup.Status) apitypes.Backup {
 		Enabled: s.Enabled, Cuts: s.Cuts, Oldest: s.Oldest.UTC(), Newest: s.Newest.UTC(),
 		BaseBytes: int64(s.BaseBytes), LogBytes: int64(s.LogBytes), UploadedBytes: s.UploadedBytes,
 		BehindMs: s.Behind.Milliseconds(), Overdue: s.Overdue, Encrypted: s.Key != 0, Paused: s.Paused, Inspecting: s.Inspecting,
+		Foreign: s.Foreign != "",
 	}
 	if s.Enabled {
 		d.Timeline = timelineName(s.Timeline)

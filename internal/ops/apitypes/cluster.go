@@ -87,6 +87,9 @@ func (n *ClusterNode) DiskText() string {
 	if n.DiskTotal == 0 {
 		return ""
 	}
+	if n.State == "disk full" { // other programs may have filled it
+		return "100 %"
+	}
 	return fmt.Sprintf("%d %%", 100*n.DiskUsed/n.DiskTotal)
 }
 

@@ -104,6 +104,7 @@ type Backup struct {
 	Encrypted  bool     `json:"encrypted" yaml:"encrypted" doc:"Whether this node has backup.key-file."`
 	Key        string   `json:"key,omitempty" yaml:"key,omitempty" doc:"The fingerprint of that key."`
 	Paused     bool     `json:"paused" yaml:"paused" doc:"Set from a restore until the cluster is resumed."`
+	Foreign    bool     `json:"foreign,omitempty" yaml:"foreign,omitempty" doc:"Set if this cluster started empty on a bucket that holds another cluster's backup."`
 	Inspecting bool     `json:"inspecting,omitempty" yaml:"inspecting,omitempty" doc:"Set for a copy that was restored in the mode inspect, and cannot be resumed."`
 	Error      string   `json:"error,omitempty" yaml:"error,omitempty" doc:"This node's present failures."`
 	Warnings   []string `json:"warnings" yaml:"warnings" doc:"The findings of the health check backup. Their wording may change."`

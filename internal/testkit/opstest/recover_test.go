@@ -91,6 +91,18 @@ func TestGettingOneTopicAndOneQueueBack(t *testing.T) {
 	n.eventually("the same sink works in the cluster", func() bool { return hooks.Load() > 0 })
 }
 
+func TestEmptyVolumeWithTheOldBucketIsReported(t *testing.T) {
+	t.Parallel()
+	folder := t.TempDir()
+	sameBucket := func(c *config.Config) { c.Tier.URL = "file://" + folder }
+	original := startNode(t, "", sameBucket)
+	original.cli("backup", "now")
+	empty := startNode(t, "", sameBucket)
+	empty.eventually("the metric is set", func() bool { return strings.Contains(empty.api("GET", "/metrics", ""), "\npolylog_backup_foreign 1\n") })
+	empty.contains(empty.fails(1, "check", "backup"), "another cluster's backup", "--restore-from")
+	original.contains(original.api("GET", "/metrics", ""), "\npolylog_backup_foreign 0\n")
+}
+
 func TestPromotionWaitsForANewMirrorsTopics(t *testing.T) {
 	t.Parallel()
 	source, n := single(t), single(t)

@@ -105,6 +105,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has changes that have been in no backup for five intervals."
           description: Run 'polylog backup status' on each node. A restore would lose these changes.
+      - alert: PolylogForeignBackup
+        expr: polylog_backup_foreign == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} started empty, and its bucket holds another cluster's backup."
+          description: A volume may be lost. 'polylog backup status' says how to restore the backup.
       - alert: PolylogRestoreNotResumed
         expr: polylog_backup_paused == 1
         for: 1h

@@ -35,5 +35,6 @@ func writeBackup(s *scrape) {
 	s.by(gauge, "polylog_backup_restore_bytes", "Bytes that a restore of the newest cut downloads: base or log.", "kind",
 		map[string]float64{"base": float64(b.BaseBytes), "log": float64(b.LogBytes)})
 	s.one(counter, "polylog_backup_uploaded_bytes_total", "Bytes uploaded for the backup.", float64(b.UploadedBytes))
+	s.one(gauge, "polylog_backup_foreign", "1 if this cluster started empty on a bucket that holds another cluster's backup.", truth(b.Foreign))
 	s.one(gauge, "polylog_backup_paused", "1 from a restore until 'polylog backup resume'.", truth(b.Paused))
 }
