@@ -47,9 +47,9 @@ func newBucket(t *testing.T, address string, nodes int, seed uint64) *bucket {
 	return b
 }
 
-// tierURL returns the setting tier.url.
-func (b *bucket) tierURL() string {
-	return fmt.Sprintf("s3://%s/%s/cluster?endpoint=%s", seaweed.Bucket, b.prefix, b.endpoint)
+// tierURL returns a site's setting tier.url.
+func (b *bucket) tierURL(site string) string {
+	return fmt.Sprintf("s3://%s/%s/%s?endpoint=%s", seaweed.Bucket, b.prefix, site, b.endpoint)
 }
 
 // lake returns the prefix of the Parquet files.

@@ -11,16 +11,19 @@ import (
 	"github.com/polylog-mq/polylog/test/seaweed"
 )
 
-func (w *world) bucketFlags() []string {
+// mainSite names the cluster's folder in the bucket.
+const mainSite = "cluster"
+
+func (w *world) bucketFlags(site string) []string {
 	return []string{
-		"--tier-url", w.bucket.tierURL(), "--tier-access-key", seaweed.AccessKey, "--tier-secret-key-file", filepath.Join(w.dir, "s3.secret"),
+		"--tier-url", w.bucket.tierURL(site), "--tier-access-key", seaweed.AccessKey, "--tier-secret-key-file", filepath.Join(w.dir, "s3.secret"),
 		"--tier-cache-bytes=8MiB", "--backup-interval=10s", "--backup-retention=10m", "--backup-key-file", filepath.Join(w.dir, "backup.key"),
 	}
 }
 
 // startCluster installs all nodes, the first with more flags.
 func (w *world) startCluster(binary string, first ...string) {
-	w.nodes[0].install(binary, append(w.bucketFlags(), first...)...)
+	w.nodes[0].install(binary, append(w.bucketFlags(mainSite), first...)...)
 	for _, n := range w.nodes[1:] {
 		w.join(n, binary)
 	}
@@ -29,7 +32,7 @@ func (w *world) startCluster(binary string, first ...string) {
 
 func (w *world) join(n *node, binary string, flags ...string) {
 	token := w.nodes[0].run("cluster invite --listen %s", w.nodes[0].peerAddress)
-	n.install(binary, slices.Concat(w.bucketFlags(), flags, []string{"--cluster-join", token, "--cluster-listen", n.peerAddress})...)
+	n.install(binary, slices.Concat(w.bucketFlags(mainSite), flags, []string{"--cluster-join", token, "--cluster-listen", n.peerAddress})...)
 }
 
 // startStandby installs the second site. It mirrors everything but the temporary objects, because a
@@ -39,7 +42,11 @@ func (w *world) startStandby(binary string) {
 	for _, n := range w.nodes {
 		urls = append(urls, n.url())
 	}
-	w.standby.install(binary)
+	var flags []string
+	if w.options.Soak > 0 { // the shop keeps all its records, so only a bucket lets disk use level off
+		flags = w.bucketFlags("standby-" + w.temporaryName())
+	}
+	w.standby.install(binary, flags...)
 	w.standby.run("permission set %s --configure .* --write .* --read .*", standbyOperator)
 	w.standby.run("mirror create main --interval 1s --topics [^%s].* --from %s --from-user %s --from-ca %s --registry %s/v1/registry --registry-user %[3]s --registry-ca %[4]s",
 		temporaryPrefix, strings.Join(urls, ","), operator+":"+password, w.authority.Path("ca"), urls[0])

@@ -48,10 +48,7 @@ func (w *world) openShop() {
 	}
 	w.paymentSchema.Store(w.registerPaymentSchema(false))
 	w.execute(shopSQL)
-	// Old records leave the disk, so checkpoints read from the bucket too, and disk use can level off.
-	for _, topic := range []string{"orders", "payments", "clicks", "stock", "payments_by_order", "sales"} {
-		w.nodes[0].run("topic alter %s -c local.retention.ms=30000", topic)
-	}
+	w.nodes[0].limitLocalRetention()
 	w.createConnectors()
 }
 
@@ -61,6 +58,14 @@ func (w *world) startChain() {
 		_, err := w.nodes[0].sql().Execute(chainSQL)
 		return err
 	})
+}
+
+// limitLocalRetention lets old records leave a site's disks, so that checkpoints read from the
+// bucket too, and disk use can level off.
+func (n *node) limitLocalRetention() {
+	for _, topic := range []string{"orders", "payments", "clicks", "stock", "payments_by_order", "sales"} {
+		n.run("topic alter %s -c local.retention.ms=30000", topic)
+	}
 }
 
 func (w *world) createConnectors() {

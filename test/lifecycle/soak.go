@@ -36,6 +36,7 @@ var resources = []struct {
 func (w *world) soak(duration time.Duration) {
 	w.Logf("soak for %s ...", duration)
 	w.random = seeded(w.options.Seed, "soak", 0)
+	w.standby.limitLocalRetention()
 	samples := map[*node]map[string][]float64{}
 	for _, n := range w.bothSites() {
 		samples[n] = map[string][]float64{}
