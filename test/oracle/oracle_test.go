@@ -210,11 +210,12 @@ func TestDialogues(t *testing.T) {
 
 // hold runs a dialogue and returns the first difference, or "". A method without a reply may be
 // overtaken by one on another channel, as in RabbitMQ, so a difference is reported only if it
-// persists with longer pauses between the steps.
+// persists with longer pauses between the steps. A listed difference may be the order of two
+// concurrent answers, so it is gone only if several attempts miss it.
 func hold(s *harness.Server, d *dialogue, n int, listed bool) (differs string, err error) {
 	silences := []time.Duration{10 * time.Millisecond, 100 * time.Millisecond, 500 * time.Millisecond}
 	if listed { // the difference may be an extra answer, which a short silence would miss
-		silences = silences[len(silences)-1:]
+		silences = slices.Repeat(silences[len(silences)-1:], 5)
 	}
 	for try, quiet := range silences {
 		r := &run{address: s.Address("amqp"), api: s.HTTP() + "/api/", prefix: fmt.Sprintf("o%d-%d-", n, try), patience: 3 * time.Second, quiet: quiet}
@@ -222,8 +223,8 @@ func hold(s *harness.Server, d *dialogue, n int, listed bool) (differs string, e
 		if err != nil {
 			return "", err
 		}
-		if differs = compare(d, answers); differs == "" {
-			return "", nil
+		if differs = compare(d, answers); (differs != "") == listed {
+			break
 		}
 	}
 	return differs, nil
