@@ -157,6 +157,12 @@ func (h *Host) TimeInDoubt() bool {
 	return left > 0 || len(h.GroupsAhead()) > 0
 }
 
+// UncheckedClockIsBehind reports whether the node has not compared clocks yet, and its own is behind
+// its logs. It is cheap once clocks were compared. Any goroutine may call it.
+func (h *Host) UncheckedClockIsBehind() bool {
+	return h.trust() == TimeUnknown && h.NewestTime().Sub(h.clock.Now()) > aheadTolerance
+}
+
 // NewestTime returns the newest log time in this node's groups. Any goroutine may call it.
 func (h *Host) NewestTime() time.Time {
 	h.groupsMu.RLock()

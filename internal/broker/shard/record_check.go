@@ -24,7 +24,7 @@ func (p *Partition) CheckRecord(r *record.Record, now record.LogTime, scratch *r
 	if err != nil {
 		return err
 	}
-	w := write{batch, timestamp, timestamp, now, true, LocalSchemas}
+	w := write{batch, timestamp, timestamp, now, true, LocalSchemas, false}
 	return w.check(p, s)
 }
 

@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
@@ -30,10 +31,17 @@ type write struct {
 	// published is set for a Publication or a dead letter; see limitsSize.
 	published bool
 	schemas   SchemaCheck
+	// clockBehind is set if now is known to be wrong.
+	clockBehind bool
 }
 
+// errClockBehind makes a client retry, as during an election. By a clock that is behind, its
+// records would be refused permanently for their timestamps, or dated so early that they expire.
+var errClockBehind = fmt.Errorf("%w: this node's clock is behind its log, and it waits for the other nodes' time", replica.ErrNotLeader)
+
 func (n *Node) newWrite(batch []byte, h *record.Header, published bool, schemas SchemaCheck) write {
-	return write{batch, h.BaseTimestamp, h.MaxTimestamp, record.LogTime(n.Clock.Now().UnixMilli()), published, schemas}
+	behind := n.Host.UncheckedClockIsBehind() // first, because the clock may be corrected in between
+	return write{batch, h.BaseTimestamp, h.MaxTimestamp, record.LogTime(n.Clock.Now().UnixMilli()), published, schemas, behind}
 }
 
 // copyTimestamp returns the timestamp by which a dead letter or a job's output is checked. It
@@ -44,6 +52,9 @@ func copyTimestamp(timestamp int64, now record.LogTime) int64 { return min(times
 
 // check returns why a partition with these settings refuses the write, or nil.
 func (w *write) check(p *Partition, s *topic.Settings) (err error) {
+	if w.clockBehind {
+		return errClockBehind
+	}
 	err = s.Mirror.Phase.Refusal()
 	if err == nil && p.limitsSize(s, w.published) {
 		err = s.CheckSize(len(w.batch))
@@ -163,8 +174,8 @@ func (w *write) checkPublish(p *Partition) error {
 }
 
 // CheckWrite returns why the partition would refuse a batch that a client publishes,
-// or nil: ErrTooLarge, ErrListTooLarge, ErrInvalidTimestamp, ErrInvalidRecord. It does not
-// validate schemas; see CheckSchemas.
+// or nil: ErrTooLarge, ErrListTooLarge, ErrInvalidTimestamp, ErrInvalidRecord, or ErrNotLeader
+// while a starting node's clock is behind. It does not validate schemas; see CheckSchemas.
 func (p *Partition) CheckWrite(batch []byte) error {
 	h, err := record.ParseHeader(batch)
 	if err != nil {
@@ -182,6 +193,7 @@ func (p *Partition) CheckCopy(batch []byte) error {
 		return err
 	}
 	w := p.shard.node.newWrite(batch, &h, true, SkipSchemas)
+	w.clockBehind = false
 	w.baseTimestamp, w.maxTimestamp = copyTimestamp(w.baseTimestamp, w.now), copyTimestamp(w.maxTimestamp, w.now)
 	return w.checkPublish(p)
 }

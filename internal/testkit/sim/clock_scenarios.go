@@ -68,6 +68,21 @@ func (w *world) startWithWrongClock() {
 	w.after(25*time.Second, func() { w.checkTimers(punctual) })
 }
 
+// startWithClockBehind restarts two nodes of three under load. The leader's clock is a year behind,
+// and it must refuse no producer's timestamp while the two disagree.
+func (w *world) startWithClockBehind() {
+	w.makeActors()
+	w.after(4*time.Second, func() {
+		w.alive((*node).powerOff)
+		wrong := w.nodes[0]
+		wrong.skew = -year
+		wrong.restart()
+		w.nodes[1].restart()
+		w.when(func() bool { return w.leader(1) != nil }, func() { w.transfer(wrong.id) })
+	})
+	w.after(10*time.Second, w.nodes[2].restart)
+}
+
 // runAhead lets all clocks run a year ahead for 18 s. A cluster then rewinds by itself, and a single
 // node at feature level 1 when the operator says so.
 func (w *world) runAhead() {

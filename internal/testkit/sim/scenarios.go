@@ -43,6 +43,7 @@ var scenarios = []scenario{
 	{"abandoned-commit", withoutQueues, (*world).abandonCommit},
 	{"minority-clock", timersOnly(3, 150*time.Second), (*world).setMinorityWrong},
 	{"start-with-wrong-clock", timersOnly(3, 45*time.Second), (*world).startWithWrongClock},
+	{"start-with-clock-behind", timersOnly(3, 15*time.Second), (*world).startWithClockBehind},
 	{"clocks-ahead", timersOnly(3, 70*time.Second), (*world).runAhead},
 	{"single-clock-ahead", timersOnly(1, 70*time.Second), (*world).runAhead},
 	{"rewind-under-load", withAllTimers, (*world).rewindUnderLoad},
