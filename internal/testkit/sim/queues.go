@@ -264,7 +264,11 @@ func (h *queueHistory) verifyAnswered(id int, at record.Offset) {
 	if p == nil || p.over() || p.n.touched || p.n.gateway || h.w.o.scales() { // the result for a remote shard may be on its way
 		return
 	}
-	if q := p.broker.Queue("", m.queue.name); q != nil && q.Partition().Replica().HighWatermark() > at {
+	q := p.broker.Queue("", m.queue.name)
+	if q == nil {
+		return
+	}
+	if r := q.Partition().Replica(); r != nil && r.HighWatermark() > at { // a full disk makes a shard remote
 		h.w.fail("node %d has applied message %d and not answered its publisher", p.n.id, id)
 	}
 }
