@@ -123,16 +123,35 @@ func (c *caller) chainWarnings(ctx context.Context, d *definitions, p *plan.Plan
 			continue
 		}
 		for _, s := range p.SourcesOf(stage.Inputs[1]) {
-			if slices.ContainsFunc(d.writersOf(s.Topic), func(q *storedQuery) bool { return mergesChanges(q.spec.Plan) }) {
+			for _, table := range d.mergedTables(s.Topic) {
 				warnings = append(warnings, fmt.Sprintf("The query that writes %s merges the changes of a key, so the join can miss the row that the table "+
-					"had at a record's time. To keep every change, create the table after SET 'cache.max.bytes.buffering'='0'.", syntax.FormatName(s.Relation)))
+					"had at a record's time. To keep every change, create the table after SET 'cache.max.bytes.buffering'='0'.", syntax.FormatName(table)))
 			}
 		}
 	}
 	return slices.Compact(warnings)
 }
 
-func mergesChanges(p *plan.Plan) bool { return p.Sink.Table && !p.Settings.EveryChange }
+// mergedTables returns the tables whose queries merge changes, among a topic's own and those that it is derived from.
+func (d *definitions) mergedTables(topic string) (tables []string) {
+	for topics, i := []string{topic}, 0; i < len(topics); i++ {
+		for _, q := range d.writersOf(topics[i]) {
+			p := q.spec.Plan
+			if !p.Sink.Table {
+				continue
+			}
+			if !p.Settings.EveryChange {
+				tables = append(tables, p.Sink.Relation)
+			}
+			for _, s := range p.Sources() {
+				if !slices.Contains(topics, s.Topic) {
+					topics = append(topics, s.Topic)
+				}
+			}
+		}
+	}
+	return tables
+}
 
 // newWriterWarnings returns a warning if the results of a new query reach windows or joins that already run.
 func newWriterWarnings(d *definitions, p *plan.Plan) []string {

@@ -149,10 +149,6 @@ func (p *planner) write(s *selection, columns []output, r *Relation, w *with, re
 	plan := p.complete(s.op.lower(p, union(ids), false).arrange(ids))
 	plan.Sink = &Sink{Relation: r.Name, Topic: r.Topic, Table: r.Table, Layout: r.Layout(), Repartitioned: repartitioned}
 	plan.Settings.DeadLetterTopic, plan.Settings.FailOnError = w.deadLetterTopic, w.failOnError
-	aggregates := func(s *Stage) bool { return len(s.Steps) > 0 && s.Steps[0].Aggregate != nil }
-	if r.Table && p.props.cacheBytes == 0 && !slices.ContainsFunc(plan.Stages, aggregates) {
-		plan.Settings.EveryChange = true // a join with the table needs its past rows
-	}
 	plan.markSinkKey()
 	p.result.Subjects = subjectsOf(r)
 	if err := cmp.Or(plan.handleVolatile(w), p.setIdleTimeout(plan, w)); err != nil {
