@@ -104,7 +104,11 @@ func (c *chainClient) planQueries(rng *rand.Rand) error {
 		if l.mayIdle && !c.chain.skewed {
 			idle = []time.Duration{300 * time.Millisecond, 2 * time.Second, 5 * time.Second}[rng.IntN(3)]
 		}
-		script = append(script, fmt.Sprintf("SET 'polylog.idle.ms'='%d'; %s", idle.Milliseconds(), l.statement()))
+		buffering := 1
+		if isTable(l.sink) { // a join needs every change of its table
+			buffering = 0
+		}
+		script = append(script, fmt.Sprintf("SET 'polylog.idle.ms'='%d'; SET 'cache.max.bytes.buffering'='%d'; %s", idle.Milliseconds(), buffering, l.statement()))
 		c.w.note("chain: %s", script[len(script)-1])
 	}
 	_, err := sandbox.Execute(strings.Join(script, "\n"))
