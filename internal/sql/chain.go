@@ -54,6 +54,11 @@ func waitsForTime(p *plan.Plan) bool {
 	return p != nil && (p.Mode == plan.Persistent || p.Mode == plan.Push) && exec.UsesTime(p)
 }
 
+// combinesHistory reports whether a plan, which may be nil, has joins or windows over history. They wait for no writer.
+func combinesHistory(p *plan.Plan) bool {
+	return p != nil && p.Mode == plan.History && slices.ContainsFunc(p.Stages, func(s *plan.Stage) bool { return s.Join != nil || s.Window() != nil })
+}
+
 // upgradeWarning returns a Query.Warning if a query cannot follow the writers of its sources yet, or else "".
 func (e *Engine) upgradeWarning(tenant string, p *plan.Plan) string {
 	if e.opts.Tasks.ChainsAreExact() || !waitsForTime(p) {
@@ -61,7 +66,7 @@ func (e *Engine) upgradeWarning(tenant string, p *plan.Plan) string {
 	}
 	d := e.definitions(tenant)
 	for _, s := range p.Sources() {
-		if r := d.relation(s.Relation); len(d.writersOf(s.Topic)) > 0 || r != nil && r.declared != nil && r.declared.Derived {
+		if r := d.relation(s.Relation); len(d.writersOf(s.Topic)) > 0 || r != nil && r.declared != nil && (r.declared.Derived || r.declared.Written != 0) {
 			return fmt.Sprintf("its windows and joins can drop or miss rows of %s, which another query writes, until the cluster's upgrade is finished: "+
 				"run 'polylog cluster finish-upgrade'", syntax.FormatName(s.Relation))
 		}
@@ -72,7 +77,7 @@ func (e *Engine) upgradeWarning(tenant string, p *plan.Plan) string {
 // askHeldWarning passes done a Query.Warning if stopped writers hold a query back, or else "". It names only
 // the writers that sees accepts. done is called as by job.Asker.Ask.
 func (e *Engine) askHeldWarning(d *definitions, p *plan.Plan, sources []record.TopicID, sees func(*storedQuery) bool, done func(string)) {
-	if !waitsForTime(p) {
+	if !waitsForTime(p) && !combinesHistory(p) {
 		done("")
 		return
 	}
@@ -89,11 +94,14 @@ func (e *Engine) askHeldWarning(d *definitions, p *plan.Plan, sources []record.T
 				names = append(names, "a "+state+" query of another user")
 			}
 		}
-		if len(names) == 0 {
+		switch stopped := strings.Join(slices.Compact(names), " and "); {
+		case stopped == "":
 			done("")
-			return
+		case p.Mode == plan.History:
+			done("its windows and joins lack the unread input of " + stopped + ": RESUME that query, run FLUSH, and try again")
+		default:
+			done("its windows and joins wait for the unread input of " + stopped + ": RESUME or TERMINATE that query")
 		}
-		done("its windows and joins wait for the unread input of " + strings.Join(slices.Compact(names), " and ") + ": RESUME or TERMINATE that query")
 	})
 }
 
@@ -110,7 +118,7 @@ func (c *caller) heldWarning(ctx context.Context, p *plan.Plan) string {
 
 // chainWarnings returns the warnings for a new query that reads what other queries write.
 func (c *caller) chainWarnings(ctx context.Context, d *definitions, p *plan.Plan) (warnings []string) {
-	if !exec.UsesTime(p) {
+	if !exec.UsesTime(p) && !combinesHistory(p) {
 		return nil
 	}
 	for _, w := range []string{c.engine.upgradeWarning(c.tenant, p), c.heldWarning(ctx, p)} {
@@ -129,7 +137,41 @@ func (c *caller) chainWarnings(ctx context.Context, d *definitions, p *plan.Plan
 			}
 		}
 	}
-	return slices.Compact(warnings)
+	return slices.Compact(append(warnings, c.delayWarnings(d, p)...))
+}
+
+// delayWarnings names the queries above a new one that are never idle, where that holds back the rows of other
+// writers or sources, or defeats the new query's IDLE_TIMEOUT.
+func (c *caller) delayWarnings(d *definitions, p *plan.Plan) (warnings []string) {
+	if !waitsForTime(p) || !exec.Delays(p) {
+		return nil
+	}
+	matters := exec.HasIdleTimeout(p) || len(p.Sources()) > 1
+	for reached, i := []*plan.Plan{p}, 0; i < len(reached); i++ {
+		for _, source := range reached[i].Sources() {
+			writers := d.writersOf(source.Topic)
+			matters = matters || len(writers) > 1
+			for _, q := range writers {
+				above := q.spec.Plan
+				if slices.Contains(reached, above) {
+					continue
+				}
+				if reached = append(reached, above); !exec.Delays(above) || exec.HasIdleTimeout(above) {
+					continue
+				}
+				name := "a query of another user"
+				if c.seesQuery(q) {
+					name = "the query " + q.Name
+				}
+				warnings = append(warnings, "The query's results wait for as long as "+name+" gets no input, because that query has EMIT FINAL or "+
+					"an outer join with a grace period. To avoid this, create that query WITH (IDLE_TIMEOUT='10 SECONDS').")
+			}
+		}
+	}
+	if !matters {
+		return nil
+	}
+	return warnings
 }
 
 // mergedTables returns the tables whose queries merge changes, among a topic's own and those that it is derived from.

@@ -280,11 +280,18 @@ func (c *change) relationChange(jobCommand job.Command) (_ *relation.Change, err
 	if log := c.known.relation(processingLogName); log.builtIn() && p.Plan != nil && slices.Contains(describePlan(p.Plan).Sources, log.Name) {
 		change.Put = append(change.Put, *log.Relation)
 	}
+	sink := ""
+	if p.Plan != nil {
+		sink = p.Plan.Sink.Topic
+	} else if p.Drop != nil && c.writtenID(c.known, p.Drop.Topic, "") != 0 {
+		sink = p.Drop.Topic
+	}
 	switch {
 	case !ok:
-		return change, nil
+		return change, c.markWritten(c.known, change, sink)
 	case p.Relation != nil:
 		declared := *p.Relation
+		declared.Written = c.writtenID(c.known, declared.Topic, sink)
 		if declared.Placement, err = c.newPlacement(jobCommand); err != nil {
 			return nil, err
 		}
@@ -299,10 +306,10 @@ func (c *change) relationChange(jobCommand job.Command) (_ *relation.Change, err
 		put.Definition, err = json.Marshal(p.CreateType.Type)
 	default:
 		change.Drop = []relation.Key{key}
-		return change, nil
+		return change, c.markWritten(c.known, change, sink)
 	}
 	change.Put = append(change.Put, put)
-	return change, err
+	return change, errors.Join(err, c.markWritten(c.known, change, sink))
 }
 
 // mayKeepTombstones reports whether the statement's table may stop compaction from removing a topic's

@@ -88,6 +88,9 @@ func (x *execution) controlQuery(client shard.Client, q *storedQuery, verb strin
 	var command job.Command = &job.SetPaused{ID: q.ID, Paused: verb == "PAUSE"}
 	switch {
 	case verb == "TERMINATE":
+		if err := x.rememberWriter(client, q); err != nil {
+			return err
+		}
 		command = &job.Delete{ID: q.ID}
 	case verb == "PAUSE" && q.State == job.Paused, verb == "RESUME" && q.State == job.Running:
 		return nil // any change restarts the tasks

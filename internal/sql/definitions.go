@@ -10,6 +10,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/bridge/job"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/sql/plan"
 	"github.com/polylog-mq/polylog/internal/sql/task"
 	"github.com/polylog-mq/polylog/internal/sql/types"
@@ -28,6 +29,8 @@ type definitions struct {
 	byKey     map[relation.Key]*storedRelation
 	// queries is in the order of creation.
 	queries []*storedQuery
+	// written has the topics that a query writes, or is known to have written.
+	written map[record.TopicID]bool
 }
 
 // storedRelation is a stream, a table or a type.
@@ -80,6 +83,7 @@ func (e *Engine) definitions(tenant string) *definitions {
 			d.queries = append(d.queries, q)
 		}
 	}
+	d.written = e.writtenTopics(tenant, d, old.written)
 	if cache.byTenant == nil {
 		cache.byTenant = map[string]*definitions{}
 	}

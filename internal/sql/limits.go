@@ -41,6 +41,9 @@ const (
 	heldInterval = time.Second
 	// statusTimeout bounds the wait for the status of queries.
 	statusTimeout = 5 * time.Second
+	// A query warns once minLateRows of its rows were late, if they are minLatePercent of its input.
+	minLateRows    = 100
+	minLatePercent = 10
 	// lossInterval is how often SELECTs ask for the status of a query that writes their source, and lossTimeout
 	// bounds their wait for it.
 	lossInterval = time.Second

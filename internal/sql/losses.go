@@ -23,10 +23,18 @@ func (q *storedQuery) lossWarning(total task.Losses) string {
 	if n := total.Miscomputed - q.spec.Accepted.Miscomputed; n > 0 {
 		causes = append(causes, fmt.Sprintf("results are wrong or NULL, because an aggregate or an integer has overflowed (miscomputed %d)", n))
 	}
+	var fixes []string
+	if causes != nil {
+		fixes = append(fixes, "correct the cause that the processing log shows")
+	}
+	if late, read := total.Late-q.spec.Accepted.Late, total.Read-q.spec.Accepted.Read; late >= minLateRows && late*100 >= read*minLatePercent {
+		causes = append(causes, fmt.Sprintf("results are missing or wrong, because %d rows were late for a window or a join (%d records read)", late, read))
+		fixes = append(fixes, "finish loading old records, or raise GRACE PERIOD or polylog.idle.ms,")
+	}
 	if causes == nil {
 		return ""
 	}
-	return strings.Join(causes, ", and ") + ": correct the cause that the processing log shows and " + q.remedy()
+	return strings.Join(causes, ", and ") + ": " + strings.Join(fixes, ", ") + " and " + q.remedy()
 }
 
 // remedy ends a warning about a query's results.
@@ -46,11 +54,14 @@ type lossCache struct {
 
 // noteLosses updates the cache from a status, which may be incomplete or overtaken.
 func (q *storedQuery) noteLosses(s *job.Status) {
-	now, _ := task.LossesOf(s)
+	now, _ := task.LossesOf(q.spec.Plan, s)
 	c := &q.losses
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.seen = task.Losses{Unwritable: max(c.seen.Unwritable, now.Unwritable), Miscomputed: max(c.seen.Miscomputed, now.Miscomputed)}
+	c.seen = task.Losses{
+		Unwritable: max(c.seen.Unwritable, now.Unwritable), Miscomputed: max(c.seen.Miscomputed, now.Miscomputed),
+		Late: max(c.seen.Late, now.Late), Read: max(c.seen.Read, now.Read),
+	}
 	c.warning = q.lossWarning(c.seen)
 }
 

@@ -2,6 +2,7 @@ package sql
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -88,4 +89,33 @@ func TestFailureMakesTheWholeExpressionNull(t *testing.T) {
 	n.selects("SELECT COUNT(n*2) + 1 FROM j", "1")
 	n.run("FLUSH")
 	equal(t, n.writerOf("doubled").Warning, "")
+}
+
+func TestManyLateRowsWarnUntilAccepted(t *testing.T) {
+	for name, create := range map[string]string{
+		"window": "CREATE TABLE t AS SELECT k, COUNT(*) AS n FROM a WINDOW TUMBLING (SIZE 1 SECOND, GRACE PERIOD 1 SECOND) GROUP BY k",
+		"join":   "CREATE STREAM t AS SELECT a.k, b.n FROM a LEFT JOIN b WITHIN 1 SECOND GRACE PERIOD 1 SECOND ON a.k = b.k",
+	} {
+		t.Run(name, func(t *testing.T) {
+			n := startNode(t, plentyOfMemory)
+			n.run(`CREATE STREAM a (k STRING KEY, n INT) WITH (KAFKA_TOPIC='a', VALUE_FORMAT='DELIMITED', PARTITIONS=1);
+				CREATE STREAM b (k STRING KEY, n INT) WITH (KAFKA_TOPIC='b', VALUE_FORMAT='DELIMITED', PARTITIONS=1);` + create)
+			now := n.engine.now() - 1000
+			old := now - 60_000
+			healthAfter := func(rows int, at int64) string {
+				n.put("a", at, slices.Repeat([]string{"k=1"}, rows)...)
+				n.run("FLUSH")
+				return n.engine.PersistentQueries(t.Context())[0].Warning
+			}
+			n.put("b", now, "k=1")
+			equal(t, healthAfter(1, now), "")
+			equal(t, healthAfter(99, old), "")
+			n.warns([]string{healthAfter(1, old)}, "100 rows were late")
+			n.warnsOf("DESCRIBE t EXTENDED", "raise GRACE PERIOD")
+			n.run("RESUME " + n.writerOf("t").ID)
+			equal(t, healthAfter(1800, now), "")
+			equal(t, healthAfter(199, old), "")
+			n.warns([]string{healthAfter(1, old)}, "200 rows were late")
+		})
+	}
 }

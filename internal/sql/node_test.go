@@ -57,10 +57,14 @@ func startNodeOn(t *testing.T, b *broker.Broker, memoryBytes int64) *node {
 }
 
 func startLimitedNode(t *testing.T, b *broker.Broker, memoryBytes int64, limits job.MemoryLimits) *node {
+	return startWrappedNode(t, b, memoryBytes, limits, func(k *task.Kind) job.Kind { return k })
+}
+
+func startWrappedNode(t *testing.T, b *broker.Broker, memoryBytes int64, limits job.MemoryLimits, wrap func(*task.Kind) job.Kind) *node {
 	log, memory := slog.New(slog.DiscardHandler), store.NewMemory(memoryBytes)
 	disk := diskstore.New(vfs.NewMem(), "sql", 1<<20, log)
 	tasks := task.NewKind(task.Options{Broker: b, Clock: clock.System(), Logger: log, Memory: memory, Store: disk})
-	jobs := job.Start(job.Options{Broker: b, Kinds: map[string]job.Kind{task.KindName: tasks}, Clock: clock.System(), Logger: log, Memory: limits})
+	jobs := job.Start(job.Options{Broker: b, Kinds: map[string]job.Kind{task.KindName: wrap(tasks)}, Clock: clock.System(), Logger: log, Memory: limits})
 	e := New(Options{
 		Broker: b, Jobs: jobs, Tasks: tasks, Peers: new(membership.Calls), Write: publish, Clock: clock.System(), Logger: log,
 		Budget: budget.New(64<<20, log), Memory: memory,

@@ -50,7 +50,7 @@ func (e *Engine) acceptResults(ctx context.Context, q *storedQuery) (warned bool
 	status, err := broker.AwaitValueContext(ctx, func(done func(*job.Status, error)) { e.opts.Jobs.Status(q.ID, done) })
 	if err == nil {
 		q.noteLosses(status)
-		losses, err = task.LossesOf(status)
+		losses, err = task.LossesOf(q.spec.Plan, status)
 	}
 	switch lost := q.losses.latestWarning() != ""; {
 	case !lost && e.recoveryWarning(q) == "":

@@ -22,13 +22,17 @@ type watermarkClock struct {
 }
 
 func newWatermarkClock(c *taskContext) watermarkClock {
-	w := watermarkClock{c: c, watermark: noTime, frozen: c.bounded(), idleSince: Never}
-	if j := c.stage.Join; j != nil {
-		w.idleTimeout = j.IdleTimeout
-	} else if steps := c.stage.Steps; len(steps) > 0 && steps[0].Aggregate != nil {
-		w.idleTimeout = steps[0].Aggregate.IdleTimeout
+	return watermarkClock{c: c, watermark: noTime, frozen: c.bounded(), idleTimeout: idleTimeout(c.stage), idleSince: Never}
+}
+
+func idleTimeout(s *plan.Stage) int64 {
+	switch {
+	case s.Join != nil:
+		return s.Join.IdleTimeout
+	case len(s.Steps) > 0 && s.Steps[0].Aggregate != nil:
+		return s.Steps[0].Aggregate.IdleTimeout
 	}
-	return w
+	return 0
 }
 
 // bounded reports whether the query ends at the end of its input.

@@ -31,6 +31,9 @@ func ReadWriterMark(position []byte) WriterMark {
 // Processed returns the offset below which the records of a source task have had their effects, or -1.
 func (m *WriterMark) Processed(source TaskID) record.Offset { return m.mark.offset(source) }
 
+// Blank reports whether the mark has neither a time nor a row's timestamp.
+func (m *WriterMark) Blank() bool { return m.mark.time == noTime && m.mark.progress == noTime }
+
 // SetTime combines the writers' marks as a receiver combines those of its senders. before has the marks from the
 // start of the round. after has the later ones, in which only confirmed idleness is left. now is in Unix ms.
 func (r *Round) SetTime(before, after []WriterMark, now int64) {
@@ -56,6 +59,11 @@ func Delays(p *plan.Plan) bool {
 	return slices.ContainsFunc(p.Stages, func(s *plan.Stage) bool {
 		return s.Window() != nil && s.Steps[0].Aggregate.Final || s.Join != nil && s.Join.Deferred && (s.Join.LeftOuter || s.Join.RightOuter)
 	})
+}
+
+// HasIdleTimeout reports whether a query's watermark runs with the clock while its input is idle.
+func HasIdleTimeout(p *plan.Plan) bool {
+	return slices.ContainsFunc(p.Stages, func(s *plan.Stage) bool { return idleTimeout(s) > 0 })
 }
 
 // JoinsStream reports whether a query has a join whose rows wait for barriers.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/sql/format"
 	"github.com/polylog-mq/polylog/internal/sql/types"
 )
@@ -19,6 +20,8 @@ type Relation struct {
 	// Derived is set by CREATE ... AS SELECT.
 	Derived bool   `json:"derived,omitempty"`
 	Topic   string `json:"topic"`
+	// Written is the id of the topic if a query has ever written to it, or else 0. The planner does not use it.
+	Written record.TopicID `json:"written,omitempty"`
 	// Placement is stored only in a table that a query has created. A Catalog sets it in every table over that topic.
 	Placement *Placement `json:"placement,omitempty"`
 	// Columns has the key columns first.

@@ -41,6 +41,8 @@ const (
 	roundInterval      = 100 * time.Millisecond
 	quietRoundInterval = 5 * time.Second
 	idleRoundInterval  = time.Minute
+	// unusedRoundInterval replaces idleRoundInterval below a writer that may be unused: see isUnused.
+	unusedRoundInterval = time.Second
 	// The pauses between two looks at a writer grow from firstPollDelay to longestPollDelay.
 	firstPollDelay   = 2 * time.Millisecond
 	longestPollDelay = 500 * time.Millisecond

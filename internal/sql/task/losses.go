@@ -1,18 +1,28 @@
 package task
 
 import (
+	"slices"
+
 	"github.com/polylog-mq/polylog/internal/bridge/job"
 	"github.com/polylog-mq/polylog/internal/sql/exec"
+	"github.com/polylog-mq/polylog/internal/sql/plan"
 )
 
 // Losses holds the counters that mean missing or wrong results although the query's input was good.
 type Losses struct {
 	Unwritable  int64 `json:"unwritable,omitempty"`
 	Miscomputed int64 `json:"miscomputed,omitempty"`
+	// Late counts the rows that were late for a window or a join of streams, and Read all records. Both are 0 in
+	// other queries.
+	Late int64 `json:"late,omitempty"`
+	Read int64 `json:"read,omitempty"`
 }
 
 // LossesOf sums the losses of a query's tasks. If a shard did not answer, it returns that error with the sum of the others.
-func LossesOf(s *job.Status) (sum Losses, err error) {
+// p is the query's plan, and may be nil.
+func LossesOf(p *plan.Plan, s *job.Status) (sum Losses, err error) {
+	windows := p != nil && p.HasWindows()
+	joins := windows && slices.ContainsFunc(p.Stages, func(s *plan.Stage) bool { return s.Join != nil && s.Join.Kind == plan.StreamStream })
 	for i := range s.Tasks {
 		t := &s.Tasks[i]
 		if t.Err != nil {
@@ -22,6 +32,13 @@ func LossesOf(s *job.Status) (sum Losses, err error) {
 		counters := CountersOf(t)
 		sum.Unwritable += counters[exec.Unwritable]
 		sum.Miscomputed += counters[exec.Miscomputed]
+		if windows {
+			sum.Late += counters[exec.Late]
+			sum.Read += counters[exec.RecordsIn]
+		}
+		if joins { // an outer join pads its late rows instead of dropping them
+			sum.Late += counters[exec.PartlyLate]
+		}
 	}
 	return sum, err
 }

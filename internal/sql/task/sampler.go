@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/bridge/job"
 	"github.com/polylog-mq/polylog/internal/lib/clock"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/sql/exec"
@@ -32,6 +33,9 @@ type sampler struct {
 	// waiters wait for the next barrier.
 	waiters   []func([]record.Offset, error)
 	inBarrier bool
+	// unused has the writers that the last survey found unused. Barriers fail before the monotonic time heldUntil.
+	unused    []job.ID
+	heldUntil time.Duration
 }
 
 func (k *Kind) samplerOf(topic record.TopicID) *sampler {
@@ -95,7 +99,9 @@ func (s *sampler) schedule() {
 	if last := s.latest.Load(); s.requested {
 		interval = roundInterval
 	} else if last != nil && last.Idle {
-		interval = idleRoundInterval
+		if interval = idleRoundInterval; s.kind.index.Load().mayHaveUnusedWriters(s.topic) {
+			interval = unusedRoundInterval
+		}
 	}
 	c := s.kind.opts.Clock
 	s.timer = c.AfterFunc(max(s.endedAt+interval-c.Mono(), 0), s.runRound)
@@ -156,7 +162,7 @@ func (s *sampler) runBarrier() {
 		return
 	}
 	s.survey(true, func(r *exec.Round, err error) {
-		if err == nil && !r.Complete {
+		if err == nil && (!r.Complete || s.awaitsReaders()) {
 			err = errHeld
 		}
 		for _, done := range waiters {

@@ -17,7 +17,7 @@ import (
 // errOutdated ends a survey whose answers may no longer fit together. The caller starts another.
 var errOutdated = errors.New("the queries, their topics or their shards have changed")
 
-// errHeld is the outcome of a barrier that cannot be reached until a user acts.
+// errHeld is the outcome of a barrier that cannot be reached until a user acts, or while sampler.awaitsReaders.
 var errHeld = errors.New("a paused or failed query has unread input")
 
 // step is an operation that calls done once, on any goroutine and possibly before it returns.
@@ -195,6 +195,7 @@ func (v *survey) confirm(done func(error)) {
 	v.complete = v.complete || r.Untimed
 	together(len(v.writers), func(err error) {
 		r.SetTime(before, marksOf(v.writers...), now)
+		v.noteUnused(v.writers)
 		r.Complete = !slices.ContainsFunc(v.writers, (*writerState).isBehind)
 		done(err)
 	}, func(i int, done func(error)) {

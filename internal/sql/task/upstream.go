@@ -19,7 +19,7 @@ type Chain struct {
 	kind   *Kind
 	tenant string
 	plan   *plan.Plan
-	// sources is as in Spec. derived says for each stage whether its relation is derived, and is nil until needed.
+	// sources is as in Spec. derived says for each stage whether a query has written it, and is nil until needed.
 	sources []record.TopicID
 	derived []bool
 	wake    func()
@@ -43,8 +43,8 @@ func (c *Chain) Close() {
 // follows reports whether a stage reads a topic whose writers count.
 func (c *Chain) follows(stage int) bool {
 	if c.derived == nil {
-		for _, s := range c.plan.Stages {
-			c.derived = append(c.derived, s.Source != nil && c.kind.isDerived(c.tenant, s.Source))
+		for i, s := range c.plan.Stages {
+			c.derived = append(c.derived, s.Source != nil && c.kind.isDerived(c.tenant, s.Source, c.sources[i]))
 		}
 	}
 	return (c.derived[stage] || len(c.kind.writers().bySink[c.sources[stage]]) > 0) && c.kind.ChainsAreExact()

@@ -86,14 +86,14 @@ func (k *Kind) isStopped(w writer) bool {
 	return w.State != jobstate.Running || k.opts.Broker.Metadata.Backup().Paused
 }
 
-// isDerived reports whether a source's stream or table was created with a query, which may be gone.
-func (k *Kind) isDerived(tenant string, source *plan.Source) bool {
+// isDerived reports whether a source's stream or table says that a query, which may be gone, has written its topic.
+func (k *Kind) isDerived(tenant string, source *plan.Source, topic record.TopicID) bool {
 	stored := k.opts.Broker.Metadata.Jobs().Relations.Get(tenant, relation.Key{Name: source.Relation})
 	if stored == nil {
 		return false
 	}
 	r, err := plan.DecodeRelation(stored.Definition)
-	return err == nil && r.Derived
+	return err == nil && (r.Derived || r.Written != 0 && r.Written == topic)
 }
 
 // writerState is what a survey has learned about a writer.
@@ -103,6 +103,8 @@ type writerState struct {
 	stopped, silent bool
 	// mayIdle is false if the writer may have results to come although it has processed all its input.
 	mayIdle bool
+	// delayed means that a query above the writer delays its results.
+	delayed bool
 	// shards has the tasks of the last stage.
 	shards []writerShard
 	// inputs has the ends of each source stage's topic. It is nil until they are known.
@@ -119,10 +121,10 @@ type writerShard struct {
 
 func (k *Kind) newWriterState(x *writerIndex, w writer) *writerState {
 	delays := func(w writer) bool { return exec.Delays(w.spec.Plan) }
-	s := &writerState{writer: w, stopped: k.isStopped(w)}
+	s := &writerState{writer: w, stopped: k.isStopped(w), delayed: slices.ContainsFunc(x.above(w.spec.Sources), delays)}
 	s.silent = s.stopped && (k.opts.Clock.Mono()-w.since).Milliseconds() >= w.spec.Plan.Settings.Idle
 	// The marks of a running writer tell of the delays above it.
-	s.mayIdle = !delays(w) && (!s.stopped || !slices.ContainsFunc(x.above(w.spec.Sources), delays))
+	s.mayIdle = !delays(w) && (!s.stopped || !s.delayed)
 	for number := range w.Tasks {
 		t := &w.Tasks[number]
 		if IDOf(t).Stage != len(w.spec.Sources)-1 {
@@ -142,7 +144,7 @@ func (w *writerState) note(s *writerShard, a job.Answer) {
 	s.marks, s.undelivered = s.marks[:0], map[record.PartitionID]record.Offset{}
 	for _, t := range a.Tasks {
 		m := exec.ReadWriterMark(t.Position)
-		m.Idle = (m.Idle || w.silent) && w.mayIdle
+		m.Idle = (m.Idle || w.silent || w.predatesMarks(&m, t.Counters)) && w.mayIdle || m.Idle && !w.stopped && w.isUnused(&m)
 		s.marks = append(s.marks, m)
 		for i, box := range t.Outboxes {
 			if extent := t.OutboxExtents[i]; box.Target.Topic == w.spec.Sink && extent.Start < extent.End {
@@ -150,6 +152,12 @@ func (w *writerState) note(s *writerShard, a job.Answer) {
 			}
 		}
 	}
+}
+
+// predatesMarks reports whether an earlier release has written all of a task's results. It kept no time in a query
+// of one stage. Such a task has had no row since the upgrade, so it counts as idle at once.
+func (w *writerState) predatesMarks(m *exec.WriterMark, counters []int64) bool {
+	return len(w.spec.Sources) == 1 && !w.delayed && m.Blank() && len(counters) > int(exec.RecordsOut) && counters[exec.RecordsOut] > 0
 }
 
 // hasDelivered reports whether an answer shows that the rows before s.marks are in the sink.
