@@ -141,6 +141,7 @@ func lead(tb testing.TB, change func(*QueueSettings)) (*fakeShard, *Queue) {
 		return []shard.Component{f.q}
 	}
 	n.AddShards([]record.ShardID{1, 2})
+	n.Host = new(replica.Host) // it has no loops for the shards, and only vouches for the clock
 
 	declared := DefaultQueueSettings()
 	change(&declared)
