@@ -183,7 +183,7 @@ func (w *exchangeWriter) markDue(r *receiver) int64 {
 	case c.flushing || c.mark.done:
 		return c.now
 	}
-	return min(r.sentAt, c.now) + markInterval
+	return r.sentAt + markInterval
 }
 
 // nextMark returns the earliest time at which a mark is due, or Never.

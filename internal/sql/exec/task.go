@@ -169,11 +169,29 @@ func (t *Task) newOutput() (_ consumer, err error) {
 	}
 }
 
+// rewindTimers lets the task's timers keep their remaining durations when the clock is set back by some ms.
+func (t *Task) rewindTimers(by int64) {
+	t.c.lastRowAt -= by
+	if w := t.exchange; w != nil {
+		for i := range w.receivers {
+			w.receivers[i].sentAt -= by
+		}
+	}
+	if s := t.inboxes; s != nil {
+		if s.confirmation.startedAt -= by; s.clock.idleSince != Never {
+			s.clock.idleSince -= by
+		}
+	}
+}
+
 // Step does a bounded amount of work: about one batch of rows. now is the clock's time in ms since
 // 1970. With ON_ERROR='fail' the error is a *Problem. It comes after the commit of the rows before
 // the bad record, where that is possible, so the owner should let that commit finish.
 func (t *Task) Step(now int64) (status Status, err error) {
 	c := &t.c
+	if now < c.now {
+		t.rewindTimers(c.now - now)
+	}
 	c.now, c.functions.Now, c.isFull, c.lambdas.spent = now, now, c.env.Full(), 0
 	if !t.started {
 		c.lastRowAt = now // time without an owner is not idle time

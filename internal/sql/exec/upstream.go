@@ -118,7 +118,7 @@ func (k *chainClock) publish() (mayIdle bool, wakeAt int64) {
 	time := min(max(k.promised.writers, min(k.promised.seen, c.mark.progress)), k.backlog.lowestFrom(next))
 	wakeAt = Never
 	// The new rows may be those of a producer that is behind the writers.
-	if quietAt := c.lastRowAt + quietInterval; c.lastRowAt <= c.now && c.now < quietAt && k.flushRound == 0 && time > c.mark.progress {
+	if quietAt := c.lastRowAt + quietInterval; c.now < quietAt && k.flushRound == 0 && time > c.mark.progress {
 		time, wakeAt = c.mark.progress, quietAt
 	}
 	if c.mark.time = max(c.mark.time, time); k.reached >= k.flushRound {

@@ -68,3 +68,23 @@ func TestIdleTimeoutSleepsUntilAResultIsDue(t *testing.T) {
 		}
 	}
 }
+
+func TestTimersKeepRunningWhenTheClockIsSetBack(t *testing.T) {
+	for _, setBackAt := range []int{1, 200} { // before and after the source has become idle
+		s := joinSandbox(t, Tuning{}, 1)
+		execute(t, s, "CREATE TABLE j WITH (IDLE_TIMEOUT='1 SECOND') AS SELECT id, COUNT(*) AS n FROM ls WINDOW TUMBLING (SIZE 35 SECONDS) GROUP BY id EMIT FINAL;")
+		joinRow{topic: "l", id: "a", value: "x"}.produce(t, s, 0)
+		for i := range 600 {
+			if s.Now += 100; i == setBackAt {
+				s.Now -= 600_000
+			}
+			for _, stage := range s.queries[0].stages {
+				_, err := s.turn(stage[0])
+				check(t, err)
+			}
+		}
+		if n := len(sinkRecords(t, s)); n != 1 {
+			t.Errorf("%d windows have closed in a minute, with the clock set back at step %d", n, setBackAt)
+		}
+	}
+}
