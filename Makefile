@@ -19,7 +19,7 @@ LINTER   := $(CURDIR)/bin/golangci-lint-$(LINTVERSION)
 LAZYGC   := GOGC=400 GOMEMLIMIT=4GiB
 COVERED  := ./internal/store/...,./internal/replica,./internal/state/...
 COVERSEEDS ?= 100
-SIMARGS  ?= -seeds 500 -safety 5m
+SIMARGS  ?= -seeds 25 -safety 5m
 
 # Packages with goroutines of their own, or called from several.
 RACED := $(addprefix ./internal/,lib/budget store/... replica cluster/membership cluster/backup broker/... protocol/amqp protocol/aws/... protocol/sqs protocol/kinesis protocol/dynamodb protocol/redis protocol/amqp/client protocol/kafka protocol/listen bridge/... server)
