@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
@@ -76,7 +77,9 @@ func TestLargestMessages(t *testing.T) {
 // confirmedChannel opens a connection in confirm mode, and declares a queue.
 func confirmedChannel(t *testing.T, s *harness.Server, queue string) *amqp.Channel {
 	t.Helper()
-	c, err := amqp.Dial("amqp://" + s.Address("amqp"))
+	// While a publish waits for the server's memory, this client ignores the heartbeats that it receives,
+	// and by default it gives up after 15 s.
+	c, err := amqp.DialConfig("amqp://"+s.Address("amqp"), amqp.Config{Heartbeat: time.Minute, Locale: "en_US"})
 	if err != nil {
 		t.Fatal(err)
 	}

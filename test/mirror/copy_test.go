@@ -68,7 +68,10 @@ func load(t *testing.T, address string) (stop func()) {
 		return sent.Err()
 	}
 	repeat(func(int) error { return send(plain, records("plain", 5, 100)) })
-	txn := connect(t, address, kgo.TransactionalID("load"), kgo.Dialer(dialUntilUp),
+	dial := func(ctx context.Context, network, _ string) (net.Conn, error) {
+		return dialUntilUp(ctx, network, address)
+	}
+	txn := connect(t, address, kgo.TransactionalID("load"), kgo.Dialer(dial),
 		kgo.ProducerLinger(paceOfLoad), kgo.RequestRetries(1000), kgo.RetryTimeout(2*time.Minute))
 	repeat(func(round int) error {
 		return errors.Join(txn.BeginTransaction(), send(txn, records("transactions", 3, 9)), txn.EndTransaction(t.Context(), round%3 != 0))

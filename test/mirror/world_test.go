@@ -187,10 +187,12 @@ type client struct {
 }
 
 func connect(t *testing.T, address string, opts ...kgo.Opt) client {
-	c, err := kgo.NewClient(append(opts, kgo.SeedBrokers(address), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MetadataMinAge(50*time.Millisecond),
+	c, err := kgo.NewClient(append([]kgo.Opt{
+		kgo.SeedBrokers(address), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MetadataMinAge(50*time.Millisecond),
 		kgo.Dialer(func(ctx context.Context, network, _ string) (net.Conn, error) {
 			return new(net.Dialer).DialContext(ctx, network, address)
-		}))...)
+		}),
+	}, opts...)...)
 	check(t, err)
 	t.Cleanup(c.Close)
 	return client{c, t}
