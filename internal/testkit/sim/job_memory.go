@@ -10,17 +10,20 @@ import (
 	jobstate "github.com/polylog-mq/polylog/internal/state/job"
 )
 
-const scarceMemory = "scarce-memory"
+const (
+	scarceMemory            = "scarce-memory"
+	scarceMemorySlowCommits = "scarce-memory-slow-commits"
+)
 
 // memoryBugs names the scenario that is written to catch each planted bug of jobs' memory.
 var memoryBugs = map[fault.Bug]string{
-	fault.FreeUncommittedRows: scarceMemory, fault.WindowUpdatedTwice: scarceMemory, fault.StepsStarveDeliveries: scarceMemory,
+	fault.FreeUncommittedRows: scarceMemorySlowCommits, fault.WindowUpdatedTwice: scarceMemory, fault.StepsStarveDeliveries: scarceMemory,
 }
 
 // jobMemory returns the limits of a node's jobs. Scarce memory is less than one task's buffers, and divides a
 // row's windows among several steps.
 func (w *world) jobMemory() job.MemoryLimits {
-	if w.o.scenario != scarceMemory {
+	if w.o.scenario != scarceMemory && w.o.scenario != scarceMemorySlowCommits {
 		return job.MemoryLimits{}
 	}
 	return job.MemoryLimits{Buffers: 1 << 10}
@@ -58,6 +61,23 @@ func (w *world) squeezeQueries() {
 			w.transfer(n.id)
 		}
 	})
+}
+
+func withSlowCommits(o *Options) {
+	o.Nodes, o.Queues, o.Shards, o.Jobs, o.Safety, o.SyncTime = 1, 0, 3, true, 30*time.Second, 150*time.Millisecond
+}
+
+// squeezeUncommittedRows runs a query that takes steps while a commit is in flight, and so holds uncommitted rows
+// when it must free its buffers. Few rows share a window, so no later change of a key hides one that was lost.
+func (w *world) squeezeUncommittedRows() {
+	brief := sqlQuery{
+		name: "brief", sources: []string{"S1"}, sink: "TABLE", windowed: true, final: true,
+		text: "SELECT g AS g, COUNT(*) AS total, SUM(n) AS summed, WINDOWSTART AS since FROM s1 " +
+			"WINDOW HOPPING (SIZE 12 MILLISECONDS, ADVANCE BY 1 MILLISECOND, GRACE PERIOD 3600 SECONDS) GROUP BY g",
+	}
+	c := &jobClient{w: w, plan: w.mergingChanges(brief.jobPlan(w))}
+	w.actors = append(w.actors, c)
+	c.begin()
 }
 
 // mergingChanges makes a table's query hold its rows back until each commit.

@@ -56,6 +56,7 @@ var scenarios = []scenario{
 	{"sns-too-early", func(o *Options) { oldPrograms(o); o.Safety = 10 * time.Second }, (*world).notifyTooEarly},
 	{"legacy-query", func(o *Options) { o.Queues, o.Jobs, o.Safety = 0, true, 25*time.Second }, (*world).continueLegacyQuery},
 	{scarceMemory, func(o *Options) { o.Queues, o.Shards, o.Jobs, o.Safety = 0, 3, true, 30*time.Second }, (*world).squeezeQueries},
+	{scarceMemorySlowCommits, withSlowCommits, (*world).squeezeUncommittedRows},
 	{"moving-jobs", func(o *Options) { o.Queues, o.Shards, o.Jobs, o.NetDelay = 0, 3, true, 30*time.Millisecond }, (*world).moveBusyJobs},
 	{"moving-queries", func(o *Options) { o.Queues, o.Shards, o.Jobs, o.Safety = 0, 3, true, 40*time.Second }, (*world).moveQueries},
 	{"skewed-backfill", func(o *Options) { o.Queues, o.Shards, o.Jobs, o.Safety = 0, 3, true, 40*time.Second }, (*world).backfillJoin},
