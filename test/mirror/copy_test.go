@@ -116,8 +116,11 @@ func TestCopySurvivesFaults(t *testing.T) {
 		func() { link.set(false) },
 		func() {
 			link.set(true)
-			await(t, func() string { return unless(len(target.status().Problems) > 0, "the status does not show the cut") })
-			target.refuses("closed the connection", "check mirrors")
+			await(t, func() string { // the first problem may be that of the round which the cut has interrupted
+				problems := strings.Join(target.status().Problems, "; ")
+				return unless(strings.Contains(problems, "closed the connection"), "the status does not show the cut: %s", problems)
+			})
+			target.refuses(name+": ", "check mirrors")
 			target.Kill()
 			link.set(false)
 			target.Restart()
