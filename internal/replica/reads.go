@@ -38,6 +38,20 @@ func (g *Group) ReadIndex(done func(error)) {
 	}
 }
 
+// PostAfterCommitted is like Post, but on a leader fn first waits until every entry that the leader
+// knows to be committed has been applied, or until that has failed. Two followers can commit an entry
+// and acknowledge it to their clients while the leader's own write is still in flight, and the leader
+// applies only what it has written.
+func (g *Group) PostAfterCommitted(fn func()) {
+	g.loop.call(g, func() {
+		if !g.isReady || g.stopped || g.commit <= g.Applied() || len(g.reads.waiting) >= maxReads {
+			fn()
+			return
+		}
+		g.reads.waiting = append(g.reads.waiting, read{question: g.reads.asked, index: g.commit, done: func(error) { g.Post(fn) }})
+	})
+}
+
 func (g *Group) addRead(done func(error), poll bool) {
 	switch {
 	case g.stopped:

@@ -26,6 +26,28 @@ func TestReadIndex(t *testing.T) {
 	}
 }
 
+// Followers acknowledge what they commit without the leader, so a read at the leader must wait for it.
+func TestLeaderWithSlowDiskReadsWhatFollowersApplied(t *testing.T) {
+	c := newCluster(t, 23, 3)
+	l := c.leader()
+	c.must(l.propose(100, 1, 10))
+	follower, before := c.others(l)[0].group(), l.group().Applied()
+	l.slow = true
+	l.propose(200, 1, 10)
+	c.until("a follower's apply", func() bool { return follower.Applied() > before })
+	if l.group().Applied() != before {
+		t.Fatal("the leader applied an entry that it has not written")
+	}
+	var seen record.Index
+	l.group().PostAfterCommitted(func() { seen = l.group().Applied() })
+	c.settle()
+	l.slow = false
+	c.until("the read", func() bool { return seen > 0 })
+	if seen <= before {
+		t.Fatalf("the read saw entry %d, and a follower had applied %d", seen, before+1)
+	}
+}
+
 func TestReadIndexNeverLies(t *testing.T) {
 	c := newCluster(t, 24, 3)
 	old := c.leader()

@@ -51,7 +51,7 @@ func (q *Queue) Count(done func()) { q.Recount(func(error) { done() }) }
 // awaitLocalCounts calls done once this node's counts are complete. ErrNotLeader.
 func (q *Queue) awaitLocalCounts(done func(error)) {
 	s := q.owner
-	s.shard.Post(func() {
+	s.shard.PostAfterCommitted(func() {
 		switch {
 		case !s.shard.Leads():
 			done(replica.ErrNotLeader)

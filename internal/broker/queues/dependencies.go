@@ -25,6 +25,8 @@ type Shard interface {
 type Loop interface {
 	// Post runs fn on the loop.
 	Post(fn func())
+	// PostAfterCommitted is Post for a leader's read; see shard.Member.
+	PostAfterCommitted(fn func())
 	// Expect tells the loop that n more functions will be posted soon, so that the loop waits
 	// for them instead of sleeping. A negative n lowers the expected number. Expect must be
 	// called on the loop.

@@ -52,6 +52,7 @@ type storedRun struct {
 }
 
 func (f *fakeShard) Post(fn func())               { f.posted = append(f.posted, fn) }
+func (f *fakeShard) PostAfterCommitted(fn func()) { f.Post(fn) }
 func (f *fakeShard) Expect(int)                   {}
 func (f *fakeShard) LeadsAlone() bool             { return f.alone }
 func (f *fakeShard) ConfirmLead(done func(error)) { f.confirms = append(f.confirms, done) }

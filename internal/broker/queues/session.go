@@ -180,7 +180,7 @@ func (q *shardQueues) withDispatcher(queue *Queue, session *Session, refuse func
 		return
 	}
 	queue.Use()
-	q.shard.Post(func() {
+	q.shard.PostAfterCommitted(func() {
 		p := queue.part
 		switch {
 		case session != nil && session.ended.Load():
@@ -407,7 +407,7 @@ func (q *Queue) unsettled(from, to record.Offset, done func([]Span, error)) {
 // topic that was never consumed as a queue gets a lease set first.
 func (q *Queue) asQueue(refuse func(error), fn func(*dispatcher)) {
 	s := q.owner
-	s.shard.Post(func() {
+	s.shard.PostAfterCommitted(func() {
 		d := q.dispatcher
 		switch {
 		case q.part.Deleted():

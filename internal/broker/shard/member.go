@@ -123,6 +123,16 @@ func (m *Member) Post(fn func()) {
 	m.loop.Post(fn)
 }
 
+// PostAfterCommitted is Post for a leader's read, which must see every write that any node has
+// acknowledged; see replica.Group.PostAfterCommitted.
+func (m *Member) PostAfterCommitted(fn func()) {
+	if g := m.Group(); g != nil && m.Shared() {
+		g.PostAfterCommitted(fn)
+		return
+	}
+	m.Post(fn)
+}
+
 // SetLeader publishes a leader change. It is called on the group's loop.
 func (m *Member) SetLeader(self bool, leader record.NodeID, term record.Term) {
 	if !self {
