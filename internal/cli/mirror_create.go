@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/polylog-mq/polylog/internal/bridge/mirror"
+	"github.com/polylog-mq/polylog/internal/bridge/secret"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/server/config"
 )
@@ -39,12 +40,12 @@ func (m *mirrorFlags) register(f *pflag.FlagSet) {
 	f.BoolVar(&m.mirror.FillGroups, "fill-groups", false, "give groups that are in use here the source's offsets for the partitions in which they have none")
 	f.BoolVar(&m.mirror.ACLs, "acls", false, "also copy the source's ACLs; needs --acl-users")
 	f.StringVar(&m.mirror.ACLUsers, "acl-users", "", "a regular expression for the users here to whom copied ACLs may grant rights; '.*' for all")
-	f.StringVar(&m.user, "from-user", "", "name:password at the source; also "+fromUserEnv)
+	f.StringVar(&m.user, "from-user", "", "name:password at the source, where the password may be a reference like ${env:NAME}; also "+fromUserEnv)
 	f.StringVar(&m.mirror.Mechanism, "from-mechanism", "", "PLAIN (the default with a user), SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER or AWS_MSK_IAM")
 	f.BoolVar(&m.tls, "from-tls", false, "connect to the source with TLS")
 	f.StringVar(&m.ca, "from-ca", "", "PEM file of the source's certificate authorities; implies --from-tls")
 	f.StringVar(&m.cert, "from-cert", "", "PEM file of a client certificate for the source; implies --from-tls")
-	f.StringVar(&m.key, "from-key", "", "PEM file of that certificate's key")
+	f.StringVar(&m.key, "from-key", "", "PEM file of that certificate's key, or a reference to a secret")
 	f.StringVar(&m.registry, "registry", "", "the URL of the source's schema registry, to copy its schemas with their ids")
 	f.StringVar(&m.registryUser, "registry-user", "", "name:password for that registry; also "+registryUserEnv)
 	f.StringVar(&m.registryCA, "registry-ca", "", "PEM file of that registry's certificate authorities")
@@ -94,7 +95,10 @@ func (a *App) newMirror(ctx context.Context, f *mirrorFlags) (_ *apitypes.NewMir
 	}
 	m.User, m.Password, _ = strings.Cut(cmp.Or(f.user, a.env(fromUserEnv, "")), ":")
 	if f.tls || f.ca+f.cert+f.key != "" {
-		m.TLS = &apitypes.MirrorTLS{CA: read(f.ca), Cert: read(f.cert), Key: read(f.key)}
+		m.TLS = &apitypes.MirrorTLS{CA: read(f.ca), Cert: read(f.cert), Key: f.key}
+		if !secret.IsReference(f.key) {
+			m.TLS.Key = read(f.key)
+		}
 	}
 	if f.registry != "" {
 		m.Registry = &apitypes.MirrorRegistry{URL: f.registry, TLS: &apitypes.MirrorTLS{CA: read(f.registryCA)}}

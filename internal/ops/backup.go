@@ -34,6 +34,9 @@ func (o *Operator) Backup() (apitypes.Backup, error) {
 // DescribeBackup is Operator.Backup without the permission check. The node must have a Broker.
 func DescribeBackup(n Node) apitypes.Backup {
 	d := describeBackup(new(n.Backup().Status()))
+	if d.Enabled && !d.Encrypted {
+		d.Warnings = append(d.Warnings, storedSecretsWarning(n)...)
+	}
 	found := n.Operations().findings.get()
 	d.Warnings = append(d.Warnings, found.backupWarnings(d.Oldest)...)
 	return d

@@ -35,6 +35,7 @@ func (o *Operator) CreateMirror(ctx context.Context, name string, m *apitypes.Ne
 		return nil, Errorf(Invalid, "a mirror's name has 1 to 100 letters, digits, dots, hyphens and underscores, and starts with a letter or digit")
 	}
 	spec := mirrorSpec(m)
+	hasReference := spec.MarkReferences()
 	if err := spec.Check(); err != nil {
 		return nil, Errorf(Invalid, "%w", err)
 	}
@@ -47,7 +48,7 @@ func (o *Operator) CreateMirror(ctx context.Context, name string, m *apitypes.Ne
 	if err != nil {
 		return nil, Errorf(Invalid, "the mirror '%s' cannot copy from its source: %w", name, err)
 	}
-	if spec.FillGroups && !m.DryRun {
+	if (spec.FillGroups || hasReference) && !m.DryRun {
 		if err := broker.AwaitContext(ctx, func(done func(error)) { o.broker.RequireLevel(member.Level3, done) }); err != nil {
 			return nil, err
 		}

@@ -44,7 +44,7 @@ func (s *Server) prepareConnectors() {
 	c.Service = connect.New(connect.Options{
 		Broker: s.Broker(), Clock: s.opts.Clock, Scheduler: clock.Goroutines{}, Logger: s.log, Budget: s.jobMemory.Transfers,
 		Classes:    []*plugin.Class{pgcdc.Class(nil), pgsink.Class(nil), s3sink.Class(), httpsink.Class(), webhook.Class()},
-		Transforms: debezium.Transforms(), Secrets: connect.Secrets{EnvPrefix: settings.EnvPrefix, Dir: settings.SecretsDir},
+		Transforms: debezium.Transforms(), Secrets: s.connectorSecrets(),
 		Dial: s.Egress().DialContext, NodeCredentials: settings.NodeCredentials, Version: s.opts.Version,
 		SpoolDir: func() (_ string, err error) {
 			c.mu.Lock()

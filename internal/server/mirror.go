@@ -13,7 +13,7 @@ import (
 func (s *Server) prepareMirrors() {
 	kind := &mirror.Kind{
 		Broker: s.Broker(), Clock: s.opts.Clock, Logger: s.log, Budget: s.jobMemory.Transfers,
-		Dial: s.dialMirror, Transport: s.Egress().Transport, Go: func(f func()) { go f() },
+		Dial: s.dialMirror, Secrets: s.secrets(), Transport: s.Egress().Transport, Go: func(f func()) { go f() },
 	}
 	s.Broker().Registry.SetMirrors(kind)
 	s.Broker().Items.SetMirrors(kind)

@@ -344,7 +344,7 @@ func (s *Server) runBackground() {
 }
 
 func (s *Server) runLinks() {
-	dialer := &link.Dialer{Server: s.amqp, FS: osfs.New()}
+	dialer := &link.Dialer{Server: s.amqp, FS: osfs.New(), Network: s.linkEgress(), Secrets: s.secrets()}
 	s.shovels = shovel.New(shovel.Options{Broker: s.Broker(), Dialer: dialer, Logger: s.log})
 	s.federation = federation.New(federation.Options{Broker: s.Broker(), Dialer: dialer, Logger: s.log})
 	ctx, halt := context.WithCancel(context.Background())

@@ -22,10 +22,12 @@ import (
 	"github.com/polylog-mq/polylog/internal/bridge/connect/s3sink"
 	"github.com/polylog-mq/polylog/internal/bridge/connect/webhook"
 	"github.com/polylog-mq/polylog/internal/bridge/job"
+	"github.com/polylog-mq/polylog/internal/bridge/secret"
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/budget"
 	"github.com/polylog-mq/polylog/internal/lib/clock"
+	"github.com/polylog-mq/polylog/internal/lib/properties"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/group"
 	"github.com/polylog-mq/polylog/internal/testkit/brokertest"
@@ -136,7 +138,10 @@ func startOn(t *testing.T, b *broker.Broker) *cluster {
 	c.Service = connect.New(connect.Options{
 		Budget: c.budget,
 		Broker: c.broker, Clock: clock.System(), Scheduler: clock.Goroutines{}, Logger: logger,
-		Secrets: connect.Secrets{EnvPrefix: "CONNECTOR_", Dir: c.secrets}, SpoolDir: func() (string, error) { return "", nil },
+		Secrets: secret.Resolver{
+			EnvPrefixes: []secret.Setting{{Name: "connect.env-prefix", Value: "CONNECTOR_"}}, Dir: secret.Setting{Name: "connect.secrets-dir", Value: c.secrets},
+		},
+		SpoolDir: func() (string, error) { return "", nil },
 		Classes: []*plugin.Class{
 			webhook.Class(), s3sink.ClassWith(openEmptyBucket), pickyClass(&c.forgotten), c.recorder.class(),
 			{Names: []string{"Source"}, Settings: settings, New: func(x *plugin.Config, _ *plugin.Host) (plugin.Connector, error) { return source{numbers{x}}, nil }},
@@ -153,7 +158,7 @@ func startOn(t *testing.T, b *broker.Broker) *cluster {
 
 // try stores a connector that is named after its class. The settings are separated by spaces.
 func (c *cluster) try(class, settings string) (connect.Stored, error) {
-	config, err := rest.ParseProperties([]byte(strings.ReplaceAll("connector.class="+class+" "+settings, " ", "\n")))
+	config, err := properties.Parse(strings.ReplaceAll("connector.class="+class+" "+settings, " ", "\n"))
 	c.must(err)
 	return c.Put(c.t.Context(), &connect.Request{Owner: access.Principal{Loopback: true}, Name: class, Config: config})
 }
@@ -357,4 +362,8 @@ func TestSettingsAndSecrets(t *testing.T) {
 		t.Errorf("the warnings are %q, and the masked settings %v", stored.Warnings, masked)
 	}
 	c.await(stored.Connector, `"healthy":false`, `"state":"RUNNING"`, `"problems":["refused [hidden]"]`)
+	plain, err := c.try("Source", "password=hunter22")
+	if c.must(err); c.StoresSecret(stored.Connector) || !c.StoresSecret(plain.Connector) {
+		t.Error("a reference and a stored password are not told apart")
+	}
 }

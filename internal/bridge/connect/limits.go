@@ -9,8 +9,6 @@ const (
 	MaxConfigBytes = 256 << 10
 	// maxTransforms bounds the transforms of a connector, and also its predicates.
 	maxTransforms = 64
-	// maxFileBytes bounds a file that a setting or a placeholder names.
-	maxFileBytes = 1 << 20
 	// maxStateBytes bounds the state that a sink stores for one partition.
 	maxStateBytes = 4 << 10
 	// maxRejected bounds the rejected offsets at or above its position that a sink's task remembers. The

@@ -13,6 +13,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/bridge/connect/plugin"
 	"github.com/polylog-mq/polylog/internal/bridge/connect/rest"
 	"github.com/polylog-mq/polylog/internal/bridge/job"
+	"github.com/polylog-mq/polylog/internal/bridge/secret"
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/lib/budget"
 	"github.com/polylog-mq/polylog/internal/lib/clock"
@@ -42,7 +43,7 @@ type Options struct {
 	// Classes are the connectors. Transforms adds to the general ones.
 	Classes    []*plugin.Class
 	Transforms []*plugin.TransformClass
-	Secrets    Secrets
+	Secrets    secret.Resolver
 
 	// The remaining fields supply the plugin.Host. SpoolDir creates the folder when it is first needed.
 	Dial            func(ctx context.Context, network, address string) (net.Conn, error)
@@ -117,7 +118,7 @@ func (s *Service) host(tenant, connector string) (*plugin.Host, error) {
 		return nil, fmt.Errorf("creating the folder for temporary files: %w", err)
 	}
 	return &plugin.Host{
-		Dial: o.Dial, ReadFile: o.Secrets.readFile, SpoolDir: spool, NodeCredentials: o.NodeCredentials, Version: o.Version,
+		Dial: o.Dial, ReadFile: o.Secrets.ReadFile, SpoolDir: spool, NodeCredentials: o.NodeCredentials, Version: o.Version,
 		Tenant: tenant, Logger: o.Logger.With("connector", connector),
 	}, nil
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/bridge/connect/plugin"
 	"github.com/polylog-mq/polylog/internal/bridge/connect/rest"
 	"github.com/polylog-mq/polylog/internal/bridge/connect/transform"
+	"github.com/polylog-mq/polylog/internal/bridge/secret"
 )
 
 // layout says which table describes each setting of a configuration. It needs no placeholder resolved.
@@ -216,7 +217,7 @@ func (s *Service) setUp(tenant string, config rest.Config) *setup {
 }
 
 // resolve returns the values of each part, without its prefix and without placeholders.
-func (u *setup) resolve(config rest.Config, secrets Secrets) map[*part]map[string]string {
+func (u *setup) resolve(config rest.Config, secrets secret.Resolver) map[*part]map[string]string {
 	values := map[*part]map[string]string{}
 	for _, p := range u.parts {
 		values[p] = map[string]string{}
@@ -227,11 +228,11 @@ func (u *setup) resolve(config rest.Config, secrets Secrets) map[*part]map[strin
 			u.warn(name, "has no effect, because its alias is not listed")
 			continue
 		}
-		if slices.Contains(literalNames, name) && placeholder.MatchString(config[name]) {
+		if slices.Contains(literalNames, name) && secret.HasReference(config[name]) {
 			u.refuse(name, "must not have a placeholder")
 			continue
 		}
-		value, found, err := secrets.resolve(config[name])
+		value, found, err := secrets.Expand(config[name])
 		if row := u.setting(name); err != nil && row != nil && row.Support != plugin.Supported {
 			value = config[name] // its value is not needed
 		} else if err != nil {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/polylog-mq/polylog/internal/bridge/secret"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/client"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 )
@@ -26,6 +27,10 @@ type Dialer struct {
 	Server Server
 	// FS is used to read the files named in URIs.
 	FS vfs.FS
+	// Network connects to the hosts of URIs.
+	Network client.Network
+	// Secrets resolves the passwords that are references, for each connection anew.
+	Secrets secret.Resolver
 }
 
 // End is one side of a session.
@@ -39,17 +44,7 @@ func (d *Dialer) Dial(ctx context.Context, uris []*client.URI, name string) (End
 	var failed error
 	for _, i := range rand.Perm(len(uris)) {
 		u := uris[i]
-		var c *client.Conn
-		var err error
-		if u.Local() {
-			login := u.Login(name)
-			if u.Password == "" {
-				login.Mechanisms = []string{client.Inside}
-			}
-			c, err = d.Server.Connect(ctx, login)
-		} else {
-			c, err = client.Dial(ctx, d.FS, u, name)
-		}
+		c, err := d.logIn(ctx, u, name)
 		if err == nil {
 			c.Within(u.Timeout)
 			return End{c, u}, nil
@@ -57,6 +52,32 @@ func (d *Dialer) Dial(ctx context.Context, uris []*client.URI, name string) (End
 		failed = errors.Join(failed, err)
 	}
 	return End{}, failed
+}
+
+// logIn connects to one URI. A resolved password stays in a copy of the URI.
+func (d *Dialer) logIn(ctx context.Context, u *client.URI, name string) (c *client.Conn, err error) {
+	if !u.PasswordIsReference {
+		return d.connect(ctx, u, name)
+	}
+	resolved := *u
+	if resolved.Password, err = d.Secrets.Password(u.Password); err != nil {
+		return nil, fmt.Errorf("the password for %s: %w", u, err)
+	}
+	if c, err = d.connect(ctx, &resolved, name); err != nil { // the other server's refusal may quote the password
+		return nil, errors.New(secret.Redact(err.Error(), u.Password, resolved.Password))
+	}
+	return c, nil
+}
+
+func (d *Dialer) connect(ctx context.Context, u *client.URI, name string) (*client.Conn, error) {
+	if !u.Local() {
+		return client.Dial(ctx, d.Network, d.FS, u, name)
+	}
+	login := u.Login(name)
+	if u.Password == "" {
+		login.Mechanisms = []string{client.Inside}
+	}
+	return d.Server.Connect(ctx, login)
 }
 
 // EnsureQueue declares a queue if it is missing and m is not passive; an existing queue

@@ -147,7 +147,7 @@ func URIs(to *[]*client.URI, v any, vhost string) error {
 		if !ok {
 			return errors.New("should be a URI or a list of them") // do not quote v: it may contain a password
 		}
-		u, err := client.ParseURI(s, vhost)
+		u, err := parseURI(s, vhost)
 		if err != nil {
 			return fmt.Errorf("has an invalid URI at position %d: %w", i+1, err)
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/bridge/job"
 	"github.com/polylog-mq/polylog/internal/bridge/mirror/source"
+	"github.com/polylog-mq/polylog/internal/bridge/secret"
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/lib/budget"
 	"github.com/polylog-mq/polylog/internal/lib/clock"
@@ -27,6 +28,8 @@ type Kind struct {
 	Logger *slog.Logger
 	// Dial returns a source without blocking. An error means that the definition is invalid.
 	Dial func(*Spec) (source.Source, error)
+	// Secrets resolves the references in a definition, before Dial gets it.
+	Secrets secret.Resolver
 	// Budget is the memory budget that fetches count against. It may be nil.
 	Budget *budget.Budget
 	// Transport returns a new transport to a source's registry, and Go runs a function that blocks.
@@ -144,7 +147,7 @@ func (t *task) runPosted() {
 
 func (t *task) connect() (err error) {
 	if t.source == nil {
-		t.source, err = t.kind.Dial(t.spec)
+		t.source, err = t.kind.dial(t.spec)
 	}
 	return err
 }

@@ -37,7 +37,7 @@ type PlannedTopic struct {
 
 // dialAndList connects to a source and lists its topics. It blocks. Unless it fails, the caller must close the source.
 func (k *Kind) dialAndList(ctx context.Context, spec *Spec) (source.Source, []source.Topic, error) {
-	from, err := k.Dial(spec)
+	from, err := k.dial(spec)
 	if err != nil {
 		return nil, nil, err
 	}

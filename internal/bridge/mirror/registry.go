@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -13,7 +14,11 @@ import (
 
 // withRegistry connects to a mirror's source registry for the duration of a call.
 func (k *Kind) withRegistry(spec *Spec, use func(*schemas.Copier) error) error {
-	copier, err := schemas.New(spec.Registry, k.Transport(), k.Broker.Registry.Tenant("").AsMirror())
+	from := *spec.Registry
+	if err := k.resolve(&from.Password, from.PasswordFrom, &from.TLS); err != nil {
+		return fmt.Errorf("the registry: %w", err)
+	}
+	copier, err := schemas.New(&from, k.Transport(), k.Broker.Registry.Tenant("").AsMirror())
 	if err != nil {
 		return err
 	}

@@ -39,6 +39,8 @@ type Listener struct {
 // methods may be called from any goroutine. The zero value knows no listeners and allows all hosts.
 type Dialer struct {
 	Allow AllowList
+	// AllowSetting names the setting behind Allow, for errors.
+	AllowSetting string
 	// Listeners returns the cluster's current listeners. It may be nil.
 	Listeners func() []Listener
 }
@@ -78,7 +80,7 @@ func (d *Dialer) check(ctx context.Context, host string, to netip.AddrPort) erro
 	case ip.IsLinkLocalUnicast() || slices.ContainsFunc(metadataServices, func(p netip.Prefix) bool { return p.Contains(ip) }):
 		return fmt.Errorf("%w: %s is link-local or a cloud's metadata service", ErrRefused, ip)
 	case !d.Allow.allows(host, ip):
-		return fmt.Errorf("%w: the setting connect.allow-hosts does not list %q", ErrRefused, host)
+		return fmt.Errorf("%w: the setting %s does not list %q", ErrRefused, d.AllowSetting, host)
 	case d.Listeners == nil:
 		return nil
 	}

@@ -63,10 +63,15 @@ type Config struct {
 	Tracing struct {
 		Endpoint string
 	}
-	Definitions string
-	Insecure    bool
-	LocalHosts  string
-	AllowHosts  string // connect.allow-hosts, which also applies to mirrors
+	Secrets struct {
+		Dir       string
+		EnvPrefix string
+	}
+	Definitions    string
+	Insecure       bool
+	LocalHosts     string
+	AllowHosts     string // connect.allow-hosts, which also applies to mirrors
+	LinkAllowHosts string
 }
 
 // Default returns the settings of a server started without any.

@@ -21,11 +21,11 @@ func (*Connect) settings() []setting {
 			func(c *Config) any { return &c.Connect.Listen }, listenAddress,
 		},
 		{
-			"connect.env-prefix", "how the names of the environment variables start that a connector's ${env:NAME} may read; empty: none",
+			"connect.env-prefix", "how the names of the environment variables start that a connector's ${env:NAME} may read, besides those of secrets.env-prefix; empty: none",
 			func(c *Config) any { return &c.Connect.EnvPrefix }, nil,
 		},
 		{
-			"connect.secrets-dir", "folder of the files that a connector's settings and ${file:PATH:KEY} may read; empty: none",
+			"connect.secrets-dir", "folder of the files that a connector's settings and ${file:PATH:KEY} may read; empty: secrets.dir",
 			func(c *Config) any { return &c.Connect.SecretsDir }, nil,
 		},
 		{

@@ -129,6 +129,18 @@ var nodeSettings = []setting{
 		"connect.allow-hosts", "comma-separated host names, patterns like *.example.com, IP addresses and networks that connectors and mirrors may call; empty: all. Link-local addresses and this cluster's listeners are always refused",
 		func(c *Config) any { return &c.AllowHosts }, allowList,
 	},
+	{
+		"links.allow-hosts", "like connect.allow-hosts, for shovels and federation; empty: all. With a list, link-local addresses are refused. URIs without a host are always allowed",
+		func(c *Config) any { return &c.LinkAllowHosts }, allowList,
+	},
+	{
+		"secrets.dir", "folder of the files that ${file:PATH:KEY} and ${directory:PATH:FILE} may read, as passwords of connectors, mirrors, shovels and upstreams; empty: none",
+		func(c *Config) any { return &c.Secrets.Dir }, nil,
+	},
+	{
+		"secrets.env-prefix", "how the names of the environment variables start that ${env:NAME} may read as such passwords; empty: none",
+		func(c *Config) any { return &c.Secrets.EnvPrefix }, nil,
+	},
 
 	{
 		"log.level", "debug, info, warn or error",

@@ -47,7 +47,7 @@ var layers = []layer{
 	{folder: "internal/cluster", order: []string{"transport backup", "membership"}},
 	{folder: "internal/security", order: []string{"*"}},
 	{folder: "internal/protocol", order: []string{"listen", "aws", "*"}},
-	{folder: "internal/bridge", order: []string{"job link", "*"}},
+	{folder: "internal/bridge", order: []string{"secret", "job link", "*"}},
 	{folder: "internal/sql", order: []string{"types", "syntax function format store", "expr diskstore", "plan", "exec", "*", "."}},
 	{folder: "internal/ops", order: []string{"*", "."}},
 	{folder: "internal/web", order: []string{"*", "api", "."}},

@@ -2,6 +2,7 @@ package rabbitapi
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -85,6 +86,8 @@ func (q *request) withoutLogin(uris []*client.URI) (vhosts []string) {
 func (q *request) authorizeParameter(p *parameterInfo) error {
 	switch {
 	case q.admin:
+	case p.refersToSecret():
+		return errors.New("only administrators may give a password as a reference, because the URI's host receives the server's secret")
 	case p.Component == shovel.Component:
 		return q.authorizeShovel(p)
 	case p.Component == federation.Upstream:

@@ -12,12 +12,14 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/polylog-mq/polylog/internal/bridge/federation"
+	"github.com/polylog-mq/polylog/internal/bridge/link"
 	"github.com/polylog-mq/polylog/internal/bridge/mirror"
 	"github.com/polylog-mq/polylog/internal/bridge/shovel"
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record/schema"
+	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/parameter"
 )
 
@@ -90,8 +92,19 @@ func (p *parameterInfo) put(client shard.Client, b *broker.Broker) (created bool
 		created = len(limitsOf(b, p.Component, p.Vhost)) == 0
 		return created, p.putLimits(client, b)
 	}
+	if p.refersToSecret() {
+		if err := broker.Await(func(done func(error)) { b.RequireLevel(member.Level3, done) }); err != nil {
+			return false, err
+		}
+	}
 	stored := &metadata.Parameter{Key: metadata.ParameterKey{Component: p.Component, Tenant: p.Vhost, Name: p.Name}, Value: p.Value, Author: p.Author}
 	return broker.AwaitValue(func(done func(bool, error)) { b.Metadata.PutParameter(client, stored, done) })
+}
+
+// refersToSecret reports whether a shovel or upstream has a password that is a reference.
+func (p *parameterInfo) refersToSecret() bool {
+	_, referenced := link.Passwords(p.Value)
+	return referenced && (p.Component == shovel.Component || p.Component == federation.Upstream)
 }
 
 // putLimits sets a vhost's limits, and removes those that the value omits.

@@ -7,6 +7,8 @@ import (
 	"testing"
 	"unicode/utf16"
 	"unicode/utf8"
+
+	"github.com/polylog-mq/polylog/internal/lib/properties"
 )
 
 func inUTF16(order binary.AppendByteOrder, text string) string {
@@ -77,20 +79,28 @@ func FuzzProperties(f *testing.F) {
 		f.Add(text)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
-		properties, _ := ParseProperties([]byte(text))
+		parsed, _ := parseProperties([]byte(text))
 		file, err := ParseFile([]byte(text))
 		if (err == nil) != (file.Config != nil) {
 			t.Fatalf("got %q with the error %v", file.Config, err)
 		}
-		configs := []Config{properties, file.Config}
+		configs := []Config{parsed, file.Config}
 		if utf8.ValidString(text) {
 			configs = append(configs, Config{text: text})
 		}
 		for _, want := range configs {
 			written := FormatProperties(want)
-			if got, err := ParseProperties([]byte(written)); err != nil || !maps.Equal(got, want) || startOfJSON.MatchString(written) {
+			if got, err := parseProperties([]byte(written)); err != nil || !maps.Equal(got, want) || startOfJSON.MatchString(written) {
 				t.Fatalf("%q was written as %q, and read as %q, %v", want, written, got, err)
 			}
 		}
 	})
+}
+
+func parseProperties(content []byte) (Config, error) {
+	text, err := properties.Decode(content)
+	if err != nil {
+		return nil, err
+	}
+	return properties.Parse(text)
 }

@@ -34,6 +34,8 @@ type Address struct {
 	TLS      *source.TLS `json:"tls,omitempty"`
 	User     string      `json:"user,omitempty"`
 	Password string      `json:"password,omitempty"`
+	// PasswordFrom is a reference to a secret, in place of Password. New gets it resolved.
+	PasswordFrom string `json:"password_from,omitempty"`
 }
 
 // Copier copies from one registry. Its methods block, and must not be called concurrently.

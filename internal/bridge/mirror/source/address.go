@@ -21,6 +21,8 @@ type Address struct {
 	Mechanism string `json:"mechanism,omitempty"`
 	User      string `json:"user,omitempty"`
 	Password  string `json:"password,omitempty"`
+	// PasswordFrom is a reference to a secret, in place of Password. A source gets it resolved.
+	PasswordFrom string `json:"password_from,omitempty"`
 }
 
 // Identity notices that an address leads to another cluster than before, as after a mistyped address or a new
@@ -48,7 +50,7 @@ func (i *Identity) Cluster() string { return *cmp.Or(i.seen.Load(), new(string))
 type TLS struct {
 	// CA holds the certificate authorities to trust. If it is empty, the system's are trusted.
 	CA string `json:"ca,omitempty"`
-	// Cert and Key are the client's certificate, if it has one.
+	// Cert and Key are the client's certificate, if it has one. A stored Key may be a reference to a secret.
 	Cert string `json:"cert,omitempty"`
 	Key  string `json:"key,omitempty"`
 }

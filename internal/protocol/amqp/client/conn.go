@@ -38,12 +38,17 @@ type Conn struct {
 	beat time.Duration // heartbeat interval, 0 if disabled; set by the reader
 }
 
+// Network makes TCP connections, as net.Dialer does.
+type Network interface {
+	DialContext(ctx context.Context, network, address string) (net.Conn, error)
+}
+
 // Dial connects to the server at u with the given connection name. Errors contain no
 // secrets.
-func Dial(ctx context.Context, fs vfs.FS, u *URI, name string) (*Conn, error) {
+func Dial(ctx context.Context, network Network, fs vfs.FS, u *URI, name string) (*Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, u.Timeout)
 	defer cancel()
-	nc, err := new(net.Dialer).DialContext(ctx, "tcp", u.address())
+	nc, err := network.DialContext(ctx, "tcp", u.address())
 	if err != nil {
 		return nil, fmt.Errorf("connecting to %s: %w", u, err)
 	}

@@ -21,6 +21,9 @@ type URI struct {
 	// User and Password are "guest" if the URI names a host and no user, and empty if it names
 	// neither.
 	User, Password string
+	// PasswordIsReference means that Password only says where the password is kept. ParseURI never
+	// sets it, and the caller resolves it before connecting.
+	PasswordIsReference bool
 	// Mechanisms are the SASL mechanisms in order of preference.
 	Mechanisms []string
 	// Heartbeat is the heartbeat interval; 0 disables heartbeats.
