@@ -4,10 +4,12 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"slices"
 
 	"github.com/spf13/cobra"
 
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 func (a *App) clusterCommand() *cobra.Command {
@@ -86,6 +88,21 @@ func (a *App) clusterSafe() *cobra.Command {
 	return a.adminFlags(cmd, &c)
 }
 
+// checkUpgraded returns an error if the answering node is of an earlier release than this program,
+// and other nodes are not. Such a node knows no higher feature level, so it reports success.
+func checkUpgraded(s *apitypes.Cluster) error {
+	i := slices.IndexFunc(s.Nodes, func(n apitypes.ClusterNode) bool { return n.ID == s.Node })
+	if i < 0 || s.HighestLevel >= member.HighestLevel {
+		return nil
+	}
+	for _, n := range s.Nodes {
+		if own := s.Nodes[i].Version; n.Alive && n.Version != own {
+			return fmt.Errorf("the upgrade is not final: node %d runs version %q, and node %d runs %q; upgrade all nodes first", s.Node, own, n.ID, n.Version)
+		}
+	}
+	return nil
+}
+
 func (a *App) clusterFinishUpgrade() *cobra.Command {
 	var c adminClient
 	cmd := &cobra.Command{
@@ -95,6 +112,9 @@ func (a *App) clusterFinishUpgrade() *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var s apitypes.Cluster
 			if err := c.ask(cmd.Context(), "POST", "/v1/cluster/finish-upgrade", nil, &s); err != nil {
+				return err
+			}
+			if err := checkUpgraded(&s); err != nil {
 				return err
 			}
 			_, err := fmt.Fprintf(a.Out, "the upgrade is final: feature level %d\n", s.Level)
