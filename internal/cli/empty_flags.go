@@ -15,7 +15,7 @@ var (
 		"purge", "redrive", "remove", "revoke", "seek", "set", "split", "subscribe", "take-over", "trim", "unsubscribe",
 	}
 	// selectorFlags name the flags that select what such a command acts on.
-	selectorFlags = []string{"apply-to", "default", "filter", "from", "group", "name", "stream", "timeline", "topic", "transactional-id", "vhost"}
+	selectorFlags = []string{"apply-to", "default", "exchange", "filter", "from", "group", "name", "stream", "timeline", "topic", "transactional-id", "vhost"}
 )
 
 // checkEmptyFlags returns a usage error if a destructive command is given an empty selector. That

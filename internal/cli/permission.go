@@ -16,7 +16,7 @@ import (
 
 func (a *App) permissionCommand() *cobra.Command {
 	return noun("permission", "Set, list and clear permissions", a.permissionSet(), a.permissionClear(), a.permissionList(),
-		a.permissionRule("allow", "Allow a user operations on topics, groups or the cluster, like a Kafka ACL", "rules", "allow"),
+		a.permissionRule("allow", "Allow a user operations on topics, exchanges, groups or the cluster, like a Kafka ACL", "rules", "allow"),
 		a.permissionRule("deny", "Deny a user an operation, even if another rule allows it", "rules", "deny"),
 		a.permissionRule("revoke", "Remove an allow rule", "rules/remove", "allow"),
 		a.permissionRule("undeny", "Remove a deny rule", "rules/remove", "deny"),
@@ -119,7 +119,7 @@ func (a *App) permissionRules() *cobra.Command {
 // permissionRule returns a command that adds or removes rules.
 func (a *App) permissionRule(verb, short, path, permission string) *cobra.Command {
 	var c adminClient
-	var topics, groups, ids []string
+	var topics, exchanges, groups, ids []string
 	var prefixed, regex, cluster bool
 	var host string
 	cmd := &cobra.Command{
@@ -145,13 +145,14 @@ func (a *App) permissionRule(verb, short, path, permission string) *cobra.Comman
 				}
 			}
 			add("topic", topics)
+			add("exchange", exchanges)
 			add("group", groups)
 			add("transactional-id", ids)
 			if cluster {
 				add("cluster", []string{""})
 			}
 			if len(rules) == 0 {
-				return usageError{fmt.Errorf("no resource is named: give --topic, --group, --transactional-id or --cluster"), cmd.CommandPath()}
+				return usageError{fmt.Errorf("no resource is named: give --topic, --exchange, --group, --transactional-id or --cluster"), cmd.CommandPath()}
 			}
 			if path == "rules/remove" {
 				return a.removeRules(cmd.Context(), &c, verb, rules)
@@ -164,7 +165,8 @@ func (a *App) permissionRule(verb, short, path, permission string) *cobra.Comman
 		},
 	}
 	f := cmd.Flags()
-	f.StringArrayVar(&topics, "topic", nil, "a topic or queue of the vhost /; can be given several times, as can --group and --transactional-id")
+	f.StringArrayVar(&topics, "topic", nil, "a topic or queue of the vhost /; can be given several times, as can the other names")
+	f.StringArrayVar(&exchanges, "exchange", nil, "an exchange or SNS topic of the vhost /; the default exchange is amq.default")
 	f.StringArrayVar(&groups, "group", nil, "a consumer group")
 	f.StringArrayVar(&ids, "transactional-id", nil, "a transactional id")
 	f.BoolVar(&cluster, "cluster", false, "the cluster")

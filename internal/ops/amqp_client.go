@@ -20,8 +20,8 @@ func (o *Operator) AsAMQPClient(vhost string) *Operator {
 }
 
 // authorizeAMQP checks the permission that the principal's AMQP connections need.
-func (o *Operator) authorizeAMQP(a access.Action, on access.Type, name string) error {
-	who, r := o.Who, access.Resource{Tenant: o.Tenant, Type: on, Name: name}
+func (o *Operator) authorizeAMQP(a access.Action, r access.Resource) error {
+	who := o.Who
 	who.Tenant = shard.TenantKey(o.Tenant)
 	if err := o.broker.Authorize(who, a, r); err != nil {
 		return fromAMQP(amqp.AccessRefused(who.Name, r, err))

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"strings"
 
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
@@ -15,10 +16,12 @@ import (
 // authorizeDeadLettering requires what AMQP requires to declare a queue with the settings s. A
 // target that is a queue is reached through the default exchange.
 func (o *Operator) authorizeDeadLettering(queue string, s *queues.QueueSettings) error {
-	if !s.DeadLetter {
-		return nil
+	for _, right := range metadata.DeadLetterNeeds(o.Tenant, queue, s) {
+		if err := o.authorizeResource(right.Action, right.Resource); err != nil {
+			return err
+		}
 	}
-	return cmp.Or(o.Authorize(access.Consume, access.Topic, queue), o.Authorize(access.Produce, access.Exchange, s.DeadLetterExchange))
+	return nil
 }
 
 // authorizeRedrivePolicy requires what SQS requires to set the attributes of a queue, if they

@@ -17,8 +17,13 @@ func (o *Operator) RequireAdministrator() error {
 // tenant. Administrators may do everything, and users with the tag monitoring may describe
 // everything. Other users need the same permission as their clients do.
 func (o *Operator) Authorize(a access.Action, on access.Type, name string) error {
+	return o.authorizeResource(a, access.Resource{Tenant: o.Tenant, Type: on, Name: name})
+}
+
+// authorizeResource is Authorize for any resource of the tenant.
+func (o *Operator) authorizeResource(a access.Action, r access.Resource) error {
 	if o.amqpClient {
-		return o.authorizeAMQP(a, on, name)
+		return o.authorizeAMQP(a, r)
 	}
 	if o.RequireAdministrator() == nil {
 		return nil
@@ -26,7 +31,10 @@ func (o *Operator) Authorize(a access.Action, on access.Type, name string) error
 	if u := o.broker.Metadata.User(o.Who.Name); a == access.Describe && u != nil && u.HasTag("monitoring") {
 		return nil
 	}
-	return o.authorizeAsClient(a, on, name)
+	if r.Naming != access.OwnName {
+		return o.broker.Authorize(o.Who, a, r)
+	}
+	return o.authorizeAsClient(a, r.Type, r.Name)
 }
 
 // MaySeeSettings reports whether a description may include the settings of a topic or group. As in

@@ -87,7 +87,7 @@ func readRules(list []apitypes.Rule) (rules []access.Rule, err error) {
 
 // ruleResources maps the API's resource names to types.
 var ruleResources = map[string]access.Type{
-	"topic": access.Topic, "group": access.Group, "transactional-id": access.TransactionalID, "cluster": access.Cluster,
+	"topic": access.Topic, "exchange": access.Exchange, "group": access.Group, "transactional-id": access.TransactionalID, "cluster": access.Cluster,
 	"delegation-token": access.DelegationToken, "user": access.KafkaUser,
 }
 
@@ -127,7 +127,7 @@ func ReadRule(x apitypes.Rule) (r access.Rule, err error) {
 	}
 	switch {
 	case r.Type == 0:
-		return wrong("a resource is a topic, group, transactional-id or cluster, not '%s'", x.Resource)
+		return wrong("a resource is a topic, exchange, group, transactional-id or cluster, not '%s'", x.Resource)
 	case r.Matching == 0:
 		return wrong("a pattern is literal, prefixed or regex, not '%s'", x.Pattern)
 	}

@@ -1,6 +1,7 @@
 package shovel
 
 import (
+	"bytes"
 	"fmt"
 	"time"
 
@@ -52,7 +53,9 @@ func (p *publisher) append(b []byte, d *wire.BasicDeliver, m client.Content) ([]
 		}
 	}
 	b = p.method.Append(b, client.Channel)
-	if p.to.Properties.Flags == 0 && !p.to.ForwardHeaders && !p.to.Timestamp && p.keepsUserID == nil {
+	// At the default exchange a CC header names further queues, which the shovel's author was not authorized for.
+	oneQueue := len(p.method.Exchange) == 0 && (p.to.Queue != nil || p.to.Key != nil) && bytes.Contains(m.Properties, []byte("\x02CC"))
+	if p.to.Properties.Flags == 0 && !p.to.ForwardHeaders && !p.to.Timestamp && p.keepsUserID == nil && !oneQueue {
 		b = wire.AppendRawContentHeader(b, client.Channel, uint64(len(m.Body)), m.Properties)
 		return wire.AppendBody(b, client.Channel, m.Body, p.frameMax), nil
 	}
@@ -62,6 +65,9 @@ func (p *publisher) append(b []byte, d *wire.BasicDeliver, m client.Content) ([]
 	}
 	if properties.Flags&wire.HasUserID != 0 && p.keepsUserID != nil && !p.keepsUserID(properties.UserID) {
 		properties.Flags &^= wire.HasUserID
+	}
+	if copies, ok := properties.Headers.Get("CC"); ok && oneQueue {
+		properties.Headers = properties.Headers.Without(nil, "CC").AppendValue("x-original-cc", copies)
 	}
 	properties.Overlay(&p.to.Properties)
 	p.note(&properties)

@@ -64,3 +64,16 @@ func TestPublisher(t *testing.T) {
 		t.Errorf("through %q, headers %q, %+v", through, p.Headers, p)
 	}
 }
+
+func TestCopiesDoNotAddDestinations(t *testing.T) {
+	headers := wire.Table(nil).AppendArray("CC", wire.Array(nil).Append(wire.Value{Tag: wire.TagString, Raw: []byte("other")}))
+	for value, routes := range map[string]bool{
+		`,"dest-queue":"d"`: false, `,"dest-exchange":"","dest-exchange-key":"d"`: false, `,"dest-exchange":"x"`: true,
+	} {
+		_, p := published(t, value, headers)
+		_, kept := p.Headers.Get("CC")
+		if _, renamed := p.Headers.Get("x-original-cc"); kept != routes || renamed == routes {
+			t.Errorf("%s: the headers are %q", value, p.Headers)
+		}
+	}
+}

@@ -22,6 +22,9 @@ import (
 // records also needs the right to read its original.
 func (x *Metadata) AuthorizeUser(who access.Principal, a access.Action, r access.Resource) error {
 	r.Tenant = shard.TenantKey(r.Tenant)
+	if throughDefaultExchange(r) {
+		return x.authorizeDefaultExchange(who, r)
+	}
 	t := x.resolve(r)
 	if x.deniesSNSTopic(who, a, r) {
 		return access.Refusal(who, a, r)
@@ -77,6 +80,9 @@ func (x *Metadata) authorizeNames(who access.Principal, a access.Action, r acces
 func (x *Metadata) Denies(who access.Principal, a access.Action, r access.Resource) bool {
 	if r.Tenant = shard.TenantKey(r.Tenant); who.Name == "" {
 		return false
+	}
+	if throughDefaultExchange(r) {
+		return x.defaultExchangeDenial(who, r) != nil
 	}
 	denies := func(r access.Resource) bool { return x.deniesNames(who, a, r) }
 	t := x.resolve(r)

@@ -13,9 +13,9 @@ func AuthorPrincipal(user string) access.Principal {
 	return access.Principal{Name: user, Host: access.Any}
 }
 
-// UserHasDenial reports whether a user has a denial on any topic, from any address. It takes no lock.
+// UserHasDenial reports whether a user has a denial on any topic or exchange, from any address. It takes no lock.
 func (x *Metadata) UserHasDenial(user string) bool {
-	return len(x.users.Load().TopicDenials(AuthorPrincipal(user), "")) > 0
+	return len(x.users.Load().Denials(AuthorPrincipal(user), "", access.Topic, access.Exchange)) > 0
 }
 
 // withAuthor calls propose once a command with the given author can be logged, or else fail. While a cluster's upgrade

@@ -21,7 +21,7 @@ func (x *Metadata) RulesOf(user string) []access.Rule { return x.users.Load().Ru
 // PutRules adds rules, all or none. If a rule is already stored with its host address written
 // in another form, the stored form is kept. Until an upgrade is final, addresses are stored in
 // canonical form. Errors: ErrInvalidRule, ErrInvalidPattern, ErrPolicy, and
-// ErrUpgradeUnfinished for a rule that has no effect (access.Rule.CheckEffective).
+// ErrUpgradeUnfinished for a rule that is for an exchange or has no effect (access.Rule.CheckEffective).
 func (x *Metadata) PutRules(client shard.Client, list []access.Rule, done func(error)) {
 	finish := func(_ bool, err error) { done(err) }
 	list = slices.Clone(list)
@@ -33,6 +33,16 @@ func (x *Metadata) PutRules(client shard.Client, list []access.Rule, done func(e
 		if stored := x.users.Load().Spellings(r); len(stored) > 0 {
 			list[i] = stored[0]
 		}
+	}
+	if slices.ContainsFunc(list, func(r access.Rule) bool { return r.Type == access.Exchange }) {
+		x.node.RequireLevel(member.Level3, func(err error) {
+			if err != nil {
+				done(err)
+				return
+			}
+			x.machine.proposeAccess(client, &access.PutExchangeRules{Rules: list}, finish)
+		})
+		return
 	}
 	if !slices.ContainsFunc(list, access.Rule.Extended) {
 		x.machine.proposeAccess(client, &access.PutRules{Rules: list}, finish)

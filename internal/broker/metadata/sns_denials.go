@@ -156,7 +156,7 @@ func (x *Metadata) needsGuard(client shard.Client, cmd Command) bool {
 		return false
 	}
 	if p, ok := cmd.(*route.PutPolicy); ok { // the pattern may match a topic that does not exist yet
-		return len(x.users.Load().TopicDenials(who, p.Tenant)) > 0
+		return len(x.users.Load().Denials(who, p.Tenant, access.Topic)) > 0
 	}
 	return slices.ContainsFunc(x.machine.exchangesUsedBy(cmd), func(u exchangeUse) bool { return IsSNSName(u.exchange) && x.denialOf(client, u) != nil })
 }

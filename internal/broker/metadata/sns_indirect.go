@@ -45,19 +45,7 @@ func (x *Metadata) IsRestrictedLink(tenant, name string) bool {
 	return topic != "" && x.IsRestrictedSNSTopic(tenant, topic)
 }
 
-// IndirectDenial refuses an action on an object through which the user would reach a denied SNS topic.
-type IndirectDenial struct {
-	refusal error
-	// Reason names the topic, and says how the object reaches it.
-	Reason string
-}
-
-func (e *IndirectDenial) Error() string { return e.refusal.Error() + ": " + e.Reason }
-
-// Unwrap returns an error that wraps access.ErrDenied.
-func (e *IndirectDenial) Unwrap() error { return e.refusal }
-
-// indirectDenial returns an *IndirectDenial if an action on r would get around a denial on an SNS topic. t is the topic
+// indirectDenial returns an *access.Explained if an action on r would get around a denial on an SNS topic. t is the topic
 // or queue that r names, or nil.
 func (x *Metadata) indirectDenial(who access.Principal, a access.Action, r access.Resource, t *shard.Topic) error {
 	if r.Tenant != "" || r.Type != access.Topic && r.Type != access.Exchange {
@@ -67,7 +55,7 @@ func (x *Metadata) indirectDenial(who access.Principal, a access.Action, r acces
 		r.Name = t.Name
 	}
 	if topic := LinkedExchange(r.Name); topic != "" && coveredByDenials(x.Exchange("", topic)) && x.DeniesLink(who, "", r.Name) {
-		return &IndirectDenial{access.Refusal(who, a, r), "it belongs to the denied SNS topic '" + topic + "'"}
+		return &access.Explained{Refusal: access.Refusal(who, a, r), Reason: "it belongs to the denied SNS topic '" + topic + "'"}
 	}
 	if a != access.Create || t != nil || r.Type == access.Exchange && x.Exchange("", r.Name) != nil {
 		return nil
@@ -75,7 +63,7 @@ func (x *Metadata) indirectDenial(who access.Principal, a access.Action, r acces
 	for _, p := range x.node.Routes.Snapshot().TargetPolicies() {
 		topic := topicBehind(p.Target(r.Type == access.Exchange))
 		if x.deniesSNSTopic(who, access.Produce, access.Resource{Type: access.Exchange, Name: topic}) && p.Matches(r.Name) {
-			return &IndirectDenial{access.Refusal(who, a, r), "policy '" + p.Name + "' would route it to the denied SNS topic '" + topic + "'"}
+			return &access.Explained{Refusal: access.Refusal(who, a, r), Reason: "policy '" + p.Name + "' would route it to the denied SNS topic '" + topic + "'"}
 		}
 	}
 	return nil

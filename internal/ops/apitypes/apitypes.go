@@ -306,7 +306,8 @@ type Rule struct {
 	// Operation is all, read, write, create, delete, alter, describe, cluster-action,
 	// describe-configs, alter-configs or idempotent-write.
 	Operation string `json:"operation" yaml:"operation"`
-	// Resource is topic, group, transactional-id or cluster.
+	// Resource is topic, exchange, group, transactional-id or cluster. A topic is also a queue or
+	// stream, and an exchange is also an SNS topic. The default exchange is called amq.default.
 	Resource string `json:"resource" yaml:"resource"`
 	// Pattern is literal, prefixed or regex: how Name is compared; "" is literal.
 	Pattern string `json:"pattern" yaml:"pattern"`

@@ -10,7 +10,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
-	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/lease"
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
@@ -24,10 +23,11 @@ import (
 // publishState holds the publishing state that a connection's channels share. Its buffers are
 // reused for every message.
 type publishState struct {
-	router  *queues.Router
-	keys    [][]byte       // routing keys of the current message
-	tracer  *queues.Router // routes the trace copies (trace.go); nil until first used
-	blocked bool           // the connection is blocked by a resource alarm
+	router        *queues.Router
+	keys          [][]byte       // routing keys of the current message
+	tracer        *queues.Router // routes the trace copies (trace.go); nil until first used
+	allowedQueues allowedQueues
+	blocked       bool // the connection is blocked by a resource alarm
 
 	// The message that is being read.
 	publish wire.BasicPublish
@@ -106,28 +106,6 @@ func (ch *channel) publishMessage(body []byte) error {
 	}
 	ch.enqueue(routes.Queues, info, body)
 	return nil
-}
-
-// allowsPublish asks whether the client may publish the channel's message.
-func (ch *channel) allowsPublish() error {
-	c := &ch.content
-	if string(c.exchange) != c.name {
-		ch.countExchange()
-		c.name, c.count, c.allowedBy = string(c.exchange), nil, nil
-	}
-	meta := ch.server.opts.Broker.Metadata
-	snapshot, version := meta.AccessSnapshot(), meta.AccessVersion()
-	if snapshot == c.allowedBy && version == c.allowedAt {
-		return nil
-	}
-	if err := ch.allows(access.Produce, access.Exchange, c.name); err != nil {
-		return err
-	}
-	if u := snapshot.User(ch.principal.Name); u == nil || len(u.Topics) == 0 {
-		c.allowedBy, c.allowedAt = snapshot, version
-		return nil
-	}
-	return ch.allowsKey(access.Produce, c.name, string(c.key))
 }
 
 // property returns a property of the message that is being published, for
@@ -247,18 +225,22 @@ func (ch *channel) rewrite(p *wire.Properties) {
 	c.properties = kept.AppendTo(nil)
 }
 
-// route returns the queues that the message goes to.
-func (ch *channel) route(p *wire.Properties) (queues.Routes, error) {
-	c := &ch.content
-	headers := route.Table(p.Headers)
-	ch.keys = append(ch.keys[:0], c.key)
+// routingKeys returns the message's own routing key and those of its CC and BCC headers, in a buffer that is reused.
+func (ch *channel) routingKeys(p *wire.Properties) [][]byte {
+	ch.keys = append(ch.keys[:0], ch.content.key)
 	for _, name := range [...]string{"CC", "BCC"} {
 		v, _ := p.Headers.Get(name)
 		for e := range v.Elements() {
 			ch.keys = append(ch.keys, e.Raw)
 		}
 	}
-	routes, err := ch.router.RouteAll(c.exchange, ch.keys, headers)
+	return ch.keys
+}
+
+// route returns the queues that the message goes to.
+func (ch *channel) route(p *wire.Properties) (queues.Routes, error) {
+	c := &ch.content
+	routes, err := ch.router.RouteAll(c.exchange, ch.routingKeys(p), route.Table(p.Headers))
 	switch {
 	case errors.Is(err, broker.ErrUnknownExchange):
 		return routes, noExchange(string(c.exchange), ch.tenant)

@@ -5,7 +5,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
 func TestGiveWay(t *testing.T) {
@@ -80,7 +82,20 @@ func TestOutrun(t *testing.T) {
 // The allocations for publishing and consuming a burst must not grow with its number of
 // messages.
 func TestMessagesAllocateNothing(t *testing.T) {
+	t.Run("without rules", func(t *testing.T) { checkBurstAllocations(t, nil) })
+	t.Run("with a denial", func(t *testing.T) {
+		checkBurstAllocations(t, []access.Rule{{
+			Principal: access.GuestName, Type: access.Topic, Matching: access.Literal, Name: "other", Operation: access.OpAll, Deny: true, Host: access.Any,
+		}})
+	})
+}
+
+func checkBurstAllocations(t *testing.T, rules []access.Rule) {
+	t.Helper()
 	publisher, consumer := pair(t, 0, &wire.BasicConsume{Queue: []byte("q"), ConsumerTag: []byte("c"), NoAck: true})
+	if err := broker.Await(func(done func(error)) { publisher.s.server.opts.Broker.Metadata.PutRules(nil, rules, done) }); err != nil {
+		t.Fatal(err)
+	}
 	const messages = 1000
 	var burst []byte
 	for range messages {

@@ -54,6 +54,8 @@ const (
 	// maxKeptProperties is the largest properties buffer, in bytes, that a channel may hold
 	// without reserving it from the memory budget.
 	maxKeptProperties = 4 << 10
+	// maxAllowedQueues bounds the routing keys whose authorization a connection caches.
+	maxAllowedQueues = 256
 	// maxUnfinished bounds the unfinished messages and open transactions of one connection, as a
 	// multiple of the memory budget. The bound is never below maxTransactionBytes.
 	maxUnfinished = 2

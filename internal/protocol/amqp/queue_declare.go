@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 	"github.com/polylog-mq/polylog/internal/state/access"
@@ -143,11 +144,10 @@ func (ch *channel) allowsDeclare(name string, s *queues.QueueSettings) error {
 	if err := ch.allows(access.Create, access.Topic, name); err != nil {
 		return err
 	}
-	if !s.DeadLetter {
-		return nil
+	for _, right := range metadata.DeadLetterNeeds(ch.tenant, name, s) {
+		if err := ch.allowsRight(right); err != nil {
+			return err
+		}
 	}
-	if err := ch.allows(access.Consume, access.Topic, name); err != nil {
-		return err
-	}
-	return ch.allows(access.Produce, access.Exchange, s.DeadLetterExchange)
+	return nil
 }

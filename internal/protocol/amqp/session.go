@@ -6,7 +6,6 @@ import (
 	"sync"
 
 	"github.com/polylog-mq/polylog/internal/broker"
-	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/lib/budget"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
@@ -384,12 +383,15 @@ func authorizeKey(b *broker.Broker, who *access.Principal, a access.Action, tena
 // AccessRefused returns the error for a user who lacks a permission on a queue or exchange. cause is the
 // authorizer's error.
 func AccessRefused(user string, r access.Resource, cause error) error {
+	if refused, ok := access.Refused(cause); ok && r.Naming == access.RoutingKey { // the queue, or the default exchange
+		r.Type, r.Name = refused.Type, refused.Name
+	}
 	what := "queue"
 	if r.Type == access.Exchange {
 		what = "exchange"
 	}
 	var reason string
-	if denial, ok := errors.AsType[*metadata.IndirectDenial](cause); ok {
+	if denial, ok := errors.AsType[*access.Explained](cause); ok {
 		reason = ": " + denial.Reason
 	}
 	return refuse(codeAccessRefused, "access to %s '%s' in vhost '%s' refused for user '%s'%s", what, r.Name, r.Tenant, user, reason)
@@ -398,9 +400,13 @@ func AccessRefused(user string, r access.Resource, cause error) error {
 // allows checks that the client may perform action a on a resource. The method's row in api.go
 // must list (a, t).
 func (s *session) allows(a access.Action, t access.Type, name string) error {
-	r := access.Resource{Tenant: s.tenant, Type: t, Name: name}
-	if err := s.server.opts.Access.Authorize(s.principal, a, r); err != nil {
-		return AccessRefused(s.principal.Name, r, err)
+	return s.allowsRight(access.Right{Action: a, Resource: access.Resource{Tenant: s.tenant, Type: t, Name: name}})
+}
+
+// allowsRight is allows for any resource.
+func (s *session) allowsRight(r access.Right) error {
+	if err := s.server.opts.Access.Authorize(s.principal, r.Action, r.Resource); err != nil {
+		return AccessRefused(s.principal.Name, r.Resource, err)
 	}
 	return nil
 }

@@ -16,6 +16,7 @@ import (
 // ACLs are the rules of state/access, which all protocols enforce. RabbitMQ permissions for
 // the vhost / are listed as ACLs and can be deleted. A regular expression that is neither a
 // name nor a prefix is shown, and can be created, as the literal name "regex:<expression>".
+// Kafka has no resource type for exchanges, so their rules are neither listed nor deleted.
 //
 // Every ACL that Kafka stores is stored, with its host as it was written, except a denial that
 // could not be enforced. Hosts are compared as addresses, in filters too.
@@ -157,7 +158,7 @@ func (c *call) findACLs(f *kmsg.DeleteACLsRequestFilter) []access.Rule {
 		q.Name = expression
 		list = append(list, rights.FindRules(q)...)
 	}
-	return slices.DeleteFunc(list, func(r access.Rule) bool { return !matches(f, r) })
+	return slices.DeleteFunc(list, func(r access.Rule) bool { return r.Type == access.Exchange || !matches(f, r) })
 }
 
 // matches reports whether a rule matches a filter.

@@ -3,9 +3,11 @@
 //
 // An authenticated client is checked against its user's permissions and rules (Snapshot).
 // Permissions are RabbitMQ's: three regular expressions per tenant, for configure, write and
-// read. Rules are Kafka's ACLs, for the default tenant. Either can allow an action, and a deny
-// rule overrides both. Permissions are also shown as rules (Snapshot.Rules), and deleting such
-// a rule changes the permission.
+// read. Rules are Kafka's ACLs, and the same for exchanges, in the default tenant. Either can
+// allow an action, and a deny rule overrides both.
+//
+// Permissions are also shown as rules (Snapshot.Rules), and deleting such a rule changes the
+// permission.
 //
 // An anonymous client is checked against Policy: only loopback clients are trusted, unless the
 // server was started with its insecure flag.
@@ -87,11 +89,13 @@ type Naming uint8
 
 // The namings. Each also accepts the name that the object was created with.
 const (
-	OwnName     Naming = iota // only the name it was created with
-	KafkaName                 // also the alias of a stream whose name is not a valid Kafka topic name
-	RedisKey                  // also topic:{n}, for one partition of a topic
-	KinesisName               // like OwnName, but error messages say "stream"
-	SNSName                   // an exchange that is addressed as an SNS topic
+	OwnName       Naming = iota // only the name it was created with
+	KafkaName                   // also the alias of a stream whose name is not a valid Kafka topic name
+	RedisKey                    // also topic:{n}, for one partition of a topic
+	KinesisName                 // like OwnName, but error messages say "stream"
+	SNSName                     // an exchange that is addressed as an SNS topic
+	RoutingKey                  // a queue or topic that is written through the default exchange
+	AnyRoutingKey               // the default exchange, for a route whose messages choose their own keys
 )
 
 // String returns tenant/type/name.

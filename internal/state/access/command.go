@@ -82,8 +82,12 @@ type PutRules struct{ Rules []Rule }
 // derived from it become stored rules.
 type DeleteRules struct{ Rules []Rule }
 
-// PutExtendedRules is PutRules for every rule that passes Rule.Check. It needs feature level 2.
+// PutExtendedRules is PutRules for every ACL of Kafka that passes Rule.Check. It needs feature level 2.
 type PutExtendedRules struct{ Rules []Rule }
+
+// PutExchangeRules is PutExtendedRules that also accepts rules for exchanges. It needs feature level 3.
+// The commands that delete rules accept every type.
+type PutExchangeRules struct{ Rules []Rule }
 
 // DeleteExtendedRules is DeleteRules for rules that may have a PrincipalType. It needs feature
 // level 2.
@@ -122,6 +126,7 @@ func (*RevokeVerifier) command()       {}
 func (*PutRules) command()             {}
 func (*DeleteRules) command()          {}
 func (*PutExtendedRules) command()     {}
+func (*PutExchangeRules) command()     {}
 func (*DeleteExtendedRules) command()  {}
 func (*DeleteUser) command()           {}
 func (*SetPermission) command()        {}
@@ -152,6 +157,7 @@ const (
 	kindDeleteExtendedRules  = 18
 	kindReplaceVerifier      = 19
 	kindRevokeVerifier       = 20
+	kindPutExchangeRules     = 21
 )
 
 func appendTexts(dst []byte, kind byte, texts ...string) []byte {
@@ -240,6 +246,11 @@ func (c *PutExtendedRules) AppendTo(dst []byte) []byte {
 }
 
 // AppendTo implements Command.
+func (c *PutExchangeRules) AppendTo(dst []byte) []byte {
+	return appendRules(append(dst, kindPutExchangeRules), c.Rules, true)
+}
+
+// AppendTo implements Command.
 func (c *DeleteExtendedRules) AppendTo(dst []byte) []byte {
 	return appendRules(append(dst, kindDeleteExtendedRules), c.Rules, true)
 }
@@ -293,6 +304,8 @@ func DecodeCommand(b []byte) (Command, error) {
 		cmd = &PutRules{readRules(&r, false)}
 	case kindPutExtendedRules:
 		cmd = &PutExtendedRules{readRules(&r, true)}
+	case kindPutExchangeRules:
+		cmd = &PutExchangeRules{readRules(&r, true)}
 	case kindDeleteExtendedRules:
 		cmd = &DeleteExtendedRules{readRules(&r, true)}
 	case kindPutAccessKey:

@@ -28,7 +28,7 @@ func (r Rule) hasAddress() bool {
 	return ok || r.Host == Any
 }
 
-// Extended reports whether only PutExtendedRules can store and enforce the rule.
+// Extended reports whether PutRules cannot store and enforce a rule that is not for an exchange.
 func (r Rule) Extended() bool { return r.CheckEffective() != nil || r.Host != CanonicalHost(r.Host) }
 
 // CheckEffective is like Check, but also rejects a rule that would have no effect. It is for
@@ -39,13 +39,28 @@ func (r Rule) CheckEffective() error {
 		return fmt.Errorf("%w: a principal is a user, not a %s", ErrInvalidRule, r.PrincipalType)
 	case !r.hasAddress():
 		return fmt.Errorf("%w: a host is an IP address or *, not '%s'", ErrInvalidRule, r.Host)
+	case r.Type != Exchange:
+	case r.Operation < OpAll || r.Operation > OpDescribe:
+		return fmt.Errorf("%w: the operation %s does not apply to an exchange", ErrInvalidRule, r.Operation)
+	default:
+		r.Type = Topic // the remaining checks are the same
 	}
 	return r.checkBasic()
 }
 
 // Check returns ErrInvalidRule or ErrInvalidPattern if the rule cannot be stored. It accepts
-// every ACL that Kafka accepts, except for deny rules that Polylog could not enforce.
+// every ACL that Kafka accepts, except for deny rules that Polylog could not enforce, and the
+// rules for exchanges that have an effect. Applying PutExchangeRules calls it.
 func (r Rule) Check() error {
+	if r.Type == Exchange {
+		return r.CheckEffective()
+	}
+	return r.checkExtended()
+}
+
+// checkExtended returns the error with which PutExtendedRules rejects the rule, or nil. As for
+// checkBasic, the result must never change.
+func (r Rule) checkExtended() error {
 	wrong := func(format string, args ...any) error {
 		return fmt.Errorf("%w: %s", ErrInvalidRule, fmt.Sprintf(format, args...))
 	}

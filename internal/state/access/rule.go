@@ -132,7 +132,7 @@ type Rule struct {
 	PrincipalType string
 	// Principal is a user's name, or Any. There need not be such a user.
 	Principal string
-	Type      Type // any but Exchange; Topic includes queues
+	Type      Type // Topic includes queues, and Exchange SNS topics
 	Matching  Matching
 	Name      string
 	Operation Operation

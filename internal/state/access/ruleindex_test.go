@@ -161,3 +161,31 @@ func TestOneRuleAmongMany(t *testing.T) {
 		}
 	}
 }
+
+func TestExchangeRules(t *testing.T) {
+	w, ann := newWorld(t), Principal{Name: "ann"}
+	writes := rule("ann", Exchange, Prefixed, "amq.", OpWrite)
+	for _, bad := range []Rule{ofType("Group", writes), from("10.0.0.0/8", writes), rule("ann", Exchange, Literal, "x", OpAlterConfigs)} {
+		if err := w.apply(&PutExchangeRules{[]Rule{bad}}); !errors.Is(err, ErrInvalidRule) {
+			t.Errorf("%s: %v", bad, err)
+		}
+	}
+	cmd := &PutExchangeRules{[]Rule{writes, denied(rule(Any, Exchange, Literal, "amq.topic", OpAll)), rule("ann", Topic, Literal, "t", OpWrite)}}
+	if got, want := string((&PutExchangeRules{cmd.Rules[:1]}).AppendTo(nil)), "\x15\x01\x00\x03ann\x05\x04\x04amq.\x04\x00\x01*"; got != want {
+		t.Errorf("the command is %q, want %q", got, want)
+	}
+	must(t, w.apply(cmd))
+	for r, want := range map[Resource]bool{
+		{Type: Exchange}: true, {Type: Exchange, Name: "amq.direct"}: true, {Type: Topic, Name: "t"}: true,
+		{Type: Exchange, Name: "amq.topic"}: false, {Type: Exchange, Name: "t"}: false, {Type: Topic, Name: "amq.direct"}: false,
+		{Tenant: "other", Type: Exchange}: false,
+	} {
+		if err := w.s.Snapshot().Authorize(ann, Produce, r); (err == nil) != want {
+			t.Errorf("%s: %v", r, err)
+		}
+	}
+	must(t, w.apply(&DeleteRules{cmd.Rules}))
+	if left := w.s.Snapshot().OwnRules(); len(left) > 0 {
+		t.Errorf("left are %v", left)
+	}
+}

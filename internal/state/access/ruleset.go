@@ -161,16 +161,24 @@ func (s *ruleSet) ask(v *grant, t Type, name string) {
 	}
 }
 
+// ruleName returns the name under which rules and permissions match a resource.
+func (r *Resource) ruleName() string {
+	switch {
+	case r.Type == Cluster:
+		return ClusterName
+	case r.Type == Exchange && r.Name == "":
+		return DefaultExchange
+	}
+	return r.Name
+}
+
 // evaluateRules evaluates an action against the principal's rules and the wildcard principal's rules.
 func (s *Snapshot) evaluateRules(who Principal, a Action, r Resource) (allowed, denied bool) {
 	own := s.ruleSet(principal{name: who.Name})
 	if own == nil && s.everybody == nil || r.Tenant != "" || int(a) >= len(allowing) {
 		return false, false
 	}
-	name := r.Name
-	if r.Type == Cluster {
-		name = ClusterName
-	}
+	name := r.ruleName()
 	v := grant{host: who.Host}
 	anywhere := grant{host: who.Host}
 	for _, set := range [...]*ruleSet{own, s.everybody} {

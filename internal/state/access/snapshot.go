@@ -119,8 +119,8 @@ var rights = [...]right{
 	DescribeConfigs: configure, AlterConfigs: configure,
 }
 
-// defaultExchange is the name under which patterns match the default exchange.
-const defaultExchange = "amq.default"
+// DefaultExchange is the name under which patterns and rules match the default exchange.
+const DefaultExchange = "amq.default"
 
 // Authorize returns nil if the principal may perform action a on r, and otherwise an error,
 // worded like RabbitMQ's, that wraps ErrDenied. aliases are the object's other names: a right
@@ -180,10 +180,7 @@ func (u *User) permits(a Action, r Resource) bool {
 	if r.Type == Cluster { // any user who may produce may get a producer id
 		return a == Produce && p.Write.text != "" && p.Write.text != "^$"
 	}
-	name := r.Name
-	if r.Type == Exchange && name == "" {
-		name = defaultExchange
-	}
+	name := r.ruleName()
 	if a == Describe {
 		return r.Type != TransactionalID && (p.Configure.Match(name) || p.Read.Match(name)) || r.Type != Group && p.Write.Match(name)
 	}

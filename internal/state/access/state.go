@@ -68,6 +68,8 @@ func (s *State) Apply(cmd Command) (created bool, err error) {
 	case *PutRules:
 		return false, s.putRules(cmd.Rules, Rule.checkBasic)
 	case *PutExtendedRules:
+		return false, s.putRules(cmd.Rules, Rule.checkExtended)
+	case *PutExchangeRules:
 		return false, s.putRules(cmd.Rules, Rule.Check)
 	case *DeleteExtendedRules:
 		s.deleteRules(cmd.Rules)

@@ -126,7 +126,9 @@ func TestADenialCoversTheObjectsOfALink(t *testing.T) {
 		n.wantHTTP(open, "ann", "POST /api/bindings/%2F/e/"+path+"%20A/q/own", `{}`)
 		n.wantHTTP(open, "ann", "POST /api/bindings/%2F/e/amq.direct/q/"+path, `{}`)
 		n.wantHTTP(open, "ann", "POST /api/queues/%2F/"+path+"/get", `{"count":1}`)
-		n.wantHTTP(true, "ann", "POST /api/exchanges/%2F/amq.default/publish", fmt.Sprintf(`{"routing_key":%q,"payload":"x"}`, name))
+		for user, accepted := range map[string]bool{"ann": open, root: true} {
+			n.wantHTTP(accepted, user, "POST /api/exchanges/%2F/amq.default/publish", fmt.Sprintf(`{"routing_key":%q,"payload":"x"}`, name))
+		}
 		if written, limited := n.recordsIn(name) > 0, n.Broker().Queue("/", name).Settings().MaxLength == 7; written != open || limited != open {
 			t.Errorf("%s: the message is stored: %t; the policy applies: %t", name, written, limited)
 		}

@@ -124,7 +124,7 @@ func (q *request) authorizeSource(vhost string, from *shovel.Source) error {
 }
 
 func (q *request) authorizeDestination(vhost string, to *shovel.Destination) error {
-	stopsWrites := func(r access.Rule) bool { return r.Operation == access.OpAll || r.Operation == access.OpWrite }
+	stopsWrites := func(r access.Rule) bool { return r.Forbids(access.Produce) }
 	switch rights, tenant := q.broker.Metadata.AccessSnapshot(), shard.TenantKey(vhost); {
 	case to.Queue != nil:
 		err := q.authorize(access.Produce, vhost, access.Topic, *to.Queue)
@@ -132,9 +132,11 @@ func (q *request) authorizeDestination(vhost string, to *shovel.Destination) err
 			err = q.authorize(access.Produce, vhost, access.Exchange, "")
 		}
 		return cmp.Or(err, q.authorizeDeclare(vhost, *to.Queue, to.Arguments, to.Predeclared))
+	case to.Exchange != nil && *to.Exchange == "":
+		return q.broker.Authorize(q.principal(), access.Produce, access.PublishTo(vhost, "", to.Key).Resource)
 	case to.Exchange != nil:
 		return q.authorizeExchange(access.Produce, vhost, *to.Exchange, to.Key)
-	case !rights.PermitsAll(q.user, access.Produce, tenant), slices.ContainsFunc(rights.TopicDenials(q.principal(), tenant), stopsWrites):
+	case !rights.PermitsAll(q.user, access.Produce, tenant), slices.ContainsFunc(rights.Denials(q.principal(), tenant, access.Topic, access.Exchange), stopsWrites):
 		return fmt.Errorf("user '%s' may not write to every exchange in vhost '%s': give the shovel a dest-queue or dest-exchange", q.user, vhost)
 	}
 	return nil
@@ -191,6 +193,11 @@ func (q *request) authorizeDeclare(vhost, queue string, arguments wire.Table, pr
 	}
 	if v, ok := arguments.Get("x-dead-letter-exchange"); ok {
 		err = cmp.Or(err, q.authorize(access.Consume, vhost, access.Topic, queue), q.authorizeLasting(access.Produce, vhost, string(v.Raw)))
+		var key *string
+		if k, ok := arguments.Get("x-dead-letter-routing-key"); ok {
+			key = new(string(k.Raw))
+		}
+		err = cmp.Or(err, q.broker.Authorize(q.principal(), access.Produce, access.PublishTo(vhost, string(v.Raw), key).Resource))
 	}
 	return err
 }
@@ -211,7 +218,7 @@ func (q *request) authorizeUpstream(p *parameterInfo) error {
 	for _, vhost := range q.withoutLogin(uris) {
 		tenant := shard.TenantKey(vhost)
 		lacks := func(a access.Action) bool { return !rights.PermitsAll(q.user, a, tenant) }
-		if lacks(access.Create) || lacks(access.Produce) || lacks(access.Consume) || len(rights.TopicDenials(q.principal(), tenant)) > 0 {
+		if lacks(access.Create) || lacks(access.Produce) || lacks(access.Consume) || len(rights.Denials(q.principal(), tenant, access.Topic, access.Exchange)) > 0 {
 			return fmt.Errorf("upstream '%s' can read everything in vhost '%s', and user '%s' may not: put a user other than guest and its password into the URI",
 				p.Name, vhost, q.user)
 		}
@@ -278,17 +285,33 @@ func (q *request) authorizePolicy(p *policyInfo) error {
 		}
 	}
 	err = cmp.Or(err, q.authorizeUpstreams(p.Vhost, q.usedBy(p)))
-	exchange, _ := p.Definition["dead-letter-exchange"].(string)
-	if target, _ := p.Definition["dead-letter-routing-key"].(string); exchange == "" && target != "" && q.denies(access.Produce, p.Vhost, target) {
-		err = cmp.Or(err, q.authorize(access.Produce, p.Vhost, access.Topic, target))
+	for _, target := range p.targets() {
+		if q.broker.Metadata.Denies(q.principal(), target.Action, target.Resource) {
+			err = cmp.Or(err, q.broker.Authorize(q.principal(), target.Action, target.Resource))
+		}
 	}
 	return err
 }
 
+// targets returns the rights that stand for the places to which a policy sends messages.
+func (p *policyInfo) targets() (all []access.Right) {
+	if alternate, _ := p.Definition["alternate-exchange"].(string); alternate != "" {
+		all = append(all, access.PublishTo(p.Vhost, alternate, nil))
+	}
+	exchange, deadLetters := p.Definition["dead-letter-exchange"].(string)
+	if key, ok := p.Definition["dead-letter-routing-key"].(string); ok && key != "" {
+		return append(all, access.PublishTo(p.Vhost, exchange, &key))
+	}
+	if deadLetters {
+		all = append(all, access.PublishTo(p.Vhost, exchange, nil))
+	}
+	return all
+}
+
 // authorizeScope refuses a policy if its pattern matches any name that one of the user's deny
-// rules covers, whether or not an object has that name yet. For exchanges, only SNS topics that exist count.
+// rules covers, whether or not an object has that name yet. A denial on topics covers only the SNS topics that exist.
 func (q *request) authorizeScope(p *policyInfo) error {
-	denials := q.broker.Metadata.AccessSnapshot().TopicDenials(q.principal(), shard.TenantKey(p.Vhost))
+	denials := q.broker.Metadata.AccessSnapshot().Denials(q.principal(), shard.TenantKey(p.Vhost), access.Topic, access.Exchange)
 	if q.admin || len(denials) == 0 {
 		return nil
 	}
@@ -306,16 +329,20 @@ func (q *request) authorizeScope(p *policyInfo) error {
 				return refusal("the SNS topic '" + t.Name + "', on which user '" + q.user + "' has a denial")
 			}
 		}
-		return nil
 	}
+	toExchanges := p.ApplyTo == routing.ToExchanges || cmp.Or(p.ApplyTo, routing.ToAll) == routing.ToAll
 	for _, r := range denials {
 		switch {
+		case r.Type == access.Exchange && !toExchanges, r.Type == access.Topic && p.ApplyTo == routing.ToExchanges:
 		case !r.MayOverlap(pattern):
 		case r.Matching == access.ByRegex:
 			return fmt.Errorf("policy '%s' may overlap with the rule \"%s\": use a pattern of the form ^name$, or ask an administrator", p.Name, r)
 		default:
 			return refusal("names of the rule \"" + r.String() + "\"")
 		}
+	}
+	if p.ApplyTo == routing.ToExchanges {
+		return nil
 	}
 	for t := range q.broker.Metadata.TopicsOf(p.Vhost) { // a deny rule may use another name of the same object
 		if pattern.Match(t.Name) && slices.ContainsFunc(actions, func(a access.Action) bool { return q.denies(a, p.Vhost, t.Name) }) {

@@ -21,7 +21,7 @@ import (
 // hiddenPassword stands for a password in a URI that the user may not read.
 const hiddenPassword = "polylog-hidden" //nolint:gosec // a placeholder
 
-// hasDenial reports whether the user is no administrator and has a denial on a topic, from any address.
+// hasDenial reports whether the user is no administrator and has a denial on a topic or exchange, from any address.
 func (q *request) hasDenial() bool {
 	return !q.admin && q.broker.Metadata.UserHasDenial(q.user)
 }
