@@ -62,6 +62,7 @@ var sentinels = []struct {
 	{NotFound, []error{
 		broker.ErrUnknownQueue, broker.ErrUnknownExchange, broker.ErrUnknownTenant, broker.ErrUnknownUser,
 		broker.ErrUnknownToken, broker.ErrUnknownKey, broker.ErrUnknownTopic, broker.ErrUnknownPolicy, broker.ErrUnknownSubscription,
+		broker.ErrUnknownParameter,
 		broker.ErrNotScheduled, member.ErrUnknownNode, broker.ErrUnknownPartition, group.ErrUnknownGroup,
 		redisstream.ErrUnknown, backup.ErrNoCut, backup.ErrUnknownTimeline, membership.ErrUnknownRack, membership.ErrUnknownShard,
 	}},
@@ -84,6 +85,7 @@ var sentinels = []struct {
 		broker.ErrInvalidArgument, broker.ErrUnknownExchangeType, broker.ErrInvalidName, broker.ErrInvalidTopic,
 		broker.ErrInvalidUser, broker.ErrInvalidPattern, broker.ErrInvalidRule, broker.ErrInvalidConfig,
 		broker.ErrPolicy, broker.ErrInvalidPartitions, broker.ErrInvalidReplication, broker.ErrOffsetOutOfRange,
+		broker.ErrInvalidParameter,
 	}},
 }
 

@@ -9,15 +9,15 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/ops/definitions"
 	"github.com/polylog-mq/polylog/internal/state/access"
-	"github.com/polylog-mq/polylog/internal/web/rabbitapi"
 )
 
 // ImportDefinitions imports definitions as RabbitMQ's load_definitions does: it creates missing
 // objects, and overwrites users, policies and parameters. A definition that fails is named in
 // the error, and the others are still imported.
-func (s *Server) ImportDefinitions(definitions io.Reader) error {
-	return rabbitapi.Import(s, definitions)
+func (s *Server) ImportDefinitions(file io.Reader) error {
+	return definitions.Load(s, file)
 }
 
 // CreateFirstUser creates an administrator, given as name:password, with all permissions in the

@@ -5,7 +5,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/bridge/mirror/kafka"
 	"github.com/polylog-mq/polylog/internal/bridge/mirror/polylog"
 	"github.com/polylog-mq/polylog/internal/bridge/mirror/source"
-	"github.com/polylog-mq/polylog/internal/web/rabbitapi"
+	"github.com/polylog-mq/polylog/internal/ops/definitions"
 )
 
 // prepareMirrors creates the kind of job that mirrors are. It runs before the protocols start, so
@@ -17,7 +17,7 @@ func (s *Server) prepareMirrors() {
 	}
 	s.Broker().Registry.SetMirrors(kind)
 	s.Broker().Items.SetMirrors(kind)
-	s.Broker().Metadata.GuardCopies(rabbitapi.CopyGuard(kind))
+	s.Broker().Metadata.GuardCopies(definitions.CopyGuard(kind))
 	s.mirrors.Store(kind)
 }
 
@@ -28,8 +28,8 @@ func (s *Server) dialMirror(spec *mirror.Spec) (source.Source, error) {
 	}
 	from, err := polylog.Dial(&spec.Source, polylog.Options{
 		Broker: s.Broker(), Transport: s.Egress().Transport(),
-		Follow:  func(definitions []byte) ([]source.Skipped, error) { return rabbitapi.Follow(s, definitions) },
-		Preview: func(definitions []byte) ([]string, error) { return rabbitapi.PreviewFollow(s, definitions) },
+		Follow:  func(document []byte) ([]source.Skipped, error) { return definitions.Follow(s, document) },
+		Preview: func(document []byte) ([]string, error) { return definitions.PreviewFollow(s, document) },
 	})
 	if err != nil {
 		return nil, err

@@ -38,6 +38,7 @@ func check(pkgs []pkg) []violation {
 			in.bans(p.path, f)
 			in.lengths(f)
 			in.names(f)
+			in.noProposals(p.path, f)
 			in.noInit(f)
 			in.noLeftovers(f)
 		}
@@ -212,4 +213,37 @@ func (in *inspector) noLeftovers(f *file) {
 			}
 		}
 	}
+}
+
+// proposes matches the names of the methods of Metadata that propose a command.
+var proposes = regexp.MustCompile(`^(Alter|Bind$|Change|Clear|Copy[^R]|Create|Declare|Delete|End|Import|Prepare|Protect|Put|Set[A-Z]|Start|Subscribe|Unbind|Unsubscribe)`)
+
+// noProposals checks that package web changes definitions only through package ops, which validates them.
+func (in *inspector) noProposals(pkgPath string, f *file) {
+	if f.test || !under(pkgPath, "internal/web") {
+		return
+	}
+	aliases := map[string]bool{} // variables that were assigned a Metadata
+	isMetadata := func(x ast.Expr) bool {
+		if field, ok := x.(*ast.SelectorExpr); ok {
+			return field.Sel.Name == "Metadata"
+		}
+		name, ok := x.(*ast.Ident)
+		return ok && aliases[name.Name]
+	}
+	ast.Inspect(f.ast, func(n ast.Node) bool {
+		switch n := n.(type) {
+		case *ast.AssignStmt:
+			for i, value := range n.Rhs {
+				if name, ok := n.Lhs[i].(*ast.Ident); ok && isMetadata(value) {
+					aliases[name.Name] = true
+				}
+			}
+		case *ast.SelectorExpr:
+			if isMetadata(n.X) && proposes.MatchString(n.Sel.Name) {
+				in.report(f, n.Pos(), "Metadata.%s proposes a change: call package ops, which has the one path for each definition", n.Sel.Name)
+			}
+		}
+		return true
+	})
 }

@@ -8,7 +8,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/bridge/mirror/polylog"
 	"github.com/polylog-mq/polylog/internal/lib/codec"
-	"github.com/polylog-mq/polylog/internal/web/rabbitapi"
+	"github.com/polylog-mq/polylog/internal/ops/definitions"
 )
 
 // mirrorSourceRoutes returns the routes through which another Polylog copies this one. They all need an
@@ -19,13 +19,13 @@ func mirrorSourceRoutes() []endpoint {
 		r.requestMedia, r.responseMedia = []string{polylog.MediaType}, polylog.MediaType
 		return r
 	}
-	definitions := plain("GET /v1/mirror/definitions", "Read the definitions that a mirror copies, with the secrets of access keys", func(c *call) error {
-		c.sendToMirror("application/json", rabbitapi.SharedDefinitions(c.node, c.URL.Query().Get("for")))
+	shared := plain("GET /v1/mirror/definitions", "Read the definitions that a mirror copies, with the secrets of access keys", func(c *call) error {
+		c.sendToMirror("application/json", definitions.SharedDefinitions(c.node, c.URL.Query().Get("for")))
 		return nil
 	}, textParam("for", "The id of the asking cluster, in hexadecimal. The definitions that were copied from it are left out."))
-	definitions.responseMedia = "application/json"
+	shared.responseMedia = "application/json"
 	return []endpoint{
-		definitions,
+		shared,
 		read(polylog.Topics, "Describe topics, queues and streams for a mirror"),
 		read(polylog.Ends, "Read the ends of partitions for a mirror"),
 		read(polylog.Records, "Read batches for a mirror"),

@@ -5,8 +5,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/polylog-mq/polylog/internal/broker"
-	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/kafkaconfig"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/state/dynamic"
@@ -53,7 +51,10 @@ func putSetting(c *call, body apitypes.Setting) error {
 		change.Op = kafkaconfig.Delete
 	}
 	cmd := &dynamic.Alter{Resource: dynamic.Resource{Level: dynamic.Broker}, Changes: []kafkaconfig.Change{change}}
-	err := broker.AwaitContext(c.Context(), func(done func(error)) { b.Metadata.AlterSettings(shard.ClientOf(c.Context()), cmd, false, done) })
+	d, err := c.ops.Definer(c.Context())
+	if err == nil {
+		err = d.AlterSettings(c.Context(), cmd)
+	}
 	if errors.Is(err, kafkaconfig.ErrInvalid) {
 		err = wrong("%w", err)
 	}

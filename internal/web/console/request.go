@@ -251,9 +251,3 @@ func await[T any](q *request, ask func(done func(T, error))) (T, error) {
 	defer cancel()
 	return broker.AwaitValueContext(ctx, ask)
 }
-
-// wait is like await for operations that return only an error.
-func wait(q *request, ask func(done func(error))) error {
-	_, err := await(q, func(done func(struct{}, error)) { ask(func(err error) { done(struct{}{}, err) }) })
-	return err
-}

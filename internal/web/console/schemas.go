@@ -10,7 +10,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/deadletter"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
-	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/inspect"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/record/schema"
@@ -155,7 +155,7 @@ func putSchema(q *request) (*view, error) {
 	d := schema.Definition{Type: q.FormValue("type"), Text: q.FormValue("schema"), Message: strings.TrimSpace(q.FormValue("message"))}
 	if strings.TrimSpace(d.Text) == "" {
 		if q.b.Metadata.Parameter(key) != nil {
-			if err := wait(q, func(done func(error)) { q.b.Metadata.DeleteParameter(shard.ClientOf(q.Context()), key, done) }); err != nil {
+			if err := q.ops.DeleteParameter(q.Context(), key.Component, name); err != nil {
 				return nil, err
 			}
 		}
@@ -166,9 +166,7 @@ func putSchema(q *request) (*view, error) {
 	if err != nil {
 		return nil, wrong("%w", err)
 	}
-	if _, err := await(q, func(done func(bool, error)) {
-		q.b.Metadata.PutParameter(shard.ClientOf(q.Context()), &metadata.Parameter{Key: key, Value: value}, done)
-	}); err != nil {
+	if _, err := q.ops.PutParameter(q.Context(), ops.Parameter{Component: key.Component, Name: name, Value: value}); err != nil {
 		return nil, err
 	}
 	return q.done("messages", back, "The values of %s are read as %s.", name, s.Format)

@@ -2,6 +2,7 @@ package rabbitapi
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -12,10 +13,10 @@ import (
 	"strings"
 
 	"github.com/polylog-mq/polylog/internal/broker"
-	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/textfile"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/ops/definitions"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
@@ -325,7 +326,7 @@ func (q *request) tenants() (names []string, ok bool) {
 func (q *request) read(v any) bool {
 	text, err := textfile.Read(q.r.Body)
 	if err == nil {
-		err = checkValues(text, maxValues)
+		err = definitions.CheckValues(text, definitions.MaxValues)
 	}
 	if err == nil && json.Valid(text) {
 		err = json.Unmarshal(text, v) // a Decoder would copy the text
@@ -419,17 +420,15 @@ func (q *request) lacks(has map[string]bool) bool {
 	return missing != nil
 }
 
+// statusOf returns RabbitMQ's status and error name for an error of the broker.
 func statusOf(err error) (status int, what string) {
-	switch {
-	case errors.Is(err, broker.ErrNotLeader), errors.Is(err, broker.ErrClosed), errors.Is(err, broker.ErrUnknownFate),
-		errors.Is(err, broker.ErrBusy), errors.Is(err, broker.ErrStorage):
-		return http.StatusServiceUnavailable, "service_unavailable"
-	case errors.Is(err, access.ErrDenied):
-		return http.StatusUnauthorized, "not_authorised"
-	case errors.Is(err, access.ErrUnknownUser), errors.Is(err, broker.ErrUnknownParameter):
-		return http.StatusNotFound, "Object Not Found"
-	}
-	return http.StatusBadRequest, "bad_request"
+	status = definitions.StatusOf(err)
+	return status, statusNames[status]
+}
+
+var statusNames = map[int]string{
+	http.StatusServiceUnavailable: "service_unavailable", http.StatusUnauthorized: "not_authorised",
+	http.StatusNotFound: "Object Not Found", http.StatusBadRequest: "bad_request",
 }
 
 func fail(w http.ResponseWriter, status int, what, reason string) {
@@ -451,5 +450,17 @@ func write(w http.ResponseWriter, status int, v any) {
 	_, _ = w.Write(bytes.TrimSuffix(b.Bytes(), []byte("\n"))) // fails only if the client disconnected
 }
 
-// client returns the request's client, so that the broker can drop a change that it has abandoned.
-func (q *request) client() shard.Client { return shard.ClientOf(q.r.Context()) }
+// define makes an administrator's change, and writes the response.
+func (q *request) define(change func(context.Context, *ops.Definer) (created bool, err error)) {
+	var created bool
+	d, err := q.ops.Definer(q.r.Context())
+	if err == nil {
+		created, err = change(q.r.Context(), d)
+	}
+	q.changed(created, err)
+}
+
+// called describes an object in messages.
+func called(noun, name, vhost string) string {
+	return fmt.Sprintf("%s '%s' in vhost '%s'", noun, name, vhost)
+}

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/ops/definitions"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/client"
 )
@@ -83,7 +84,7 @@ func (a *api) describeConnection(q *request, c *amqp.ConnectionInfo) connectionI
 	info := connectionInfo{
 		Name: c.Name, Node: c.Node, Vhost: c.Vhost, User: c.User, Who: c.User, Protocol: "AMQP 0-9-1", Mechanism: c.Mechanism,
 		Kind: "network", State: "running", Channels: len(c.Channels), ChannelMax: c.ChannelMax, FrameMax: c.FrameMax, Timeout: c.Heartbeat,
-		Since: c.Since.UnixMilli(), Properties: object(c.Properties),
+		Since: c.Since.UnixMilli(), Properties: definitions.ObjectOf(c.Properties),
 	}
 	info.secure(c.TLS)
 	past := a.rates.ofPeer(c.Name, trafficNumbers(c))
@@ -290,7 +291,7 @@ func describeConsumers(q *request, c *amqp.ConnectionInfo, ch *amqp.ChannelInfo)
 	list := []consumerInfo{}
 	for _, one := range ch.Consumers {
 		info := consumerInfo{
-			Tag: one.Tag, Exclusive: one.Exclusive, Ack: !one.NoAck, Prefetch: one.Prefetch, Active: one.Active, Status: "up", Arguments: object(one.Arguments),
+			Tag: one.Tag, Exclusive: one.Exclusive, Ack: !one.NoAck, Prefetch: one.Prefetch, Active: one.Active, Status: "up", Arguments: definitions.ObjectOf(one.Arguments),
 		}
 		info.Queue.Name, info.Queue.Vhost = one.Queue, c.Vhost
 		if on := q.broker.Queue(c.Vhost, one.Queue); on != nil {

@@ -10,19 +10,14 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/ops/definitions"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 )
 
-// exchangeInfo is an exchange, in answers and in definitions.
-type exchangeInfo struct {
-	Name       string    `json:"name"`
-	Vhost      string    `json:"vhost,omitempty"`
-	Type       string    `json:"type"`
-	Durable    flag      `json:"durable"`
-	AutoDelete flag      `json:"auto_delete"`
-	Internal   flag      `json:"internal"`
-	Arguments  arguments `json:"arguments"`
-	Policy     any       `json:"policy,omitempty"`
+// exchangeState is an exchange with its policy and statistics.
+type exchangeState struct {
+	definitions.Exchange
+	Policy any `json:"policy,omitempty"`
 	// Stats is set once a message has been published to the exchange.
 	Stats map[string]any `json:"message_stats,omitempty"`
 	*exchangeDetails
@@ -35,16 +30,9 @@ type exchangeDetails struct {
 	Outgoing []any `json:"outgoing"`
 }
 
-func describeExchange(vhost string, x *metadata.Exchange) exchangeInfo {
-	return exchangeInfo{
-		Name: x.Name, Vhost: vhost, Type: x.Type, Durable: flag(x.Durable), AutoDelete: flag(x.AutoDelete), Internal: flag(x.Internal),
-		Arguments: object(wire.Table(x.Arguments)),
-	}
-}
-
-// showExchange is like describeExchange, with the policy and message statistics.
-func (a *api) showExchange(q *request, vhost string, x *metadata.Exchange) exchangeInfo {
-	info := describeExchange(vhost, x)
+// showExchange describes an exchange with its policy and message statistics.
+func (a *api) showExchange(q *request, vhost string, x *metadata.Exchange) exchangeState {
+	info := exchangeState{Exchange: definitions.DescribeExchange(vhost, x)}
 	if x.Policy != nil {
 		info.Policy = x.Policy.Name
 	}
@@ -63,7 +51,7 @@ func (a *api) exchanges(q *request) {
 		vhost string
 		*metadata.Exchange
 	}
-	l := listing[named, exchangeInfo]{
+	l := listing[named, exchangeState]{
 		name: func(x named) string { return x.Name },
 		column: func(path string, all []named) (values []any, ok bool) {
 			return column(all, func(x named) (any, bool) {
@@ -71,8 +59,8 @@ func (a *api) exchanges(q *request) {
 				return v, ok
 			})
 		},
-		make: func(some []named) []exchangeInfo {
-			shown := make([]exchangeInfo, len(some))
+		make: func(some []named) []exchangeState {
+			shown := make([]exchangeState, len(some))
 			for i, x := range some {
 				shown[i] = a.showExchange(q, x.vhost, x.Exchange)
 			}
@@ -110,7 +98,7 @@ func (a *api) exchange(q *request) {
 func (a *api) putExchange(q *request) {
 	vhost, name := q.r.PathValue("vhost"), q.r.PathValue("name")
 	old := q.broker.Metadata.Exchange(vhost, name)
-	x := exchangeInfo{Type: "direct", Durable: flag(old != nil && old.Durable)}
+	x := definitions.Exchange{Type: "direct", Durable: definitions.Flag(old != nil && old.Durable)}
 	if !q.read(&x) {
 		return
 	}

@@ -35,20 +35,3 @@ func Get(n ops.Node, queue string, count, most int) (int, error) {
 	}
 	return taken, c.settleAll(true, false)
 }
-
-// FollowCopied is Follow for a node without a mirror, to which the earlier document was copied.
-func FollowCopied(n ops.Node, earlier, document []byte) error {
-	copied, err := readShared(earlier)
-	if err != nil {
-		return err
-	}
-	source, local, owned, err := loadBothSides(n, document)
-	if err != nil {
-		return err
-	}
-	for _, x := range copied.shared() {
-		owned[x.key] = x.part == "exchanges" || x.part == "bindings"
-	}
-	_, err = follow(n, source, local, owned, nil)
-	return err
-}

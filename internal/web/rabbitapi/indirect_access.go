@@ -13,6 +13,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/regex"
+	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/client"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
@@ -86,7 +87,7 @@ func (q *request) withoutLogin(uris []*client.URI) (vhosts []string) {
 func (q *request) authorizeParameter(p *parameterInfo) error {
 	switch {
 	case q.admin:
-	case p.refersToSecret():
+	case (*ops.Parameter)(p).RefersToSecret():
 		return errors.New("only administrators may give a password as a reference, because the URI's host receives the server's secret")
 	case p.Component == shovel.Component:
 		return q.authorizeShovel(p)
@@ -285,7 +286,7 @@ func (q *request) authorizePolicy(p *policyInfo) error {
 		}
 	}
 	err = cmp.Or(err, q.authorizeUpstreams(p.Vhost, q.usedBy(p)))
-	for _, target := range p.targets() {
+	for _, target := range policyTargets(p) {
 		if q.broker.Metadata.Denies(q.principal(), target.Action, target.Resource) {
 			err = cmp.Or(err, q.broker.Authorize(q.principal(), target.Action, target.Resource))
 		}
@@ -293,8 +294,8 @@ func (q *request) authorizePolicy(p *policyInfo) error {
 	return err
 }
 
-// targets returns the rights that stand for the places to which a policy sends messages.
-func (p *policyInfo) targets() (all []access.Right) {
+// policyTargets returns the rights that stand for the places to which a policy sends messages.
+func policyTargets(p *policyInfo) (all []access.Right) {
 	if alternate, _ := p.Definition["alternate-exchange"].(string); alternate != "" {
 		all = append(all, access.PublishTo(p.Vhost, alternate, nil))
 	}

@@ -1,11 +1,11 @@
 package rabbitapi
 
 import (
+	"context"
 	"encoding/json"
-	"errors"
 
-	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/state/parameter"
 )
 
@@ -28,7 +28,7 @@ func (a *api) vhostLimits(q *request) {
 	}
 	list := []vhostLimits{}
 	for _, vhost := range vhosts {
-		if value := limitsOf(q.broker, parameter.TenantLimits, vhost); len(value) > 0 {
+		if value := ops.LimitsOf(q.broker, parameter.TenantLimits, vhost); len(value) > 0 {
 			list = append(list, vhostLimits{vhost, value})
 		}
 	}
@@ -44,7 +44,7 @@ func (a *api) userLimits(q *request) {
 		if name := q.r.PathValue("user"); name != "" && name != u.Name {
 			continue
 		}
-		if value := limitsOf(q.broker, parameter.UserLimits, u.Name); len(value) > 0 {
+		if value := ops.LimitsOf(q.broker, parameter.UserLimits, u.Name); len(value) > 0 {
 			list = append(list, userLimits{u.Name, value})
 		}
 	}
@@ -72,10 +72,7 @@ func (a *api) putLimit(q *request) {
 	if !ok {
 		return
 	}
-	q.settled(false, func(done func(error)) {
-		_, err := putParameter(q.client(), q.broker, k, value)
-		done(err)
-	})
+	q.define(func(ctx context.Context, d *ops.Definer) (bool, error) { return false, d.SetLimit(ctx, k, value) })
 }
 
 // deleteLimit also succeeds if the limit does not exist, as in RabbitMQ.
@@ -84,12 +81,5 @@ func (a *api) deleteLimit(q *request) {
 	if !ok {
 		return
 	}
-	q.settled(false, func(done func(error)) {
-		q.broker.Metadata.DeleteParameter(q.client(), k, func(err error) {
-			if errors.Is(err, broker.ErrUnknownParameter) {
-				err = nil
-			}
-			done(err)
-		})
-	})
+	q.define(func(ctx context.Context, d *ops.Definer) (bool, error) { return false, d.ClearLimit(ctx, k) })
 }

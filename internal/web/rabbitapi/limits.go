@@ -8,19 +8,6 @@ const (
 	maxProcesses = 1 << 20
 	// maxBody bounds a request's body, in bytes: definitions can be long.
 	maxBody = 64 << 20
-	// maxValues bounds the JSON values of a request's body, and of one imported definition.
-	maxValues = 100_000
-	// minValueBytes lets large definition files exceed maxValues: a file may hold one more JSON
-	// value for every minValueBytes bytes of its size.
-	minValueBytes = 6
-	// importsAtOnce is how many definitions of one kind are imported concurrently.
-	importsAtOnce = 256
-	// maxLeftOut bounds the entries in an import's report, and maxLogged the entries that are
-	// logged.
-	maxLeftOut = 1000
-	maxLogged  = 20
-	// progressTime is the interval between an import's progress reports.
-	progressTime = 500 * time.Millisecond
 	// maxShort bounds names, routing keys and properties, in bytes (AMQP's short
 	// strings).
 	maxShort = 255

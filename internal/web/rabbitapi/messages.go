@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"unicode/utf8"
 
+	"github.com/polylog-mq/polylog/internal/ops/definitions"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/client"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
@@ -16,20 +17,20 @@ import (
 
 // properties are a message's AMQP properties in JSON.
 type properties struct {
-	ContentType     string    `json:"content_type,omitempty"`
-	ContentEncoding string    `json:"content_encoding,omitempty"`
-	Headers         arguments `json:"headers,omitempty"`
-	DeliveryMode    uint8     `json:"delivery_mode,omitempty"`
-	Priority        uint8     `json:"priority,omitempty"`
-	CorrelationID   string    `json:"correlation_id,omitempty"`
-	ReplyTo         string    `json:"reply_to,omitempty"`
-	Expiration      string    `json:"expiration,omitempty"`
-	MessageID       string    `json:"message_id,omitempty"`
-	Timestamp       uint64    `json:"timestamp,omitempty"`
-	Type            string    `json:"type,omitempty"`
-	UserID          string    `json:"user_id,omitempty"`
-	AppID           string    `json:"app_id,omitempty"`
-	ClusterID       string    `json:"cluster_id,omitempty"`
+	ContentType     string                `json:"content_type,omitempty"`
+	ContentEncoding string                `json:"content_encoding,omitempty"`
+	Headers         definitions.Arguments `json:"headers,omitempty"`
+	DeliveryMode    uint8                 `json:"delivery_mode,omitempty"`
+	Priority        uint8                 `json:"priority,omitempty"`
+	CorrelationID   string                `json:"correlation_id,omitempty"`
+	ReplyTo         string                `json:"reply_to,omitempty"`
+	Expiration      string                `json:"expiration,omitempty"`
+	MessageID       string                `json:"message_id,omitempty"`
+	Timestamp       uint64                `json:"timestamp,omitempty"`
+	Type            string                `json:"type,omitempty"`
+	UserID          string                `json:"user_id,omitempty"`
+	AppID           string                `json:"app_id,omitempty"`
+	ClusterID       string                `json:"cluster_id,omitempty"`
 }
 
 func describeProperties(p *wire.Properties) properties {
@@ -39,7 +40,7 @@ func describeProperties(p *wire.Properties) properties {
 		Timestamp: p.Timestamp, Type: string(p.Type), UserID: string(p.UserID), AppID: string(p.AppID), ClusterID: string(p.ClusterID),
 	}
 	if p.Flags&wire.HasHeaders != 0 {
-		j.Headers = object(p.Headers)
+		j.Headers = definitions.ObjectOf(p.Headers)
 	}
 	return j
 }

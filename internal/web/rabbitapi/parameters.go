@@ -2,157 +2,34 @@ package rabbitapi
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
 	"slices"
-	"strings"
 
-	"github.com/google/uuid"
-
-	"github.com/polylog-mq/polylog/internal/bridge/federation"
-	"github.com/polylog-mq/polylog/internal/bridge/link"
-	"github.com/polylog-mq/polylog/internal/bridge/mirror"
-	"github.com/polylog-mq/polylog/internal/bridge/shovel"
 	"github.com/polylog-mq/polylog/internal/broker"
-	"github.com/polylog-mq/polylog/internal/broker/metadata"
-	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/ops/definitions"
 	"github.com/polylog-mq/polylog/internal/record/schema"
-	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/parameter"
 )
 
-// parameterInfo is a parameter of a vhost, in answers and in definitions.
-type parameterInfo struct {
-	Vhost     string          `json:"vhost,omitempty"`
-	Component string          `json:"component"`
-	Name      string          `json:"name"`
-	Value     json.RawMessage `json:"value"`
-	Author    string          `json:"polylog_author,omitempty"`
-}
+// parameterInfo is a parameter of a vhost, with the methods that authorize it.
+type parameterInfo ops.Parameter
 
-// The components that RabbitMQ stores as parameters and Polylog stores differently.
-const (
-	limitsName              = "limits" // the name of the parameter that holds a vhost's limits
-	componentPolicy         = "policy"
-	componentOperatorPolicy = "operator_policy"
-)
-
-// errComponent is returned for unsupported components.
-var errComponent = errors.New("not found")
-
-// validate checks a parameter. It also returns the local vhosts that the parameter connects to
-// without a password, to which the user must have access.
-func (p *parameterInfo) validate() (vhosts []string, err error) {
-	switch p.Component {
-	case parameter.TenantLimits:
-		return nil, nil
-	case schema.Component:
-		_, err := schema.Parse(p.Value, parameter.MaxValueLen)
-		return nil, err
-	case shovel.Component:
-		c, err := shovel.Parse(p.Name, p.Value)
-		if err != nil {
-			return nil, err
-		}
-		return c.Vhosts(), nil
-	case federation.Upstream, federation.UpstreamSet:
-		return federation.Check(p.Component, p.Vhost, p.Name, p.Value)
+func parameterInfos(all []ops.Parameter) []parameterInfo {
+	list := make([]parameterInfo, len(all))
+	for i, p := range all {
+		list[i] = parameterInfo(p)
 	}
-	return nil, fmt.Errorf("component %s %w", p.Component, errComponent)
+	return list
 }
 
-// allParameters returns the parameters of vhosts. The limits of a vhost are one
-// parameter, as in RabbitMQ.
+// allParameters returns the parameters of vhosts, without operator policies.
 func allParameters(b *broker.Broker, vhosts []string) []parameterInfo {
-	all := []parameterInfo{}
-	for _, p := range b.Metadata.Parameters() {
-		vhost := tenantName(p.Tenant)
-		switch p.Component {
-		case parameter.Global, parameter.UserLimits, parameter.TenantLimits, parameter.TenantMetadata, mirror.OwnedComponent:
-		default:
-			if slices.Contains(vhosts, vhost) {
-				all = append(all, parameterInfo{vhost, p.Component, p.Name, p.Value, p.Author})
-			}
-		}
-	}
-	for _, vhost := range vhosts {
-		if value := limitsOf(b, parameter.TenantLimits, vhost); len(value) > 0 {
-			text, _ := json.Marshal(value) // strings and valid JSON cannot fail
-			all = append(all, parameterInfo{vhost, parameter.TenantLimits, limitsName, text, ""})
-		}
-	}
-	return all
-}
-
-// put sets a parameter.
-func (p *parameterInfo) put(client shard.Client, b *broker.Broker) (created bool, err error) {
-	if p.Component == parameter.TenantLimits {
-		created = len(limitsOf(b, p.Component, p.Vhost)) == 0
-		return created, p.putLimits(client, b)
-	}
-	if p.refersToSecret() {
-		if err := broker.Await(func(done func(error)) { b.RequireLevel(member.Level3, done) }); err != nil {
-			return false, err
-		}
-	}
-	stored := &metadata.Parameter{Key: metadata.ParameterKey{Component: p.Component, Tenant: p.Vhost, Name: p.Name}, Value: p.Value, Author: p.Author}
-	return broker.AwaitValue(func(done func(bool, error)) { b.Metadata.PutParameter(client, stored, done) })
-}
-
-// refersToSecret reports whether a shovel or upstream has a password that is a reference.
-func (p *parameterInfo) refersToSecret() bool {
-	_, referenced := link.Passwords(p.Value)
-	return referenced && (p.Component == shovel.Component || p.Component == federation.Upstream)
-}
-
-// putLimits sets a vhost's limits, and removes those that the value omits.
-func (p *parameterInfo) putLimits(client shard.Client, b *broker.Broker) error {
-	var value rawObject
-	if err := json.Unmarshal(p.Value, &value); err != nil {
-		return fmt.Errorf("the limits of a vhost are an object: %w", err)
-	}
-	return setLimits(client, b, parameter.TenantLimits, p.Vhost, value)
-}
-
-// setLimits gives a vhost or a user exactly these limits.
-func setLimits(client shard.Client, b *broker.Broker, component, whose string, value map[string]json.RawMessage) error {
-	for name := range limitsOf(b, component, whose) {
-		if _, stays := value[name]; !stays {
-			k := metadata.ParameterKey{Component: component, Tenant: whose, Name: name}
-			if err := broker.Await(func(done func(error)) { b.Metadata.DeleteParameter(client, k, done) }); err != nil {
-				return err
-			}
-		}
-	}
-	for name, text := range value {
-		if _, err := putParameter(client, b, metadata.ParameterKey{Component: component, Tenant: whose, Name: name}, text); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func putParameter(client shard.Client, b *broker.Broker, k metadata.ParameterKey, value json.RawMessage) (created bool, err error) {
-	err = broker.Await(func(done func(error)) {
-		b.Metadata.PutParameter(client, &metadata.Parameter{Key: k, Value: value}, func(is bool, err error) {
-			created = is
-			done(err)
-		})
-	})
-	return created, err
-}
-
-// limitsOf returns the limits of a vhost or of a user, by name.
-func limitsOf(b *broker.Broker, component, whose string) map[string]json.RawMessage {
-	value := map[string]json.RawMessage{}
-	for _, name := range []string{parameter.MaxConnections, parameter.MaxChannels, parameter.MaxQueues} {
-		if v := b.Metadata.Parameter(metadata.ParameterKey{Component: component, Tenant: whose, Name: name}); v != nil {
-			value[name] = v
-		}
-	}
-	return value
+	return parameterInfos(ops.AllParameters(b, vhosts))
 }
 
 func (a *api) parameters(q *request) {
@@ -160,7 +37,7 @@ func (a *api) parameters(q *request) {
 	if !ok {
 		return
 	}
-	all := append(allParameters(q.broker, vhosts), operatorParameters(q.broker, vhosts)...)
+	all := parameterInfos(definitions.Parameters(q.broker, vhosts))
 	found := slices.DeleteFunc(all, func(p parameterInfo) bool {
 		component := q.r.PathValue("component")
 		return component != "" && p.Component != component
@@ -214,15 +91,15 @@ func (a *api) putParameter(q *request) {
 	if _, ok := q.tenants(); !ok {
 		return
 	}
-	if p.Component == componentPolicy || p.Component == componentOperatorPolicy {
+	if definitions.IsPolicyComponent(p.Component) {
 		fail(q.w, http.StatusBadRequest, "bad_request", "policies may not be set using this method")
 		return
 	}
-	var ok, created bool
+	var ok bool
 	if p.Value, ok = q.value(); !ok {
 		return
 	}
-	vhosts, err := p.validate()
+	vhosts, err := (*ops.Parameter)(&p).Check()
 	if p.Component == parameter.TenantLimits && !q.admin {
 		err = errors.New("only administrators set limits")
 	}
@@ -242,11 +119,7 @@ func (a *api) putParameter(q *request) {
 		return
 	}
 	p.Author = q.authorOf(p.Component)
-	if created, err = p.put(q.client(), q.broker); err != nil {
-		q.refused(err)
-		return
-	}
-	q.done(created)
+	q.changed(q.ops.AsAMQPClient(p.Vhost).PutParameter(q.r.Context(), ops.Parameter(p)))
 }
 
 func (a *api) deleteParameter(q *request) {
@@ -257,40 +130,15 @@ func (a *api) deleteParameter(q *request) {
 		fail(q.w, http.StatusBadRequest, "bad_request", "only administrators set schemas")
 	case p.Component == parameter.TenantLimits && !q.admin:
 		fail(q.w, http.StatusBadRequest, "bad_request", "only administrators set limits")
-	case p.Component == parameter.TenantLimits:
-		q.settled(false, func(done func(error)) { done(setLimits(q.client(), q.broker, p.Component, p.Vhost, nil)) })
 	default:
-		k := metadata.ParameterKey{Component: p.Component, Tenant: p.Vhost, Name: p.Name}
-		q.settled(false, func(done func(error)) { q.broker.Metadata.DeleteParameter(q.client(), k, done) })
+		q.changed(false, q.ops.AsAMQPClient(p.Vhost).DeleteParameter(q.r.Context(), p.Component, p.Name))
 	}
 }
 
-// globalInfo is a global parameter, in answers and in definitions.
-type globalInfo struct {
-	Name  string          `json:"name"`
-	Value json.RawMessage `json:"value"`
-}
-
-// clusterIDParameter is the global parameter that every cluster has.
-const clusterIDParameter = "internal_cluster_id"
-
-// globals returns the global parameters, sorted by name.
-func globals(b *broker.Broker) []globalInfo {
-	id, _ := json.Marshal("rabbitmq-cluster-id-" + uuid.UUID(b.ClusterID()).String())
-	all := []globalInfo{{clusterIDParameter, id}}
-	for _, p := range b.Metadata.Parameters() {
-		if p.Component == parameter.Global {
-			all = append(all, globalInfo{p.Name, p.Value})
-		}
-	}
-	slices.SortFunc(all, func(a, b globalInfo) int { return strings.Compare(a.Name, b.Name) })
-	return all
-}
-
-func (a *api) globalParameters(q *request) { rows(q, globals(q.broker)) }
+func (a *api) globalParameters(q *request) { rows(q, definitions.GlobalParameters(q.broker)) }
 
 func (a *api) globalParameter(q *request) {
-	for _, g := range globals(q.broker) {
+	for _, g := range definitions.GlobalParameters(q.broker) {
 		if g.Name == q.r.PathValue("name") {
 			q.answer(g)
 			return
@@ -300,8 +148,8 @@ func (a *api) globalParameter(q *request) {
 }
 
 func (a *api) putGlobalParameter(q *request) {
-	g := globalInfo{Name: q.r.PathValue("name")}
-	if g.Name == clusterIDParameter {
+	g := definitions.GlobalParameter{Name: q.r.PathValue("name")}
+	if g.Name == definitions.ClusterIDParameter {
 		fail(q.w, http.StatusBadRequest, "bad_request", "the id of a cluster never changes")
 		return
 	}
@@ -309,21 +157,16 @@ func (a *api) putGlobalParameter(q *request) {
 	if g.Value, ok = q.value(); !ok {
 		return
 	}
-	created, err := g.put(q.client(), q.broker)
-	if err != nil {
-		q.refused(err)
-		return
-	}
-	q.done(created)
-}
-
-func (g *globalInfo) put(client shard.Client, b *broker.Broker) (created bool, err error) {
-	return putParameter(client, b, metadata.ParameterKey{Component: parameter.Global, Name: g.Name}, g.Value)
+	q.define(func(ctx context.Context, d *ops.Definer) (bool, error) {
+		return d.PutGlobalParameter(ctx, g.Name, g.Value)
+	})
 }
 
 func (a *api) deleteGlobalParameter(q *request) {
-	k := metadata.ParameterKey{Component: parameter.Global, Name: q.r.PathValue("name")}
-	err := broker.Await(func(done func(error)) { q.broker.Metadata.DeleteParameter(q.client(), k, done) })
+	d, err := q.ops.Definer(q.r.Context())
+	if err == nil {
+		err = d.DeleteGlobalParameter(q.r.Context(), q.r.PathValue("name"))
+	}
 	switch {
 	case errors.Is(err, broker.ErrUnknownParameter):
 		q.notFound()
@@ -346,5 +189,7 @@ func (a *api) putClusterName(q *request) {
 	if q.lacks(map[string]bool{"name": body.Name != ""}) {
 		return
 	}
-	q.settled(false, func(done func(error)) { q.broker.Metadata.SetClusterName(q.client(), body.Name, done) })
+	q.define(func(ctx context.Context, d *ops.Definer) (bool, error) {
+		return false, d.SetClusterName(ctx, body.Name)
+	})
 }

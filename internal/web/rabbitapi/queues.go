@@ -13,23 +13,14 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/ops/definitions"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
-	"github.com/polylog-mq/polylog/internal/state/route"
 )
-
-// queueInfo is a queue's declaration, in responses and in definitions.
-type queueInfo struct {
-	Name       string    `json:"name"`
-	Vhost      string    `json:"vhost,omitempty"`
-	Durable    flag      `json:"durable"`
-	AutoDelete flag      `json:"auto_delete"`
-	Arguments  arguments `json:"arguments"`
-}
 
 // queueState is a queue with its current state.
 type queueState struct {
-	queueInfo
+	definitions.Queue
 	Exclusive bool   `json:"exclusive"`
 	Type      string `json:"type"`
 	Node      string `json:"node"`
@@ -56,7 +47,7 @@ type queueState struct {
 
 // downQueue is a queue in a silent shard. As in RabbitMQ, it has no counts.
 type downQueue struct {
-	queueInfo
+	definitions.Queue
 	Exclusive bool   `json:"exclusive"`
 	Type      string `json:"type"`
 	Node      string `json:"node"`
@@ -64,7 +55,7 @@ type downQueue struct {
 }
 
 func (s *queueState) down() downQueue {
-	return downQueue{s.queueInfo, s.Exclusive, s.Type, s.Node, "down"}
+	return downQueue{s.Queue, s.Exclusive, s.Type, s.Node, "down"}
 }
 
 // placed reports where messages are stored. All are reported as on disk, since the cache is not
@@ -107,42 +98,14 @@ func (r *replicas) addFollowers(p *shard.Partition) {
 	}
 }
 
-func describeQueue(queue *queues.Queue) (info queueInfo, exclusive, declared bool) {
-	d := queue.Definition()
-	if d == nil {
-		return info, false, false
-	}
-	return queueInfo{
-		Name: queue.Name(), Vhost: queue.Tenant(), Durable: flag(d.Durable), AutoDelete: flag(d.AutoDelete),
-		Arguments: object(wire.Table(d.Arguments)),
-	}, d.Exclusive, true
-}
-
-// declare creates the queue without a permission check. It fails if the queue cannot get its
-// Kafka name.
-func (x *queueInfo) declare(client shard.Client, b *broker.Broker) error {
-	args, err := wire.FromJSON(x.Arguments)
-	if err != nil {
-		return err
-	}
-	spec := &broker.QueueSpec{Tenant: x.Vhost, Name: x.Name, Durable: bool(x.Durable), AutoDelete: bool(x.AutoDelete), Arguments: route.Table(args)}
-	spec.NeedsKafkaName = true
-	if err := amqp.CompleteQueue(b, spec, called("queue", x.Name, x.Vhost)); err != nil {
-		return err
-	}
-	return broker.Await(func(done func(error)) {
-		b.DeclareQueue(client, spec, func(_ *queues.Queue, _ bool, err error) { done(err) })
-	})
-}
-
 func (a *api) showQueue(r *http.Request, b *broker.Broker, queue *queues.Queue) (queueState, bool) {
-	info, exclusive, ok := describeQueue(queue)
+	info, exclusive, ok := definitions.DescribeQueue(queue)
 	if !ok {
 		return queueState{}, false
 	}
 	s := queue.Stats()
 	state := queueState{
-		queueInfo: info, Exclusive: exclusive, Type: typeOf(queue.Definition()), Node: amqp.NameOfNode(cmp.Or(queue.Partition().Leader(), b.NodeID())), State: "running",
+		Queue: info, Exclusive: exclusive, Type: typeOf(queue.Definition()), Node: amqp.NameOfNode(cmp.Or(queue.Partition().Leader(), b.NodeID())), State: "running",
 		Bytes: s.Bytes, Consumers: s.Consumers, Scheduled: s.Scheduled,
 	}
 	if state.Type != "classic" {
@@ -169,11 +132,11 @@ func addPolicies(b *broker.Broker, queues []*queues.Queue, states []queueState) 
 			s := &states[i]
 			s.Effective = map[string]any{}
 			if p := user[i]; p != nil {
-				s.Policy, s.Effective = p.Name, object(wire.Table(p.Definition))
+				s.Policy, s.Effective = p.Name, definitions.ObjectOf(wire.Table(p.Definition))
 			}
 			if p := operator[i]; p != nil {
 				s.Operator = p.Name
-				s.limit(object(wire.Table(p.Definition)))
+				s.limit(definitions.ObjectOf(wire.Table(p.Definition)))
 			}
 		}
 		close(answered)
@@ -364,9 +327,9 @@ func (a *api) queue(q *request) {
 func (a *api) putQueue(q *request) {
 	vhost, name := q.r.PathValue("vhost"), q.r.PathValue("name")
 	old := q.broker.Queue(vhost, name)
-	x := queueInfo{}
+	x := definitions.Queue{}
 	if old != nil { // if the request omits "durable", keep the existing queue's value
-		x.Durable = flag(old.Definition() == nil || old.Definition().Durable)
+		x.Durable = definitions.Flag(old.Definition() == nil || old.Definition().Durable)
 	}
 	if !q.read(&x) {
 		return

@@ -6,6 +6,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"strings"
+
+	"github.com/polylog-mq/polylog/internal/ops/definitions"
 )
 
 // Query parameters that shape a response: `columns` selects fields, and `sort` and
@@ -33,7 +35,7 @@ func keyOf(v any) sortKey {
 	case json.Number:
 		n, _ := v.Float64()
 		return sortKey{number: n}
-	case bool, flag, nil:
+	case bool, definitions.Flag, nil:
 		return sortKey{kind: 1, text: text(v)}
 	case map[string]any:
 		return sortKey{kind: 2, text: text(v)}
@@ -126,4 +128,12 @@ func pick(v any, paths [][]string) any {
 		return picked
 	}
 	return v
+}
+
+// whole is a whole number that some tools write as a string.
+type whole int
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (n *whole) UnmarshalJSON(b []byte) error {
+	return json.Unmarshal(bytes.Trim(b, `"`), (*int)(n))
 }

@@ -6,6 +6,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/bridge/link"
 	"github.com/polylog-mq/polylog/internal/bridge/shovel"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 )
 
@@ -92,7 +94,8 @@ func (a *api) deleteShovel(q *request) {
 	if q.forbidden(q.authorizeExisting(k.Component, k.Tenant, k.Name)) {
 		return
 	}
-	q.settled(false, func(done func(error)) { q.broker.Metadata.DeleteParameter(q.client(), k, done) })
+	ctx := q.r.Context() // a forwarded request has no Operator, and was authorized by the node that received it
+	q.changed(false, ops.NewDefiner(q.broker, shard.ClientOf(ctx)).DeleteParameter(ctx, k.Component, k.Tenant, k.Name))
 }
 
 func (a *api) restartShovel(q *request) {

@@ -1,114 +1,32 @@
 package rabbitapi
 
 import (
-	"encoding/base64"
-	"fmt"
+	"context"
 	"net/http"
 	"slices"
-	"strings"
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
-	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/ops/definitions"
 	"github.com/polylog-mq/polylog/internal/state/access"
-	"github.com/polylog-mq/polylog/internal/state/parameter"
+	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
-// userInfo is a user, in answers and in definitions.
-type userInfo struct {
-	Name     string    `json:"name"`
-	Hash     string    `json:"password_hash"`
-	Hashing  string    `json:"hashing_algorithm"`
-	Tags     any       `json:"tags"`
-	Limits   rawObject `json:"limits"`
-	Password *string   `json:"password,omitempty"` // only in requests
-	// Scram holds the password's SCRAM credentials. It is a Polylog extension, and appears only
-	// in definitions.
-	Scram []scramInfo `json:"polylog_scram,omitempty"`
-}
-
-// scramInfo is the stored credential for one SCRAM mechanism.
-type scramInfo struct {
-	Mechanism  string `json:"mechanism"`
-	Iterations int    `json:"iterations"`
-	Salt       []byte `json:"salt"`
-	StoredKey  []byte `json:"stored_key"`
-	ServerKey  []byte `json:"server_key"`
-}
-
-func describeUser(b *broker.Broker, u *access.User) userInfo {
-	list := u.Tags
-	if list == nil {
-		list = []string{}
-	}
-	return userInfo{
-		Name: u.Name, Hash: base64.StdEncoding.EncodeToString(u.Hash), Hashing: u.Hashing.String(), Tags: list,
-		Limits: limitsOf(b, parameter.UserLimits, u.Name),
-	}
-}
-
-// spec converts a user from a request or a definitions file to a UserSpec.
-func (u *userInfo) spec(name string) (*metadata.UserSpec, error) {
-	s := &metadata.UserSpec{Name: name, Tags: tagList(u.Tags)}
-	for _, v := range u.Scram {
-		for _, m := range []access.Mechanism{access.ScramSHA256, access.ScramSHA512} {
-			if m.String() == v.Mechanism {
-				s.Verifiers = append(s.Verifiers, access.Verifier{Mechanism: m, Iterations: v.Iterations, Salt: v.Salt, StoredKey: v.StoredKey, ServerKey: v.ServerKey})
-			}
-		}
-	}
-	if u.Password != nil && *u.Password != "" {
-		s.Password = *u.Password
-		return s, nil
-	}
-	var err error
-	if s.Hash, err = base64.StdEncoding.DecodeString(u.Hash); err != nil {
-		return nil, fmt.Errorf("%w: password_hash of user %s: %w", broker.ErrInvalidUser, name, err)
-	}
-	if u.Hashing == "" {
-		s.Hashing = access.HashingOf(s.Hash)
-		return s, nil
-	}
-	s.Hashing, err = access.ParseHashing(u.Hashing)
-	return s, err
-}
-
-// load creates or updates the user, and replaces the user's limits.
-func (u *userInfo) load(client shard.Client, b *broker.Broker) error {
-	spec, err := u.spec(u.Name)
-	if err != nil {
-		return err
-	}
-	if _, err := putUser(client, b, spec); err != nil {
-		return err
-	}
-	return setLimits(client, b, parameter.UserLimits, u.Name, u.Limits)
-}
-
-func putUser(client shard.Client, b *broker.Broker, s *metadata.UserSpec) (created bool, err error) {
-	err = broker.Await(func(done func(error)) {
-		b.Metadata.PutUser(client, s, func(is bool, err error) {
-			created = is
-			done(err)
-		})
-	})
-	return created, err
-}
-
 func (a *api) users(q *request) {
-	list := []userInfo{}
+	list := []definitions.User{}
 	for _, u := range q.broker.Metadata.Users() {
-		list = append(list, describeUser(q.broker, u))
+		list = append(list, definitions.DescribeUser(q.broker, u))
 	}
 	rows(q, list)
 }
 
 func (a *api) usersWithoutPermissions(q *request) {
-	list := []userInfo{}
+	list := []definitions.User{}
 	for _, u := range q.broker.Metadata.Users() {
 		if len(u.Permissions) == 0 {
-			list = append(list, describeUser(q.broker, u))
+			list = append(list, definitions.DescribeUser(q.broker, u))
 		}
 	}
 	rows(q, list)
@@ -144,12 +62,12 @@ func (q *request) theUser() *access.User {
 
 func (a *api) user(q *request) {
 	if u := q.theUser(); u != nil {
-		q.answer(describeUser(q.broker, u))
+		q.answer(definitions.DescribeUser(q.broker, u))
 	}
 }
 
 func (a *api) putUser(q *request) {
-	var body userInfo
+	var body definitions.User
 	if !q.read(&body) {
 		return
 	}
@@ -157,7 +75,7 @@ func (a *api) putUser(q *request) {
 		fail(q.w, http.StatusBadRequest, "bad_request", "tags_not_present")
 		return
 	}
-	spec, err := body.spec(q.r.PathValue("user"))
+	spec, err := body.Spec(q.r.PathValue("user"))
 	if err == nil && body.Password == nil && body.Hash == "" {
 		spec.KeepPassword = q.broker.Metadata.User(spec.Name) != nil
 	}
@@ -165,12 +83,7 @@ func (a *api) putUser(q *request) {
 		fail(q.w, http.StatusBadRequest, "bad_request", err.Error())
 		return
 	}
-	created, err := putUser(q.client(), q.broker, spec)
-	if err != nil {
-		q.refused(err)
-		return
-	}
-	q.done(created)
+	q.define(func(ctx context.Context, d *ops.Definer) (bool, error) { return d.PutUser(ctx, spec) })
 }
 
 func (a *api) deleteUser(q *request) {
@@ -184,49 +97,19 @@ func (a *api) deleteUser(q *request) {
 	q.done(false)
 }
 
-// permissionInfo is a user's permission in one vhost.
-type permissionInfo struct {
-	User      string `json:"user"`
-	Vhost     string `json:"vhost"`
-	Configure string `json:"configure"`
-	Write     string `json:"write"`
-	Read      string `json:"read"`
-	// Rules lists the user's additional Kafka ACLs. RabbitMQ has no such field.
-	Rules []string `json:"polylog_rules,omitempty"`
-}
-
-// tenantName returns the vhost name for a stored tenant, where "" is the default vhost.
-func tenantName(tenant string) string {
-	if tenant == "" {
-		return metadata.DefaultTenant
-	}
-	return tenant
-}
-
-func allPermissions(b *broker.Broker) []permissionInfo {
-	list := []permissionInfo{}
-	for _, u := range b.Metadata.Users() {
-		for _, p := range u.Permissions {
-			list = append(list, permissionInfo{u.Name, tenantName(p.Tenant), p.Configure.String(), p.Write.String(), p.Read.String(), nil})
-		}
-	}
-	slices.SortStableFunc(list, func(x, y permissionInfo) int { return strings.Compare(x.Vhost, y.Vhost) })
-	return list
-}
-
 // permissionsAndRules returns the permissions, each with the user's additional rules. A user
 // who has only rules gets an empty permission.
-func permissionsAndRules(b *broker.Broker) []permissionInfo {
-	list := allPermissions(b)
+func permissionsAndRules(b *broker.Broker) []definitions.Permission {
+	list := definitions.Permissions(b)
 	for _, u := range b.Metadata.Users() {
 		rules := b.Metadata.RulesOf(u.Name)
 		if len(rules) == 0 {
 			continue
 		}
-		i := slices.IndexFunc(list, func(p permissionInfo) bool { return p.User == u.Name && p.Vhost == metadata.DefaultTenant })
+		i := slices.IndexFunc(list, func(p definitions.Permission) bool { return p.User == u.Name && p.Vhost == metadata.DefaultTenant })
 		if i < 0 {
 			i = 0
-			list = slices.Insert(list, i, permissionInfo{User: u.Name, Vhost: metadata.DefaultTenant})
+			list = slices.Insert(list, i, definitions.Permission{User: u.Name, Vhost: metadata.DefaultTenant})
 		}
 		for _, r := range rules {
 			list[i].Rules = append(list[i].Rules, r.String())
@@ -236,8 +119,8 @@ func permissionsAndRules(b *broker.Broker) []permissionInfo {
 }
 
 // showPermissions responds with the permissions that satisfy the predicate.
-func (q *request) showPermissions(fits func(permissionInfo) bool) {
-	list := []permissionInfo{}
+func (q *request) showPermissions(fits func(definitions.Permission) bool) {
+	list := []definitions.Permission{}
 	for _, p := range permissionsAndRules(q.broker) {
 		if fits(p) {
 			list = append(list, p)
@@ -247,18 +130,18 @@ func (q *request) showPermissions(fits func(permissionInfo) bool) {
 }
 
 func (a *api) permissions(q *request) {
-	q.showPermissions(func(permissionInfo) bool { return true })
+	q.showPermissions(func(definitions.Permission) bool { return true })
 }
 
 func (a *api) userPermissions(q *request) {
 	if u := q.theUser(); u != nil {
-		q.showPermissions(func(p permissionInfo) bool { return p.User == u.Name })
+		q.showPermissions(func(p definitions.Permission) bool { return p.User == u.Name })
 	}
 }
 
 func (a *api) vhostPermissions(q *request) {
 	if vhosts, ok := q.tenants(); ok {
-		q.showPermissions(func(p permissionInfo) bool { return p.Vhost == vhosts[0] })
+		q.showPermissions(func(p definitions.Permission) bool { return p.Vhost == vhosts[0] })
 	}
 }
 
@@ -283,11 +166,6 @@ func (q *request) both() (user, vhost string, ok bool) {
 	return u.Name, vhost, true
 }
 
-// settled runs a change, waits for it, and writes the response.
-func (q *request) settled(created bool, start func(done func(error))) {
-	q.changed(created, broker.Await(start))
-}
-
 // changed writes the response to a change that has ended with err.
 func (q *request) changed(created bool, err error) {
 	if err != nil {
@@ -306,45 +184,26 @@ func (a *api) putPermission(q *request) {
 	if q.lacks(map[string]bool{"configure": body.Configure != nil, "write": body.Write != nil, "read": body.Read != nil}) {
 		return
 	}
-	created := !slices.ContainsFunc(q.broker.Metadata.User(user).Permissions, func(p access.Permission) bool { return tenantName(p.Tenant) == vhost })
+	created := !slices.ContainsFunc(q.broker.Metadata.User(user).Permissions, func(p access.Permission) bool { return route.TenantName(p.Tenant) == vhost })
 	p := apitypes.Permission{Tenant: vhost, Configure: *body.Configure, Write: *body.Write, Read: *body.Read}
 	q.changed(created, q.ops.SetPermission(q.r.Context(), user, p))
 }
 
 func (a *api) deletePermission(q *request) {
 	user, vhost := q.r.PathValue("user"), q.r.PathValue("vhost")
-	if !slices.ContainsFunc(allPermissions(q.broker), func(p permissionInfo) bool { return p.User == user && p.Vhost == vhost }) {
+	if !slices.ContainsFunc(definitions.Permissions(q.broker), func(p definitions.Permission) bool { return p.User == user && p.Vhost == vhost }) {
 		q.notFound()
 		return
 	}
 	q.changed(false, q.ops.ClearPermission(q.r.Context(), user, vhost))
 }
 
-// topicPermissionInfo limits the routing keys of a user at a topic exchange.
-type topicPermissionInfo struct {
-	User     string `json:"user"`
-	Vhost    string `json:"vhost"`
-	Exchange string `json:"exchange"`
-	Write    string `json:"write"`
-	Read     string `json:"read"`
-}
-
-func allTopicPermissions(b *broker.Broker) []topicPermissionInfo {
-	list := []topicPermissionInfo{}
-	for _, u := range b.Metadata.Users() {
-		for _, p := range u.Topics {
-			list = append(list, topicPermissionInfo{u.Name, tenantName(p.Tenant), p.Exchange, p.Write.String(), p.Read.String()})
-		}
-	}
-	return list
-}
-
 // topicPermissionsHere returns the topic permissions that match the user, vhost and exchange in
 // the path.
-func (q *request) topicPermissionsHere() []topicPermissionInfo {
+func (q *request) topicPermissionsHere() []definitions.TopicPermission {
 	user, vhost, exchange := q.r.PathValue("user"), q.r.PathValue("vhost"), q.r.PathValue("exchange")
-	found := []topicPermissionInfo{}
-	for _, p := range allTopicPermissions(q.broker) {
+	found := []definitions.TopicPermission{}
+	for _, p := range definitions.TopicPermissions(q.broker) {
 		if (user == "" || p.User == user) && (vhost == "" || p.Vhost == vhost) && (exchange == "" || p.Exchange == exchange) {
 			found = append(found, p)
 		}
@@ -379,8 +238,8 @@ func (a *api) putTopicPermission(q *request) {
 	if q.lacks(map[string]bool{"exchange": body.Exchange != nil, "write": body.Write != nil, "read": body.Read != nil}) {
 		return
 	}
-	q.settled(true, func(done func(error)) {
-		q.broker.Metadata.SetTopicPermission(q.client(), user, vhost, *body.Exchange, *body.Write, *body.Read, done)
+	q.define(func(ctx context.Context, d *ops.Definer) (bool, error) {
+		return true, d.SetTopicPermission(ctx, user, vhost, *body.Exchange, *body.Write, *body.Read)
 	})
 }
 
@@ -389,7 +248,7 @@ func (a *api) deleteTopicPermission(q *request) {
 		q.notFound()
 		return
 	}
-	q.settled(false, func(done func(error)) {
-		q.broker.Metadata.ClearTopicPermission(q.client(), q.r.PathValue("user"), q.r.PathValue("vhost"), q.r.PathValue("exchange"), done)
+	q.define(func(ctx context.Context, d *ops.Definer) (bool, error) {
+		return false, d.ClearTopicPermission(ctx, q.r.PathValue("user"), q.r.PathValue("vhost"), q.r.PathValue("exchange"))
 	})
 }

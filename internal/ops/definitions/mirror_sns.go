@@ -1,4 +1,4 @@
-package rabbitapi
+package definitions
 
 import (
 	"fmt"
@@ -12,8 +12,8 @@ import (
 // would delete this cluster's own bindings of it, and a replaced subscription would miss messages.
 
 // splitSNS separates the SNS attributes, each as JSON, from the other arguments.
-func splitSNS(all arguments) (attributes map[string]string, others arguments) {
-	attributes, others = map[string]string{}, arguments{}
+func splitSNS(all Arguments) (attributes map[string]string, others Arguments) {
+	attributes, others = map[string]string{}, Arguments{}
 	for name, value := range all {
 		if strings.HasPrefix(name, "x-sns-") {
 			attributes[name] = text(value)
@@ -25,7 +25,7 @@ func splitSNS(all arguments) (attributes map[string]string, others arguments) {
 }
 
 // withoutSNS returns a copy without SNS attributes, which is the binding's identity in a mirror.
-func (x *bindingInfo) withoutSNS() *bindingInfo {
+func (x *Binding) withoutSNS() *Binding {
 	bare := *x
 	_, bare.Arguments = splitSNS(x.Arguments)
 	return &bare
@@ -35,11 +35,11 @@ func (x *bindingInfo) withoutSNS() *bindingInfo {
 // definitions have neither.
 func snsParts(value any) (attributes map[string]string, rest string) {
 	switch x := value.(type) {
-	case *exchangeInfo:
+	case *Exchange:
 		bare := *x
 		attributes, bare.Arguments = splitSNS(x.Arguments)
 		return attributes, text(&bare)
-	case *bindingInfo:
+	case *Binding:
 		attributes, _ = splitSNS(x.Arguments)
 		return attributes, text(x.withoutSNS())
 	}
@@ -57,13 +57,13 @@ func differsInSNS(a, b any) bool {
 func alterShared(b *broker.Broker, value any) error {
 	err := broker.Await(func(done func(error)) {
 		switch x := value.(type) {
-		case *exchangeInfo:
+		case *Exchange:
 			if spec, err := x.spec(); err != nil {
 				done(err)
 			} else {
 				b.Metadata.CopySNSTopic(spec, done)
 			}
-		case *bindingInfo:
+		case *Binding:
 			if binding, err := x.binding(); err != nil {
 				done(err)
 			} else {

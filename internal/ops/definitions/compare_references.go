@@ -1,4 +1,4 @@
-package rabbitapi
+package definitions
 
 import (
 	"cmp"
@@ -28,18 +28,18 @@ type listedObjects map[reference]any
 func (l listedObjects) add(b *broker.Broker, entry any) error {
 	var own reference
 	switch x := entry.(type) {
-	case *vhostInfo:
+	case *Vhost:
 		l[reference{inVhosts, x.Name, ""}] = entry
 		return nil
-	case *bindingInfo:
+	case *Binding:
 		return l.checkBinding(b, x)
-	case *exchangeInfo:
+	case *Exchange:
 		own = reference{inExchanges, x.Vhost, x.Name}
 	case *snsTopicInfo:
 		own = reference{inExchanges, x.Vhost, x.Name}
 	case *topicInfo:
 		own = reference{inQueues, x.Vhost, x.Name}
-	case *queueInfo:
+	case *Queue:
 		own = reference{inQueues, x.Vhost, x.Name}
 	case *sqsInfo:
 		own = reference{inQueues, x.Vhost, x.Name}
@@ -91,7 +91,7 @@ func (l listedObjects) checkSubscription(b *broker.Broker, x *subscriptionInfo) 
 	return cmp.Or(err, metadata.CheckEndpoint(x.Queue, definition, partitions))
 }
 
-func (l listedObjects) checkBinding(b *broker.Broker, x *bindingInfo) error {
+func (l listedObjects) checkBinding(b *broker.Broker, x *Binding) error {
 	if x.Kind != "queue" || !l.isFIFOTopic(b, x.Vhost, x.Source) {
 		return nil
 	}
@@ -103,7 +103,7 @@ func (l listedObjects) isFIFOTopic(b *broker.Broker, vhost, name string) bool {
 	switch x := l[reference{inExchanges, vhost, name}].(type) {
 	case *snsTopicInfo:
 		return strings.HasSuffix(name, ".fifo")
-	case *exchangeInfo:
+	case *Exchange:
 		spec, err := x.spec()
 		return err == nil && strings.EqualFold(spec.Arguments.SNSAttribute(route.FIFOTopic), "true")
 	}

@@ -1,7 +1,8 @@
-package rabbitapi
+package definitions
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -25,7 +26,7 @@ type kind struct {
 	global   bool   // the objects belong to no vhost
 	// fields lists the fields that any RabbitMQ version exports, including ignored ones.
 	fields []string
-	// read parses an entry, which is a pointer such as *userInfo.
+	// read parses an entry, which is a pointer such as *User.
 	read func(*importing, json.RawMessage) (d definition, entry any, err error)
 }
 
@@ -38,19 +39,19 @@ var kinds = []kind{
 	{
 		"users", "user", importsAtOnce, true,
 		[]string{"name", "password_hash", "hashing_algorithm", "tags", "limits", "password", "polylog_scram"},
-		reader(userInfo{}),
+		reader(User{}),
 	}, {
 		"vhosts", "vhost", 1, true,
 		[]string{"name", "description", "tags", "default_queue_type", "metadata", "limits", "tracing", "protected_from_deletion"},
-		reader(vhostInfo{}),
+		reader(Vhost{}),
 	}, {
 		"permissions", "permission", importsAtOnce, true,
 		[]string{"user", "vhost", "configure", "write", "read"},
-		reader(permissionInfo{}),
+		reader(Permission{}),
 	}, {
 		"topic_permissions", "topic permission", importsAtOnce, true,
 		[]string{"user", "vhost", "exchange", "write", "read"},
-		reader(topicPermissionInfo{}),
+		reader(TopicPermission{}),
 	}, {
 		"access_rules", "access rule", importsAtOnce, true,
 		[]string{"principal", "principal_type", "permission", "operation", "resource", "pattern", "name", "host"},
@@ -58,11 +59,11 @@ var kinds = []kind{
 	}, {
 		"policies", "policy", 1, false,
 		[]string{"vhost", "name", "pattern", "apply-to", "definition", "priority", "polylog_author"},
-		reader(policyInfo{}),
+		reader(Policy{}),
 	}, {
 		"exchanges", "exchange", importsAtOnce, false,
 		[]string{"name", "vhost", "type", "durable", "auto_delete", "internal", "arguments", "policy"},
-		reader(exchangeInfo{Type: "direct", Durable: true}),
+		reader(Exchange{Type: "direct", Durable: true}),
 	}, {
 		"sns_topics", "SNS topic", importsAtOnce, false,
 		[]string{"name", "vhost", "attributes", "tags"},
@@ -74,7 +75,7 @@ var kinds = []kind{
 	}, {
 		"queues", "queue", importsAtOnce, false,
 		[]string{"name", "vhost", "durable", "auto_delete", "arguments", "type", "exclusive", "polylog_sqs"},
-		reader(queueInfo{Durable: true}),
+		reader(Queue{Durable: true}),
 	}, {
 		"kinesis_streams", "Kinesis stream", importsAtOnce, false,
 		[]string{
@@ -101,7 +102,7 @@ var kinds = []kind{
 	}, {
 		"bindings", "binding", importsAtOnce, false,
 		[]string{"source", "vhost", "destination", "destination_type", "routing_key", "arguments", "properties_key"},
-		reader(bindingInfo{Kind: "queue"}),
+		reader(Binding{Kind: "queue"}),
 	}, {
 		"sns_subscriptions", "subscription", importsAtOnce, false,
 		[]string{"topic", "queue", "vhost", "attributes"},
@@ -117,7 +118,7 @@ var kinds = []kind{
 	}, {
 		"global_parameters", "global parameter", 1, true,
 		[]string{"name", "value"},
-		reader(globalInfo{}),
+		reader(GlobalParameter{}),
 	},
 }
 
@@ -152,17 +153,17 @@ func called(noun, name, vhost string) string {
 	return fmt.Sprintf("%s '%s' in vhost '%s'", noun, name, vhost)
 }
 
-func (u *userInfo) definition(im *importing) definition {
+func (u *User) definition(im *importing) definition {
 	what := "user '" + u.Name + "'"
 	return definition{what, func() error {
-		err := u.load(im.client, im.broker)
+		err := u.load(context.Background(), im.definer())
 		if !errors.Is(err, broker.ErrInvalidUser) || u.Hash == "" {
 			return err
 		}
 		// Polylog cannot use this password hash. Create the user anyway, so that the user's
 		// permissions are kept.
-		spec := &metadata.UserSpec{Name: u.Name, Tags: tagList(u.Tags), KeepPassword: im.broker.Metadata.User(u.Name) != nil}
-		if _, failed := putUser(im.client, im.broker, spec); failed != nil {
+		spec := &metadata.UserSpec{Name: u.Name, Tags: TagList(u.Tags), KeepPassword: im.broker.Metadata.User(u.Name) != nil}
+		if _, failed := im.definer().PutUser(context.Background(), spec); failed != nil {
 			return failed
 		}
 		im.note(what, importWarning{fmt.Errorf("nobody can log in with its password, set another one: %w", err)})
@@ -170,7 +171,7 @@ func (u *userInfo) definition(im *importing) definition {
 	}}
 }
 
-func (v *vhostInfo) definition(im *importing) definition {
+func (v *Vhost) definition(im *importing) definition {
 	return definition{"vhost '" + v.Name + "'", func() error {
 		if err := im.putVhost(v); err != nil {
 			return err
@@ -184,13 +185,13 @@ func (v *vhostInfo) definition(im *importing) definition {
 }
 
 // putVhost creates a vhost, or updates its metadata.
-func (im *importing) putVhost(v *vhostInfo) error {
+func (im *importing) putVhost(v *Vhost) error {
 	if err := ops.CheckVhostName(v.Name); err != nil {
 		return err
 	}
 	info := v.info()
 	if im.vhosts == nil {
-		im.vhosts = describeVhosts(im.broker)
+		im.vhosts = Vhosts(im.broker)
 	}
 	if old, ok := im.vhosts[v.Name]; ok { // omitted fields keep their values
 		was := old.info()
@@ -201,11 +202,11 @@ func (im *importing) putVhost(v *vhostInfo) error {
 			return nil
 		}
 	}
-	_, err := createVhost(im.client, im.broker, im.user, v.Name, info)
+	_, err := im.definer().PutVhost(context.Background(), v.Name, info, im.user)
 	return err
 }
 
-func (p *permissionInfo) definition(im *importing) definition {
+func (p *Permission) definition(im *importing) definition {
 	return definition{called("permission of user", p.User, p.Vhost), func() error {
 		return broker.Await(func(done func(error)) {
 			im.broker.Metadata.SetPermission(im.client, p.User, p.Vhost, p.Configure, p.Write, p.Read, done)
@@ -213,7 +214,7 @@ func (p *permissionInfo) definition(im *importing) definition {
 	}}
 }
 
-func (p *topicPermissionInfo) definition(im *importing) definition {
+func (p *TopicPermission) definition(im *importing) definition {
 	return definition{called("topic permission of user", p.User, p.Vhost), func() error {
 		return broker.Await(func(done func(error)) {
 			im.broker.Metadata.SetTopicPermission(im.client, p.User, p.Vhost, p.Exchange, p.Write, p.Read, done)
@@ -221,7 +222,7 @@ func (p *topicPermissionInfo) definition(im *importing) definition {
 	}}
 }
 
-func (p *policyInfo) definition(im *importing) definition {
+func (p *Policy) definition(im *importing) definition {
 	p.Vhost = im.home(p.Vhost)
 	d := im.policy(p, false)
 	return definition{d.what, func() error {
@@ -234,7 +235,7 @@ func (p *policyInfo) definition(im *importing) definition {
 }
 
 // policy imports a policy without its unsupported settings.
-func (im *importing) policy(p *policyInfo, operator bool) definition {
+func (im *importing) policy(p *Policy, operator bool) definition {
 	what := called("policy", p.Name, p.Vhost)
 	if operator {
 		what = "operator " + what
@@ -266,12 +267,12 @@ type policyID struct {
 }
 
 // hasPolicy reports whether an identical policy existed before the import.
-func (im *importing) hasPolicy(p *policyInfo, operator bool) bool {
+func (im *importing) hasPolicy(p *Policy, operator bool) bool {
 	if im.policies == nil {
-		im.policies = map[policyID]policyInfo{}
+		im.policies = map[policyID]Policy{}
 		vhosts := slices.Collect(im.broker.Metadata.Tenants())
 		for _, operator := range []bool{false, true} {
-			for _, old := range allPolicies(im.broker, vhosts, operator) {
+			for _, old := range Policies(im.broker, vhosts, operator) {
 				im.policies[policyID{old.Vhost, old.Name, operator}] = old
 			}
 		}
@@ -289,7 +290,7 @@ func kept(err error) error {
 	return err
 }
 
-func (x *exchangeInfo) spec() (*metadata.ExchangeSpec, error) {
+func (x *Exchange) spec() (*metadata.ExchangeSpec, error) {
 	args, err := wire.FromJSON(x.Arguments)
 	return &metadata.ExchangeSpec{
 		Tenant: x.Vhost, Name: x.Name, Type: x.Type, Durable: bool(x.Durable), AutoDelete: bool(x.AutoDelete), Internal: bool(x.Internal),
@@ -297,7 +298,7 @@ func (x *exchangeInfo) spec() (*metadata.ExchangeSpec, error) {
 	}, err
 }
 
-func (x *exchangeInfo) definition(im *importing) definition {
+func (x *Exchange) definition(im *importing) definition {
 	x.Vhost = im.home(x.Vhost)
 	return definition{called("exchange", x.Name, x.Vhost), func() error {
 		spec, err := x.spec()
@@ -317,7 +318,7 @@ func (x *exchangeInfo) definition(im *importing) definition {
 	}}
 }
 
-func (x *queueInfo) definition(im *importing) definition {
+func (x *Queue) definition(im *importing) definition {
 	x.Vhost = im.home(x.Vhost)
 	return definition{called("queue", x.Name, x.Vhost), func() error {
 		if strings.HasPrefix(x.Name, "amq.") {
@@ -331,7 +332,7 @@ func (x *queueInfo) definition(im *importing) definition {
 	}}
 }
 
-func (x *bindingInfo) binding() (*metadata.Binding, error) {
+func (x *Binding) binding() (*metadata.Binding, error) {
 	args, err := wire.FromJSON(x.Arguments)
 	if err == nil && x.Kind != "queue" && x.Kind != "exchange" {
 		err = fmt.Errorf("destination_type is queue or exchange, not '%s'", x.Kind)
@@ -341,7 +342,7 @@ func (x *bindingInfo) binding() (*metadata.Binding, error) {
 	}, err
 }
 
-func (x *bindingInfo) definition(im *importing) definition {
+func (x *Binding) definition(im *importing) definition {
 	x.Vhost = im.home(x.Vhost)
 	what := fmt.Sprintf("binding of %s '%s' to exchange '%s' in vhost '%s'", x.Kind, x.Destination, x.Source, x.Vhost)
 	return definition{what, func() error {
@@ -362,7 +363,7 @@ func (x *bindingInfo) definition(im *importing) definition {
 func (p *parameterInfo) definition(im *importing) definition {
 	p.Vhost = im.home(p.Vhost)
 	if operators := p.Component == componentOperatorPolicy; operators || p.Component == componentPolicy {
-		policy := policyInfo{}
+		policy := Policy{}
 		if err := textfile.UnmarshalJSON(p.Value, &policy); err != nil {
 			return definition{called(p.Component, p.Name, p.Vhost), func() error { return err }}
 		}
@@ -373,13 +374,13 @@ func (p *parameterInfo) definition(im *importing) definition {
 		if slices.Contains(bookkeeping, p.Component) {
 			return nil
 		}
-		if _, err := p.validate(); err != nil {
+		if _, err := (*ops.Parameter)(p).Check(); err != nil {
 			if im.skip {
 				err = importWarning{err}
 			}
 			return err
 		}
-		_, err := p.put(im.client, im.broker)
+		_, err := im.definer().PutParameter(context.Background(), (*ops.Parameter)(p))
 		return err
 	}}
 }
@@ -387,12 +388,12 @@ func (p *parameterInfo) definition(im *importing) definition {
 // bookkeeping lists the parameter components in which RabbitMQ stores internal state.
 var bookkeeping = []string{"exchange-delete-in-progress", "imported_definition_hash_value"}
 
-func (g *globalInfo) definition(im *importing) definition {
+func (g *GlobalParameter) definition(im *importing) definition {
 	return definition{"global parameter '" + g.Name + "'", func() error {
-		if g.Name == clusterIDParameter { // the exporting cluster's id
+		if g.Name == ClusterIDParameter { // the exporting cluster's id
 			return nil
 		}
-		_, err := g.put(im.client, im.broker)
+		_, err := im.definer().PutGlobalParameter(context.Background(), g.Name, g.Value)
 		return err
 	}}
 }

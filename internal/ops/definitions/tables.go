@@ -1,4 +1,4 @@
-package rabbitapi
+package definitions
 
 import (
 	"bytes"
@@ -12,9 +12,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 )
 
-// object converts a field table to a JSON object, as RabbitMQ does. Other types become the
+// ObjectOf converts a field table to a JSON object, as RabbitMQ does. Other types become the
 // nearest JSON type.
-func object(t wire.Table) map[string]any {
+func ObjectOf(t wire.Table) map[string]any {
 	o := map[string]any{}
 	for name, v := range t.All() {
 		o[string(name)] = plain(v)
@@ -37,7 +37,7 @@ func plain(v wire.Value) any {
 	}
 	switch v.Tag {
 	case wire.TagTable:
-		return object(wire.Table(v.Raw))
+		return ObjectOf(wire.Table(v.Raw))
 	case wire.TagArray:
 		items := []any{}
 		for e := range v.Elements() {
@@ -55,12 +55,12 @@ func plain(v wire.Value) any {
 	return base64.StdEncoding.EncodeToString(v.Raw)
 }
 
-// arguments is a JSON object that decodes integers without loss.
-type arguments map[string]any
+// Arguments is a JSON object that decodes integers without loss.
+type Arguments map[string]any
 
 // UnmarshalJSON implements json.Unmarshaler. Some tools write an empty list for
 // an empty object.
-func (a *arguments) UnmarshalJSON(b []byte) error {
+func (a *Arguments) UnmarshalJSON(b []byte) error {
 	if bytes.Equal(bytes.TrimSpace(b), []byte("[]")) {
 		*a = nil
 		return nil
@@ -73,7 +73,7 @@ func (a *arguments) UnmarshalJSON(b []byte) error {
 // rawObject is a JSON object whose values are left as they are.
 type rawObject map[string]json.RawMessage
 
-// UnmarshalJSON implements json.Unmarshaler; see arguments.
+// UnmarshalJSON implements json.Unmarshaler; see Arguments.
 func (o *rawObject) UnmarshalJSON(b []byte) error {
 	if bytes.Equal(bytes.TrimSpace(b), []byte("[]")) {
 		*o = nil
@@ -82,19 +82,11 @@ func (o *rawObject) UnmarshalJSON(b []byte) error {
 	return json.Unmarshal(b, (*map[string]json.RawMessage)(o))
 }
 
-// whole is a whole number that some tools write as a string.
-type whole int
+// Flag is a boolean that some tools write as a string.
+type Flag bool
 
 // UnmarshalJSON implements json.Unmarshaler.
-func (n *whole) UnmarshalJSON(b []byte) error {
-	return json.Unmarshal(bytes.Trim(b, `"`), (*int)(n))
-}
-
-// flag is a boolean that some tools write as a string.
-type flag bool
-
-// UnmarshalJSON implements json.Unmarshaler.
-func (f *flag) UnmarshalJSON(b []byte) error {
+func (f *Flag) UnmarshalJSON(b []byte) error {
 	switch string(b) {
 	case "true", `"true"`:
 		*f = true

@@ -1,4 +1,4 @@
-package rabbitapi
+package definitions
 
 import (
 	"cmp"
@@ -111,13 +111,13 @@ func (g copyGuard) accessCommand(cmd access.Command) error {
 func (g copyGuard) user(name string) error { return g.check("users", name, "the user '"+name+"'") }
 
 func (g copyGuard) permission(user, tenant string) error {
-	vhost := tenantName(tenant)
+	vhost := route.TenantName(tenant)
 	return g.check("permissions", []string{user, vhost}, called("the permission of user", user, vhost))
 }
 
 // topicPermissions checks a user's topic permission for an exchange, or all in the tenant if exchange is "".
 func (g copyGuard) topicPermissions(user, tenant, exchange string) error {
-	u, vhost := g.rights.User(user), tenantName(tenant)
+	u, vhost := g.rights.User(user), route.TenantName(tenant)
 	if u == nil {
 		return nil
 	}
@@ -190,10 +190,10 @@ func (g copyGuard) routeCommand(cmd route.Command) error {
 	case *route.DeletePolicy:
 		return g.policy(c.Tenant, c.Name, c.Operator)
 	case *route.DeleteExchange:
-		vhost := tenantName(c.Tenant)
+		vhost := route.TenantName(c.Tenant)
 		return g.check("exchanges", []string{vhost, c.Name}, called("the exchange", c.Name, vhost))
 	case *route.Unbind:
-		x := describeBinding(tenantName(c.Tenant), &metadata.Binding{
+		x := describeBinding(route.TenantName(c.Tenant), &metadata.Binding{
 			Source: c.Source, Destination: c.Destination, ToExchange: c.ToExchange, Key: c.Key, Arguments: c.Arguments,
 		})
 		x.Properties = ""
@@ -203,14 +203,14 @@ func (g copyGuard) routeCommand(cmd route.Command) error {
 }
 
 func (g copyGuard) vhost(tenant string) error {
-	return g.check("vhosts", tenantName(tenant), "the vhost '"+tenantName(tenant)+"'")
+	return g.check("vhosts", route.TenantName(tenant), "the vhost '"+route.TenantName(tenant)+"'")
 }
 
 func (g copyGuard) policy(tenant, name string, operator bool) error {
 	if operator {
 		return g.parameter(metadata.ParameterKey{Component: componentOperatorPolicy, Tenant: tenant, Name: name})
 	}
-	return g.check("policies", []string{tenantName(tenant), name}, called("the policy", name, tenantName(tenant)))
+	return g.check("policies", []string{route.TenantName(tenant), name}, called("the policy", name, route.TenantName(tenant)))
 }
 
 func (g copyGuard) parameter(k metadata.ParameterKey) error {
@@ -220,8 +220,8 @@ func (g copyGuard) parameter(k metadata.ParameterKey) error {
 	case parameter.TenantMetadata:
 		return g.vhost(k.Tenant)
 	case parameter.TenantLimits:
-		k.Name = limitsName
+		k.Name = ops.LimitsName
 	}
-	vhost := tenantName(k.Tenant)
+	vhost := route.TenantName(k.Tenant)
 	return g.check("parameters", []string{vhost, k.Component, k.Name}, called("the "+k.Component+" parameter", k.Name, vhost))
 }

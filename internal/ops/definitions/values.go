@@ -1,10 +1,13 @@
-package rabbitapi
+package definitions
 
-import "fmt"
+import (
+	"encoding/json"
+	"fmt"
+)
 
-// checkValues refuses JSON text with more than about limit values, before it is decoded: a
+// CheckValues refuses JSON text with more than about limit values, before it is decoded: a
 // value such as {} takes two bytes in the text, and a hundred in memory.
-func checkValues(text []byte, limit int) error {
+func CheckValues(text []byte, limit int) error {
 	if len(text) <= limit {
 		return nil
 	}
@@ -22,4 +25,10 @@ func checkValues(text []byte, limit int) error {
 		}
 	}
 	return nil
+}
+
+// text returns a value's JSON.
+func text(v any) string {
+	b, _ := json.Marshal(v) // cannot fail: v was decoded from JSON
+	return string(b)
 }

@@ -1,4 +1,4 @@
-package rabbitapi
+package definitions
 
 import (
 	"bytes"
@@ -15,7 +15,7 @@ import (
 // isUnprotected reports whether a local definition is an exchange to which a denied user may have bound. It must not become
 // a topic in place, because the source's administrator has not seen this cluster's bindings.
 func isUnprotected(b *broker.Broker, value any) bool {
-	x, ok := value.(*exchangeInfo)
+	x, ok := value.(*Exchange)
 	if !ok {
 		return false
 	}
@@ -34,9 +34,9 @@ func (d *sharedDocument) trust(b *broker.Broker, local []sharedDefinition) metad
 		if !bytes.Equal(here[x.key], x.text) {
 			continue
 		}
-		if p, ok := x.value.(*policyInfo); ok && p.Vhost == metadata.DefaultTenant {
+		if p, ok := x.value.(*Policy); ok && p.Vhost == metadata.DefaultTenant {
 			same[p.referrer()] = true
-		} else if e, ok := x.value.(*exchangeInfo); ok && e.Vhost == metadata.DefaultTenant {
+		} else if e, ok := x.value.(*Exchange); ok && e.Vhost == metadata.DefaultTenant {
 			same[e.referrer()] = true
 		}
 	}
@@ -64,13 +64,13 @@ func (d *sharedDocument) withoutDisplacedTopics(b *broker.Broker, wanted []share
 		}
 	}
 	return slices.DeleteFunc(wanted, func(x sharedDefinition) bool {
-		binding, ok := x.value.(*bindingInfo)
+		binding, ok := x.value.(*Binding)
 		return ok && binding.binds(func(exchange objectID) bool { return displaced[exchange] })
 	}), err
 }
 
 // restricts reports whether an exchange of the source is an SNS topic with a denial, there or here.
-func (d *sharedDocument) restricts(b *broker.Broker, x *exchangeInfo) bool {
+func (d *sharedDocument) restricts(b *broker.Broker, x *Exchange) bool {
 	attributes, _ := splitSNS(x.Arguments)
 	_, atSource := slices.BinarySearch(d.RestrictedTopics, x.Name)
 	return len(attributes) > 0 && x.Vhost == metadata.DefaultTenant && (atSource || b.Metadata.HasDenial(x.Vhost, x.Name))

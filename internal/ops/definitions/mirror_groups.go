@@ -1,4 +1,4 @@
-package rabbitapi
+package definitions
 
 import (
 	"fmt"

@@ -1,19 +1,19 @@
-package rabbitapi
+package definitions
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"maps"
-	"net/http"
 	"slices"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 )
 
-// This file is the dry run of an import. It has a path of its own, because a server that did not know
-// a query parameter would ignore it and import the file.
+// This file is the dry run of an import.
 
 // errNotCompared is the result for a definition of which the dry run cannot tell what an import does.
 var errNotCompared = errors.New("not compared")
@@ -25,16 +25,13 @@ type comparableDefinition interface {
 	compare(*broker.Broker) (exists bool, err error)
 }
 
-func (a *api) compareDefinitions(q *request) {
-	if _, ok := q.tenants(); !ok {
-		return
+// Plan returns what Apply would do with a file. It changes nothing.
+func Plan(_ context.Context, o *ops.Operator, f File, opts Options) (*apitypes.Comparison, error) {
+	if err := authorize(o, opts.Vhost); err != nil {
+		return nil, err
 	}
-	parts, err := definedParts(q.r.Body)
-	if err != nil {
-		fail(q.w, http.StatusBadRequest, "bad_request", "failed_to_parse_json: "+err.Error())
-		return
-	}
-	im := &importing{broker: q.broker, vhost: q.r.PathValue("vhost"), unread: map[string]int{}}
+	parts := maps.Clone(f)
+	im := &importing{broker: o.Node().Broker(), vhost: opts.Vhost, unread: map[string]int{}}
 	for _, part := range slices.Sorted(maps.Keys(parts)) {
 		im.checkPart(part, parts[part])
 	}
@@ -52,7 +49,7 @@ func (a *api) compareDefinitions(q *request) {
 		}
 	}
 	c.Different, c.More, c.Failed = im.report.LeftOut, c.More+im.report.More, im.report.Failed
-	q.answer(c)
+	return &c, nil
 }
 
 func (im *importing) compareOne(k *kind, text json.RawMessage, listed listedObjects, c *apitypes.Comparison) {
@@ -91,7 +88,7 @@ func (x *subscriptionInfo) compare(b *broker.Broker) (bool, error) {
 	return b.Metadata.CompareSubscription(x.Vhost, x.Topic, x.Queue, x.Attributes)
 }
 
-func (x *exchangeInfo) compare(b *broker.Broker) (bool, error) {
+func (x *Exchange) compare(b *broker.Broker) (bool, error) {
 	spec, err := x.spec()
 	switch {
 	case err != nil:
@@ -102,7 +99,7 @@ func (x *exchangeInfo) compare(b *broker.Broker) (bool, error) {
 	return onlyIfMissing(b.Metadata.Exchange(x.Vhost, x.Name) != nil)
 }
 
-func (x *bindingInfo) compare(b *broker.Broker) (bool, error) {
+func (x *Binding) compare(b *broker.Broker) (bool, error) {
 	binding, err := x.binding()
 	if err != nil {
 		return false, err
@@ -117,7 +114,7 @@ func (x *topicInfo) compare(b *broker.Broker) (bool, error) {
 	return onlyIfMissing(b.Metadata.TopicOf(x.Vhost, x.Name) != nil)
 }
 
-func (x *queueInfo) compare(b *broker.Broker) (bool, error) {
+func (x *Queue) compare(b *broker.Broker) (bool, error) {
 	return onlyIfMissing(b.Metadata.TopicOf(x.Vhost, x.Name) != nil)
 }
 

@@ -1,4 +1,4 @@
-package rabbitapi
+package definitions
 
 import (
 	"encoding/json"
@@ -8,7 +8,7 @@ import (
 // exportedQueue is an entry of the list "queues". RabbitMQ and its tools read only that list, so it
 // also repeats the queues that sqs_queues defines.
 type exportedQueue struct {
-	queueInfo
+	Queue
 	// OfSQS marks such a repeat, which would otherwise look like an AMQP queue with SQS attributes.
 	OfSQS bool `json:"polylog_sqs,omitempty"`
 }
@@ -30,7 +30,7 @@ func (im *importing) dropRepeatedSQSQueues(parts map[string]json.RawMessage) {
 	}
 	queues = slices.DeleteFunc(queues, func(text json.RawMessage) bool {
 		var x exportedQueue
-		return checkValues(text, maxValues) == nil && json.Unmarshal(text, &x) == nil &&
+		return CheckValues(text, MaxValues) == nil && json.Unmarshal(text, &x) == nil &&
 			x.OfSQS && len(x.Arguments) == 0 && defined[objectID{im.vhostOf(x.Vhost), x.Name}]
 	})
 	parts["queues"], _ = json.Marshal(queues) // cannot fail: the entries were parsed above

@@ -1,4 +1,4 @@
-package rabbitapi
+package definitions
 
 import (
 	"cmp"
@@ -77,14 +77,14 @@ func (im *importing) trusts(r metadata.Referrer) bool {
 	return ok || im.alsoTrusts != nil && im.alsoTrusts(r)
 }
 
-func (p *policyInfo) referrer() metadata.Referrer {
+func (p *Policy) referrer() metadata.Referrer {
 	return metadata.PolicyReferrer(p.Name, p.Pattern, cmp.Or(p.ApplyTo, "all"), func(key string) string {
 		setting, _ := p.Definition[key].(string)
 		return setting
 	})
 }
 
-func (x *exchangeInfo) referrer() metadata.Referrer {
+func (x *Exchange) referrer() metadata.Referrer {
 	alternate, _ := x.Arguments["alternate-exchange"].(string)
 	return metadata.Referrer{Kind: metadata.ByExchange, Name: x.Name, Route: alternate}
 }
@@ -101,6 +101,6 @@ func (im *importing) topicResult(vhost, name string, err error) error {
 }
 
 // binds reports whether one of a binding's exchanges satisfies f.
-func (x *bindingInfo) binds(f func(exchange objectID) bool) bool {
+func (x *Binding) binds(f func(exchange objectID) bool) bool {
 	return f(objectID{x.Vhost, x.Source}) || x.Kind == "exchange" && f(objectID{x.Vhost, x.Destination})
 }

@@ -1,4 +1,4 @@
-package rabbitapi_test
+package definitions_test
 
 import (
 	"bytes"
@@ -9,8 +9,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/ops/definitions"
 	"github.com/polylog-mq/polylog/internal/state/topic"
-	"github.com/polylog-mq/polylog/internal/web/rabbitapi"
 )
 
 func TestMirrorAltersSNSTopicsInPlace(t *testing.T) {
@@ -18,17 +18,17 @@ func TestMirrorAltersSNSTopicsInPlace(t *testing.T) {
 	m.ok(201, "PUT", "/api/exchanges/%2F/t", `{"type":"fanout","durable":true,"arguments":{"x-sns-DisplayName":"before"}}`)
 	m.ok(201, "PUT", "/api/queues/%2F/copied", `{"durable":true}`)
 	m.ok(201, "POST", "/api/bindings/%2F/e/t/q/copied", `{"arguments":{"own":1,"x-sns-FilterPolicy":"{\"k\":[\"before\"]}"}}`)
-	earlier := rabbitapi.SharedDefinitions(m.node, "")
+	earlier := definitions.SharedDefinitions(m.node, "")
 
 	m.ok(201, "PUT", "/api/queues/%2F/own", `{"durable":true}`)
 	m.ok(201, "POST", "/api/bindings/%2F/e/t/q/own", `{}`)
 	m.ok(201, "POST", "/api/bindings/%2F/e/amq.direct/e/t", `{}`)
 	changed := func(document []byte) []byte { return bytes.ReplaceAll(document, []byte("before"), []byte("after")) }
-	want := changed(rabbitapi.SharedDefinitions(m.node, ""))
-	if err := rabbitapi.FollowCopied(m.node, earlier, changed(earlier)); err != nil {
+	want := changed(definitions.SharedDefinitions(m.node, ""))
+	if err := definitions.FollowCopied(m.node, earlier, changed(earlier)); err != nil {
 		t.Fatal(err)
 	}
-	if got := rabbitapi.SharedDefinitions(m.node, "other"); !bytes.Equal(got, want) {
+	if got := definitions.SharedDefinitions(m.node, "other"); !bytes.Equal(got, want) {
 		t.Errorf("the standby has\n%s\nwant\n%s", got, want)
 	}
 }
@@ -40,7 +40,7 @@ func TestMirrorChecksRoutesToADeniedSNSTopic(t *testing.T) {
 	source, standby := start(t), start(t)
 	source.ok(201, "PUT", "/api/exchanges/%2F/t", `{"type":"fanout","durable":true,"arguments":{"x-sns-Region":"us-east-1"}}`)
 	standby.ok(201, "PUT", "/api/exchanges/%2F/t", `{"type":"fanout","durable":true}`)
-	earlier := rabbitapi.SharedDefinitions(standby.node, "")
+	earlier := definitions.SharedDefinitions(standby.node, "")
 	for _, ok := range []func(path, body string){
 		func(path, body string) { source.ok(201, "PUT", path, body) },
 		func(path, body string) { standby.ok(201, "PUT", path, body) },
@@ -53,13 +53,13 @@ func TestMirrorChecksRoutesToADeniedSNSTopic(t *testing.T) {
 		`{"access_rules":[{"principal":"ann","permission":"deny","operation":"all","resource":"topic","pattern":"literal","name":"t","host":"*"}]}`)
 	standby.ok(201, "POST", "/api/bindings/%2F/e/t/e/both", `{}`)
 
-	document := rabbitapi.SharedDefinitions(source.node, "")
-	if err := rabbitapi.FollowCopied(standby.node, earlier, document); err == nil || !strings.Contains(err.Error(), "the queue 'own' routes") {
+	document := definitions.SharedDefinitions(source.node, "")
+	if err := definitions.FollowCopied(standby.node, earlier, document); err == nil || !strings.Contains(err.Error(), "the queue 'own' routes") {
 		t.Errorf("with a route of the standby's own: %v", err)
 	}
 	standby.ok(204, "DELETE", "/api/queues/%2F/own", "")
 	createQueueCopy(t, standby.node.Broker(), source.node.Broker().Queue("/", "own"))
-	if err := rabbitapi.FollowCopied(standby.node, earlier, document); err != nil {
+	if err := definitions.FollowCopied(standby.node, earlier, document); err != nil {
 		t.Fatal(err)
 	}
 	if m := standby.node.Broker().Metadata; !m.IsRestrictedSNSTopic("/", "t") || m.CountBindings(m.Exchange("/", "t")) != 0 {
@@ -72,20 +72,20 @@ const deniedTopic = `{"sns_topics":[{"name":"t"}],
 
 func TestMirrorBindsNothingToAnExchangeThatHasADeniedTopicsName(t *testing.T) {
 	source, standby := start(t), start(t)
-	earlier := rabbitapi.SharedDefinitions(standby.node, "")
+	earlier := definitions.SharedDefinitions(standby.node, "")
 	standby.ok(201, "PUT", "/api/exchanges/%2F/t", `{"type":"direct","durable":true}`)
 	source.ok(204, "POST", "/api/definitions", deniedTopic)
 	source.ok(201, "POST", "/api/bindings/%2F/e/t/e/amq.fanout", `{}`)
 	source.ok(201, "POST", "/api/bindings/%2F/e/amq.direct/e/t", `{}`)
-	m, document := standby.node.Broker().Metadata, rabbitapi.SharedDefinitions(source.node, "")
+	m, document := standby.node.Broker().Metadata, definitions.SharedDefinitions(source.node, "")
 	bindings := func() int {
 		return m.CountBindings(m.Exchange("/", "t")) + m.CountBindings(m.Exchange("/", "amq.direct"))
 	}
-	if err := rabbitapi.FollowCopied(standby.node, earlier, document); err == nil || bindings() != 0 {
+	if err := definitions.FollowCopied(standby.node, earlier, document); err == nil || bindings() != 0 {
 		t.Errorf("%d bindings are copied, and the error is %v", bindings(), err)
 	}
 	standby.ok(204, "DELETE", "/api/exchanges/%2F/t", "")
-	if err := rabbitapi.FollowCopied(standby.node, earlier, document); err != nil || bindings() != 2 {
+	if err := definitions.FollowCopied(standby.node, earlier, document); err != nil || bindings() != 2 {
 		t.Errorf("without the exchange, %d bindings are copied, and the error is %v", bindings(), err)
 	}
 }

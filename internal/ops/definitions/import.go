@@ -1,7 +1,8 @@
-package rabbitapi
+package definitions
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -48,8 +49,8 @@ type importing struct {
 	request audit.Entry
 
 	// Existing vhosts and policies, loaded on first use, so that the import can skip them.
-	vhosts   map[string]vhostInfo
-	policies map[policyID]policyInfo
+	vhosts   map[string]Vhost
+	policies map[policyID]Policy
 
 	// importing.created holds the objectID of each topic, queue and stream that the import has
 	// created.
@@ -97,48 +98,57 @@ func pass(err error, reasons ...error) error {
 	return err
 }
 
-func (a *api) importDefinitions(q *request) {
-	if strings.HasPrefix(q.r.Header.Get("Content-Type"), "multipart/") {
-		file, _, err := q.r.FormFile("file")
-		if err != nil {
-			fail(q.w, http.StatusBadRequest, "bad_request", "the form has no file: "+err.Error())
-			return
-		}
-		q.r.Body = file
+// File is a definitions file that was split into its top-level fields. Plan and Apply do not change it.
+type File map[string]json.RawMessage
+
+// Options say how a file is imported.
+type Options struct {
+	// Vhost receives all definitions, whichever vhost they name. If it is "", each goes to its own.
+	Vhost string
+	// SkipUnsupported means that invalid shovels and upstreams do not count as failures.
+	SkipUnsupported bool
+	// Progress, if not nil, is called twice a second by the goroutine that has called Apply.
+	Progress func(apitypes.ImportLine)
+}
+
+// Apply imports a file: it creates missing objects, replaces users, permissions, policies and parameters, and
+// deletes nothing. A definition that fails is in the report, and the others are still imported. The import
+// continues after ctx has ended. If the cluster's unavailability stops it, it returns a report and an error.
+func Apply(ctx context.Context, o *ops.Operator, f File, opts Options) (*apitypes.ImportReport, error) {
+	if err := authorize(o, opts.Vhost); err != nil {
+		return nil, err
 	}
-	if _, ok := q.tenants(); !ok {
-		return
-	}
-	parts, err := definedParts(q.r.Body)
-	if err != nil {
-		fail(q.w, http.StatusBadRequest, "bad_request", "failed_to_parse_json: "+err.Error())
-		return
-	}
+	n := o.Node()
 	im := &importing{
-		broker: q.broker, client: q.client(), sql: a.node.SQL(), who: q.who, user: q.user,
-		vhost: q.r.PathValue("vhost"), skip: q.r.FormValue("unsupported") == "skip",
+		broker: n.Broker(), client: shard.ClientOf(ctx), sql: n.SQL(), who: o.Who, user: o.Who.Name, vhost: opts.Vhost, skip: opts.SkipUnsupported,
 		report: apitypes.ImportReport{LeftOut: []apitypes.LeftOut{}}, unread: map[string]int{},
-		audit: a.node.Audit(), request: audit.RequestOf(q.r.Context()).Entry,
+		audit: n.Audit(), request: audit.RequestOf(ctx).Entry,
 	}
-	if q.r.FormValue("report") == "true" {
-		im.streamProgress(q.w, parts)
-		return
-	}
-	im.run(parts)
-	im.log(a.node.Logger())
-	switch {
-	case im.fatal != nil:
-		q.refused(im.fatal)
-	case im.report.Failed > 0:
-		fail(q.w, http.StatusBadRequest, "bad_request", im.failures())
-	default:
-		q.w.WriteHeader(http.StatusNoContent)
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		im.run(maps.Clone(f))
+	}()
+	ticker := time.NewTicker(progressTime)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ticker.C:
+			if k := im.kind.Load(); k != nil && opts.Progress != nil {
+				opts.Progress(apitypes.ImportLine{Kind: k.part, Done: im.done.Load(), Total: im.total.Load()})
+			}
+		case <-ended:
+			return &im.report, im.fatal
+		}
 	}
 }
 
-// Import imports definitions at start-up. The error names those that failed, such as changes of a mirror's copies.
-func Import(n ops.Node, definitions io.Reader) error {
-	parts, err := definedParts(definitions)
+// definer returns the Definer that makes the import's changes.
+func (im *importing) definer() *ops.Definer { return ops.NewDefiner(im.broker, im.client) }
+
+// Load imports definitions at start-up. The error names those that failed, such as changes of a mirror's copies.
+func Load(n ops.Node, definitions io.Reader) error {
+	parts, err := Read(definitions)
 	if err != nil {
 		return fmt.Errorf("reading definitions: %w", err)
 	}
@@ -157,77 +167,61 @@ func importParts(n ops.Node, client shard.Client, user string, parts map[string]
 		report: apitypes.ImportReport{LeftOut: []apitypes.LeftOut{}}, unread: map[string]int{},
 	}
 	im.run(parts)
-	im.log(n.Logger())
-	switch {
-	case im.fatal != nil:
-		return im.fatal
-	case im.report.Failed > 0:
-		return errors.New(im.failures())
-	}
-	return nil
+	Log(n.Logger(), &im.report)
+	return cmp.Or(im.fatal, Failure(&im.report))
 }
 
-// definedParts splits a definitions file into its top-level fields. An empty body has no
+// Read splits a definitions file into its top-level fields. An empty body has no
 // fields.
-func definedParts(body io.Reader) (parts map[string]json.RawMessage, err error) {
+func Read(body io.Reader) (parts File, err error) {
 	text, err := textfile.Read(body)
 	if err != nil || len(bytes.TrimSpace(text)) == 0 {
 		return nil, err
 	}
-	if err := checkValues(text, maxValues+len(text)/minValueBytes); err != nil {
+	if err := CheckValues(text, MaxValues+len(text)/minValueBytes); err != nil {
 		return nil, err
 	}
 	err = textfile.UnmarshalJSON(text, &parts)
 	return parts, err
 }
 
-// log logs the report, for clients that did not request it.
-func (im *importing) log(l *slog.Logger) {
-	for i, x := range im.report.LeftOut {
+// Log logs the report, for clients that did not request it.
+func Log(l *slog.Logger, r *apitypes.ImportReport) {
+	for i, x := range r.LeftOut {
 		if i == maxLogged {
-			l.Warn("more definitions were not imported as written", "count", int64(len(im.report.LeftOut)-i)+im.report.More)
+			l.Warn("more definitions were not imported as written", "count", int64(len(r.LeftOut)-i)+r.More)
 			return
 		}
 		l.Warn("a definition was not imported as written", "definition", x.What, "reason", x.Why)
 	}
 }
 
-// streamProgress runs the import and streams its progress as JSON lines of apitypes.ImportLine. The
-// import continues if the client disconnects.
-func (im *importing) streamProgress(w http.ResponseWriter, parts map[string]json.RawMessage) {
-	ended := make(chan struct{})
-	go func() {
-		defer close(ended)
-		im.run(parts)
-	}()
-	w.Header().Set("Content-Type", "application/x-ndjson")
-	lines, flusher := json.NewEncoder(w), http.NewResponseController(w)
-	_ = flusher.Flush() // sends the headers, so the client sees that the import has started
-	ticker := time.NewTicker(progressTime)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ticker.C:
-			if k := im.kind.Load(); k != nil {
-				_ = lines.Encode(apitypes.ImportLine{Kind: k.part, Done: im.done.Load(), Total: im.total.Load()})
-				_ = flusher.Flush()
-			}
-		case <-ended:
-			_ = lines.Encode(apitypes.ImportLine{Report: &im.report})
-			return
-		}
+// Failure returns an error that describes a report's failed definitions, or nil if there are none.
+func Failure(r *apitypes.ImportReport) error {
+	if r.Failed == 0 {
+		return nil
 	}
-}
-
-// failures describes the failed definitions.
-func (im *importing) failures() string {
-	lines := []string{fmt.Sprintf("%d of the definitions could not be imported; the others were imported", im.report.Failed)}
-	for _, x := range im.report.LeftOut {
+	lines := []string{fmt.Sprintf("%d of the definitions could not be imported; the others were imported", r.Failed)}
+	for _, x := range r.LeftOut {
 		if x.Failed {
 			lines = append(lines, x.What+": "+x.Why)
 		}
 	}
-	return strings.Join(lines, "\n")
+	return errors.New(strings.Join(lines, "\n"))
+}
+
+// StatusOf returns the HTTP status that RabbitMQ's API has for an error of the broker.
+func StatusOf(err error) int {
+	switch {
+	case errors.Is(err, broker.ErrNotLeader), errors.Is(err, broker.ErrClosed), errors.Is(err, broker.ErrUnknownFate),
+		errors.Is(err, broker.ErrBusy), errors.Is(err, broker.ErrStorage):
+		return http.StatusServiceUnavailable
+	case errors.Is(err, access.ErrDenied):
+		return http.StatusUnauthorized
+	case errors.Is(err, access.ErrUnknownUser), errors.Is(err, broker.ErrUnknownParameter):
+		return http.StatusNotFound
+	}
+	return http.StatusBadRequest
 }
 
 // run imports the definitions kind by kind, in dependency order.
@@ -347,7 +341,7 @@ func (im *importing) makeOne(k *kind, text json.RawMessage) {
 
 // readOne parses an entry of a list, as kind.read does. It adds a malformed one to the report.
 func (im *importing) readOne(k *kind, text json.RawMessage) (d definition, entry any, ok bool) {
-	err := checkValues(text, maxValues)
+	err := CheckValues(text, MaxValues)
 	if err == nil {
 		d, entry, err = k.read(im, text)
 	}
@@ -376,7 +370,7 @@ func (im *importing) apply(d definition) error {
 	err := d.make()
 	e := im.request
 	if e.Target = d.what; err != nil {
-		status, _ := statusOf(err)
+		status := StatusOf(err)
 		e.Error = fmt.Sprint(status, " ", http.StatusText(status))
 	}
 	im.audit.Changed(e)
@@ -408,7 +402,7 @@ func (im *importing) note(what string, err error) {
 	_, harmless := errors.AsType[importWarning](err)
 	im.mu.Lock()
 	defer im.mu.Unlock()
-	if status, _ := statusOf(err); status == http.StatusServiceUnavailable {
+	if StatusOf(err) == http.StatusServiceUnavailable {
 		im.fatal = err
 		return
 	}

@@ -1,8 +1,9 @@
-package rabbitapi
+package definitions
 
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
@@ -19,7 +20,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/textfile"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/state/access"
-	"github.com/polylog-mq/polylog/internal/state/parameter"
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
@@ -34,7 +34,7 @@ type sharedDefinition struct {
 	// identity is the JSON of the fields that name the entry, and has no secret.
 	identity string
 	key      mirror.Key
-	// value is the entry, such as a *userInfo, and text its JSON.
+	// value is the entry, such as a *User, and text its JSON.
 	value any
 	text  json.RawMessage
 	// inPlace means that the local definition differs only in SNS attributes, and is altered.
@@ -44,7 +44,7 @@ type sharedDefinition struct {
 // sharedDocument is the response of /v1/mirror/definitions.
 type sharedDocument struct {
 	Cluster string `json:"cluster"`
-	definitions
+	Document
 	credentials
 	GroupConfigs []sharedGroupConfig `json:"group_configs"`
 	// QueueRoutes is the result of Metadata.QueueRoutes.
@@ -70,14 +70,14 @@ func localShared(n ops.Node) *sharedDocument {
 // shared returns the entries of the lists, in the order in which they can be created. copyGuard names them alike.
 func (d *sharedDocument) shared() []sharedDefinition {
 	return slices.Concat(
-		sharedList("users", d.Users, func(u *userInfo) any { return u.Name }),
-		sharedList("vhosts", d.Vhosts, func(v *vhostInfo) any { return v.Name }),
-		sharedList("permissions", d.Permissions, func(p *permissionInfo) any { return []string{p.User, p.Vhost} }),
-		sharedList("topic_permissions", d.TopicPermissions, func(p *topicPermissionInfo) any { return []string{p.User, p.Vhost, p.Exchange} }),
+		sharedList("users", d.Users, func(u *User) any { return u.Name }),
+		sharedList("vhosts", d.Vhosts, func(v *Vhost) any { return v.Name }),
+		sharedList("permissions", d.Permissions, func(p *Permission) any { return []string{p.User, p.Vhost} }),
+		sharedList("topic_permissions", d.TopicPermissions, func(p *TopicPermission) any { return []string{p.User, p.Vhost, p.Exchange} }),
 		sharedList("access_rules", d.AccessRules, func(r *ruleInfo) any { return r }),
-		sharedList("policies", d.Policies, func(p *policyInfo) any { return []string{p.Vhost, p.Name} }),
-		sharedList("exchanges", d.Exchanges, func(x *exchangeInfo) any { return []string{x.Vhost, x.Name} }),
-		sharedList("bindings", d.Bindings, func(x *bindingInfo) any { return x.withoutSNS() }),
+		sharedList("policies", d.Policies, func(p *Policy) any { return []string{p.Vhost, p.Name} }),
+		sharedList("exchanges", d.Exchanges, func(x *Exchange) any { return []string{x.Vhost, x.Name} }),
+		sharedList("bindings", d.Bindings, func(x *Binding) any { return x.withoutSNS() }),
 		sharedList("parameters", d.Parameters, func(p *parameterInfo) any { return []string{p.Vhost, p.Component, p.Name} }),
 		sharedList("access_keys", d.AccessKeys, func(k *sharedAccessKey) any { return k.ID }),
 		sharedList("tokens", d.Tokens, func(t *sharedToken) any { return t.ID }),
@@ -176,22 +176,22 @@ func PreviewFollow(n ops.Node, document []byte) (lines []string, _ error) {
 // describeShared names a definition for people.
 func describeShared(value any) string {
 	switch x := value.(type) {
-	case *userInfo:
+	case *User:
 		return "the user '" + x.Name + "'"
-	case *vhostInfo:
+	case *Vhost:
 		return "the vhost '" + x.Name + "'"
-	case *permissionInfo:
+	case *Permission:
 		return called("the permission of user", x.User, x.Vhost)
-	case *topicPermissionInfo:
+	case *TopicPermission:
 		return called("the topic permission for '"+x.Exchange+"' of user", x.User, x.Vhost)
 	case *ruleInfo:
 		r, _ := ops.ReadRule(x.Rule) // the import reports an invalid rule
 		return fmt.Sprintf("the rule %q", r)
-	case *policyInfo:
+	case *Policy:
 		return called("the policy", x.Name, x.Vhost)
-	case *exchangeInfo:
+	case *Exchange:
 		return called("the exchange", x.Name, x.Vhost)
-	case *bindingInfo:
+	case *Binding:
 		return called(fmt.Sprintf("the binding with the key '%s' of '%s' to", x.Key, x.Destination), x.Source, x.Vhost)
 	case *parameterInfo:
 		return called("the "+x.Component+" parameter", x.Name, x.Vhost)
@@ -237,7 +237,7 @@ func withoutClashes(source, local []sharedDefinition, owned map[mirror.Key]bool)
 	for _, x := range local {
 		if !owned[x.key] {
 			own[x.key] = x.text
-			if u, ok := x.value.(*userInfo); ok {
+			if u, ok := x.value.(*User); ok {
 				ownUsers[u.Name] = true
 			}
 		}
@@ -275,11 +275,11 @@ func grantsToAll(value any) bool {
 // userOf returns the name of the user to whom a definition belongs, or "".
 func userOf(value any) string {
 	switch x := value.(type) {
-	case *userInfo:
+	case *User:
 		return x.Name
-	case *permissionInfo:
+	case *Permission:
 		return x.User
-	case *topicPermissionInfo:
+	case *TopicPermission:
 		return x.User
 	case *sharedAccessKey:
 		return x.User
@@ -357,7 +357,7 @@ func compareShared(b *broker.Broker, source, local []sharedDefinition, owned map
 
 // bindsReplaced reports whether a definition is a binding that is deleted with a replaced exchange.
 func bindsReplaced(value any, replaced map[mirror.Key]bool) bool {
-	x, ok := value.(*bindingInfo)
+	x, ok := value.(*Binding)
 	return ok && x.binds(func(exchange objectID) bool { return replaced[exchangeKey(exchange)] })
 }
 
@@ -367,7 +367,7 @@ func exchangeKey(x objectID) mirror.Key {
 
 // bindsOtherQueue reports whether a definition is the binding of a queue that is no mirror here.
 func bindsOtherQueue(b *broker.Broker, value any) bool {
-	x, ok := value.(*bindingInfo)
+	x, ok := value.(*Binding)
 	if !ok || x.Kind != "queue" {
 		return false
 	}
@@ -388,22 +388,22 @@ func (p *parameterInfo) pauseShovel() {
 func removeShared(b *broker.Broker, value any, done func(error)) {
 	m, client := b.Metadata, shard.NoClient
 	switch x := value.(type) {
-	case *userInfo:
+	case *User:
 		m.DeleteUser(client, x.Name, done)
-	case *permissionInfo:
+	case *Permission:
 		m.ClearPermission(client, x.User, x.Vhost, done)
-	case *topicPermissionInfo:
+	case *TopicPermission:
 		m.ClearTopicPermission(client, x.User, x.Vhost, x.Exchange, done)
 	case *ruleInfo:
 		r, _ := ops.ReadRule(x.Rule) // it describes a stored rule
 		m.DeleteRules(client, []access.Rule{r}, done)
-	case *policyInfo:
+	case *Policy:
 		m.DeletePolicy(client, x.Vhost, x.Name, false, done)
-	case *exchangeInfo:
+	case *Exchange:
 		m.DeleteExchange(client, x.Vhost, x.Name, false, done)
-	case *bindingInfo:
+	case *Binding:
 		b.Unbind(client, &metadata.Binding{
-			Tenant: x.Vhost, Source: x.Source, Destination: x.Destination, ToExchange: x.Kind == "exchange", Key: x.Key, Arguments: route.Table(x.table),
+			Tenant: x.Vhost, Source: x.Source, Destination: x.Destination, ToExchange: x.Kind == "exchange", Key: x.Key, Arguments: route.Table(x.Table),
 		}, nil, done)
 	case mirrorOnly:
 		x.remove(b, done)
@@ -415,12 +415,9 @@ func removeShared(b *broker.Broker, value any, done func(error)) {
 }
 
 func (p *parameterInfo) remove(b *broker.Broker, done func(error)) {
-	switch p.Component {
-	case componentOperatorPolicy:
+	if p.Component == componentOperatorPolicy {
 		b.Metadata.DeletePolicy(shard.NoClient, p.Vhost, p.Name, true, done)
-	case parameter.TenantLimits:
-		done(setLimits(shard.NoClient, b, p.Component, p.Vhost, nil))
-	default:
-		b.Metadata.DeleteParameter(shard.NoClient, metadata.ParameterKey{Component: p.Component, Tenant: p.Vhost, Name: p.Name}, done)
+		return
 	}
+	done(ops.NewDefiner(b, shard.NoClient).DeleteParameter(context.Background(), p.Component, p.Vhost, p.Name))
 }

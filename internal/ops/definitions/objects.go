@@ -1,4 +1,4 @@
-package rabbitapi
+package definitions
 
 import (
 	"bytes"
@@ -216,7 +216,7 @@ func (x *kinesisInfo) definition(im *importing) definition {
 // warnOfFIFOName warns about a standard queue that SQS clients will mistake for a FIFO queue.
 // The queue is not made FIFO: the name means nothing to RabbitMQ clients, which would then get
 // one message at a time.
-func (im *importing) warnOfFIFOName(x *queueInfo) {
+func (im *importing) warnOfFIFOName(x *Queue) {
 	if q := im.broker.Queue(x.Vhost, x.Name); strings.HasSuffix(x.Name, ".fifo") && q != nil && !q.OwnSettings().Grouped {
 		im.note(called("queue", x.Name, x.Vhost), importWarning{errors.New(
 			"it is a standard queue despite its name; for an SQS FIFO queue, delete it and list it under 'sqs_queues' instead of 'queues'")})
