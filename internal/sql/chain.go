@@ -100,7 +100,7 @@ func (e *Engine) askHeldWarning(d *definitions, p *plan.Plan, sources []record.T
 		case p.Mode == plan.History:
 			done("its windows and joins lack the unread input of " + stopped + ": RESUME that query, run FLUSH, and try again")
 		default:
-			done("its windows and joins wait for the unread input of " + stopped + ": RESUME or TERMINATE that query")
+			done("its windows, joins and ordered aggregates wait for the unread input of " + stopped + ": RESUME or TERMINATE that query")
 		}
 	})
 }
@@ -118,23 +118,12 @@ func (c *caller) heldWarning(ctx context.Context, p *plan.Plan) string {
 
 // chainWarnings returns the warnings for a new query that reads what other queries write.
 func (c *caller) chainWarnings(ctx context.Context, d *definitions, p *plan.Plan) (warnings []string) {
-	if !exec.UsesTime(p) && !combinesHistory(p) {
-		return nil
+	if warnings = d.orderWarnings(p); !exec.UsesTime(p) && !combinesHistory(p) {
+		return warnings
 	}
 	for _, w := range []string{c.engine.upgradeWarning(c.tenant, p), c.heldWarning(ctx, p)} {
 		if w != "" {
 			warnings = append(warnings, "The query runs, but "+w+".")
-		}
-	}
-	for _, stage := range p.Stages {
-		if stage.Join == nil || stage.Join.Kind != plan.StreamTable || p.Settings.TableFirst {
-			continue
-		}
-		for _, s := range p.SourcesOf(stage.Inputs[1]) {
-			for _, table := range d.mergedTables(s.Topic) {
-				warnings = append(warnings, fmt.Sprintf("The query that writes %s merges the changes of a key, so the join can miss the row that the table "+
-					"had at a record's time. To keep every change, create the table after SET 'cache.max.bytes.buffering'='0'.", syntax.FormatName(table)))
-			}
 		}
 	}
 	return slices.Compact(append(warnings, c.delayWarnings(d, p)...))
@@ -172,27 +161,6 @@ func (c *caller) delayWarnings(d *definitions, p *plan.Plan) (warnings []string)
 		return nil
 	}
 	return warnings
-}
-
-// mergedTables returns the tables whose queries merge changes, among a topic's own and those that it is derived from.
-func (d *definitions) mergedTables(topic string) (tables []string) {
-	for topics, i := []string{topic}, 0; i < len(topics); i++ {
-		for _, q := range d.writersOf(topics[i]) {
-			p := q.spec.Plan
-			if !p.Sink.Table {
-				continue
-			}
-			if !p.Settings.EveryChange {
-				tables = append(tables, p.Sink.Relation)
-			}
-			for _, s := range p.Sources() {
-				if !slices.Contains(topics, s.Topic) {
-					topics = append(topics, s.Topic)
-				}
-			}
-		}
-	}
-	return tables
 }
 
 // newWriterWarnings returns a warning if the results of a new query reach windows or joins that already run.

@@ -18,8 +18,8 @@ func (e *Engine) clockWarning(q *storedQuery, status *job.Status) string {
 	for i := range status.Tasks {
 		id := task.IDOf(&status.Job.Tasks[i])
 		if at, ahead := exec.AheadOfClock(q.spec.Plan, id, status.Tasks[i].Position, e.now()); ahead {
-			return fmt.Sprintf("it read a record dated %s while the clock was ahead, and may drop all earlier rows as late; drop the query and create it again",
-				time.UnixMilli(at).UTC().Format(time.RFC3339))
+			return fmt.Sprintf("it read a record dated %s while the clock was ahead, and may drop all earlier rows as late; drop the query and create it again%s",
+				time.UnixMilli(at).UTC().Format(time.RFC3339), q.spec.Plan.DropHint())
 		}
 	}
 	return ""

@@ -98,15 +98,16 @@ func (x *execution) flushWave(ctx context.Context, wave []*storedQuery, blocked 
 	return failures, nil
 }
 
-// awaitFlush returns the outcome of a query's flush, and warns if a stopped writer holds the query back. A join
-// cannot even consume its input then, so it is not waited for. A writer may stop at any time.
+// awaitFlush returns the outcome of a query's flush, and warns if a stopped writer holds the query back. A query
+// that takes its rows in time order cannot even consume its input then, so it is not waited for.
+// A writer may stop at any time.
 func (x *execution) awaitFlush(ctx context.Context, q *storedQuery, outcome <-chan error) error {
 	for warned := false; ; {
 		if held := x.heldWarning(ctx, q.spec.Plan); held != "" && !warned {
 			if warned = true; x.seesQuery(q) {
 				x.warn("The query %s was not flushed completely, because %s.", q.Name, held)
 			}
-			if exec.JoinsStream(q.spec.Plan) {
+			if exec.WaitsForBarriers(q.spec.Plan) {
 				return nil
 			}
 		}

@@ -44,6 +44,8 @@ const (
 	// A query warns once minLateRows of its rows were late, if they are minLatePercent of its input.
 	minLateRows    = 100
 	minLatePercent = 10
+	// It also warns once minBurstRows were late in bursts, however small their share of all its input is.
+	minBurstRows = 30
 	// lossInterval is how often SELECTs ask for the status of a query that writes their source, and lossTimeout
 	// bounds their wait for it.
 	lossInterval = time.Second

@@ -15,7 +15,7 @@ import (
 )
 
 // lossWarning returns a Query.Warning if the query has more losses than a user has accepted, or else "".
-func (q *storedQuery) lossWarning(total task.Losses) string {
+func (q *storedQuery) lossWarning(d *definitions, total task.Losses) string {
 	var causes []string
 	if n := total.Unwritable - q.spec.Accepted.Unwritable; n > 0 {
 		causes = append(causes, fmt.Sprintf("results are missing, because they could not be written (unwritable %d)", n))
@@ -27,9 +27,15 @@ func (q *storedQuery) lossWarning(total task.Losses) string {
 	if causes != nil {
 		fixes = append(fixes, "correct the cause that the processing log shows")
 	}
-	if late, read := total.Late-q.spec.Accepted.Late, total.Read-q.spec.Accepted.Read; late >= minLateRows && late*100 >= read*minLatePercent {
+	late, read := total.Late-q.spec.Accepted.Late, total.Read-q.spec.Accepted.Read
+	if late >= minLateRows && late*100 >= read*minLatePercent || total.LateInBursts-q.spec.Accepted.LateInBursts >= minBurstRows {
 		causes = append(causes, fmt.Sprintf("results are missing or wrong, because %d rows were late for a window or a join (%d records read)", late, read))
 		fixes = append(fixes, "finish loading old records, or raise GRACE PERIOD or polylog.idle.ms,")
+	}
+	if n := total.Unordered - q.spec.Accepted.Unordered; n >= minBurstRows && d.isLookedUp(q.spec.Plan.Sink.Topic) {
+		causes = append(causes, fmt.Sprintf("past rows can be wrong for the streams that are joined with them, because at least %d rows came after "+
+			"later rows of their key", n))
+		fixes = append(fixes, "join a subquery instead of the table, or finish loading old records")
 	}
 	if causes == nil {
 		return ""
@@ -39,7 +45,7 @@ func (q *storedQuery) lossWarning(total task.Losses) string {
 
 // remedy ends a warning about a query's results.
 func (q *storedQuery) remedy() string {
-	return "create the query anew, or accept its results with RESUME " + syntax.FormatName(q.Name) + " while it runs"
+	return "create the query anew" + q.spec.Plan.DropHint() + ", or accept its results with RESUME " + syntax.FormatName(q.Name) + " while it runs"
 }
 
 // lossCache holds the lossWarning of a query's latest status, so that a SELECT need not ask the query's
@@ -53,7 +59,7 @@ type lossCache struct {
 }
 
 // noteLosses updates the cache from a status, which may be incomplete or overtaken.
-func (q *storedQuery) noteLosses(s *job.Status) {
+func (q *storedQuery) noteLosses(d *definitions, s *job.Status) {
 	now, _ := task.LossesOf(q.spec.Plan, s)
 	c := &q.losses
 	c.mu.Lock()
@@ -61,8 +67,9 @@ func (q *storedQuery) noteLosses(s *job.Status) {
 	c.seen = task.Losses{
 		Unwritable: max(c.seen.Unwritable, now.Unwritable), Miscomputed: max(c.seen.Miscomputed, now.Miscomputed),
 		Late: max(c.seen.Late, now.Late), Read: max(c.seen.Read, now.Read),
+		LateInBursts: max(c.seen.LateInBursts, now.LateInBursts), Unordered: max(c.seen.Unordered, now.Unordered),
 	}
-	c.warning = q.lossWarning(c.seen)
+	c.warning = q.lossWarning(d, c.seen)
 }
 
 func (c *lossCache) latestWarning() string {
@@ -111,7 +118,7 @@ func (e *Engine) refreshLosses(ctx context.Context, d *definitions, p *plan.Plan
 	_ = awaitAll(ctx, outdated, func(q *storedQuery, done func(error)) { // a late answer serves the next SELECT
 		e.opts.Jobs.Status(q.ID, func(s *job.Status, err error) {
 			if err == nil {
-				q.noteLosses(s)
+				q.noteLosses(d, s)
 			}
 			done(nil)
 		})

@@ -2,12 +2,16 @@ package sql
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/bridge/job"
+	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/sql/exec"
+	"github.com/polylog-mq/polylog/internal/sql/task"
 )
 
 const declareNumbers = `CREATE STREAM j (k STRING, n INT, b STRING) WITH (KAFKA_TOPIC='j', VALUE_FORMAT='JSON', PARTITIONS=1);`
@@ -108,14 +112,35 @@ func TestManyLateRowsWarnUntilAccepted(t *testing.T) {
 				return n.engine.PersistentQueries(t.Context())[0].Warning
 			}
 			n.put("b", now, "k=1")
+			stragglers := func(count int) {
+				var records []record.Record
+				for i := range 20 * count {
+					records = append(records, record.Record{Timestamp: now, Key: []byte("k"), Value: []byte("1")})
+					if i%20 == 19 {
+						records[i].Timestamp = old
+					}
+				}
+				n.putBatch("a", 0, records)
+			}
 			equal(t, healthAfter(1, now), "")
-			equal(t, healthAfter(99, old), "")
-			n.warns([]string{healthAfter(1, old)}, "100 rows were late")
+			stragglers(110)
+			equal(t, healthAfter(100, now), "")
+			equal(t, healthAfter(29, old), "")
+			n.warns([]string{healthAfter(1, old)}, "140 rows were late")
+			n.warns([]string{healthAfter(500, now)}, "140 rows were late")
 			n.warnsOf("DESCRIBE t EXTENDED", "raise GRACE PERIOD")
+			equal(t, strings.Contains(n.writerOf("t").Warning, "DELETE TOPIC"), fmt.Sprint(name == "join"))
 			n.run("RESUME " + n.writerOf("t").ID)
-			equal(t, healthAfter(1800, now), "")
-			equal(t, healthAfter(199, old), "")
-			n.warns([]string{healthAfter(1, old)}, "200 rows were late")
+			equal(t, healthAfter(100, now), "")
+			n.warns([]string{healthAfter(40, old)}, "40 rows were late")
 		})
+	}
+}
+
+// Each restart of a task forgets its recent rows, so the share of all rows counts too.
+func TestLargeShareOfLateRowsWarnsWithoutBursts(t *testing.T) {
+	q := &storedQuery{Job: &job.Job{}}
+	for losses, warns := range map[task.Losses]bool{{Late: 99, Read: 99}: false, {Late: 100, Read: 1000}: true, {Late: 100, Read: 1001}: false} {
+		equal(t, q.lossWarning(nil, losses) != "", fmt.Sprint(warns))
 	}
 }

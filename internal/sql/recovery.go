@@ -49,7 +49,7 @@ func (e *Engine) acceptResults(ctx context.Context, q *storedQuery) (warned bool
 	var losses task.Losses
 	status, err := broker.AwaitValueContext(ctx, func(done func(*job.Status, error)) { e.opts.Jobs.Status(q.ID, done) })
 	if err == nil {
-		q.noteLosses(status)
+		q.noteLosses(e.definitions(q.Tenant), status)
 		losses, err = task.LossesOf(q.spec.Plan, status)
 	}
 	switch lost := q.losses.latestWarning() != ""; {

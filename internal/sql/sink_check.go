@@ -3,12 +3,14 @@ package sql
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/bridge/job"
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/sql/plan"
 	"github.com/polylog-mq/polylog/internal/sql/syntax"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/relation"
@@ -34,6 +36,8 @@ type sinkCheck struct {
 	next []record.Offset
 	// cleared means that the statement has deleted records.
 	cleared bool
+	// repeats means that the statement's stream keeps records that its query may write again.
+	repeats bool
 }
 
 // checkSink does the first two steps. It ends with the client's context.
@@ -55,6 +59,8 @@ func (c *change) checkSink(ctx context.Context) error {
 		defer func() { e.changing <- struct{}{} }()
 	}
 	if err := e.awaitDroppedQueries(ctx, t); err != nil || !p.Sink.Table {
+		rereads := slices.ContainsFunc(p.Sources(), func(s *plan.Source) bool { return s.Earliest && !s.Table })
+		c.sink.repeats = c.planned.Relation != nil && c.planned.Relation.Derived && rereads && hasRecords(t)
 		return err
 	}
 	if isNew {
@@ -195,8 +201,13 @@ func (c *change) clearSink(ctx context.Context) error {
 	return nil
 }
 
-// warnings returns a warning if the statement has deleted records, or else nil.
+// warnings returns a warning if the statement has deleted records or may repeat some, or else nil.
 func (s *sinkCheck) warnings() []string {
+	if s.repeats {
+		return []string{fmt.Sprintf("The %s %s already has records, and the query reads its sources from the earliest offset, so it writes again "+
+			"any results that an earlier query left there. To have each result once, drop the stream with DELETE TOPIC, and create it again.",
+			describeTopic(s.topic).Kind, syntax.QuoteString(s.topic.Name))}
+	}
 	if !s.cleared {
 		return nil
 	}

@@ -123,7 +123,7 @@ collect:
 			}
 			if a.status != nil {
 				d.Status, d.Warning = e.sumUp(q, a.status), cmp.Or(d.Warning, e.clockWarning(q, a.status))
-				q.noteLosses(a.status)
+				q.noteLosses(e.definitions(q.Tenant), a.status)
 				u := usages[a.index]
 				d.Status.BufferBytes, d.Status.FixedBytes, d.Status.Suspended = u.Buffers, u.Fixed, u.Suspension()
 			}

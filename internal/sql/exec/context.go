@@ -28,6 +28,9 @@ type taskContext struct {
 	// Arena after each call of the operator. Sequence is the operator's own.
 	functions function.Context
 	counters  Counters
+	bursts    bursts
+	// countsDisorder is the stage's CountsDisorder.
+	countsDisorder bool
 
 	// out collects the operator's results for next, and arena holds their bytes.
 	out   *batch

@@ -18,7 +18,7 @@ const (
 	NullKey                         // a table's record, a group or a joined row has no key
 	NullValue                       // an aggregate or a join ignored a stream's record without a value
 	Late                            // the row's window had closed, or another partition had a later row of a table's key
-	PartlyLate                      // a row that was kept had missed some of its windows, or may have missed its session, its matches, a correction or a table's past row
+	PartlyLate                      // a row that was kept had missed some of its windows, or may have missed its session, its matches, a correction or a table's past row, or came after a later result of its key
 	JoinUsedNewer                   // a stream's row was joined with a table's row that has a later timestamp
 	Expired                         // a result was older than the sink's retention when it was written; the Env counts it
 	Misplaced                       // a record of a query's table is not in the partition to which the query writes its key

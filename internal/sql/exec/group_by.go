@@ -105,7 +105,9 @@ func (o *groupBy) change(b *batch, retracted, added int, before []byte, time int
 		return nil
 	}
 	o.load(before)
-	o.time = max(o.time, time)
+	if o.time = max(o.time, time); o.c.countsDisorder && b.time[max(retracted, added)] < o.time {
+		o.c.countLate(PartlyLate, max(retracted, added))
+	}
 	if before != nil && retracted >= 0 {
 		o.apply(b, retracted, -1, o)
 	}

@@ -89,7 +89,7 @@ func (o *sessions) add(b *batch, row int) {
 	}
 	switch {
 	case merged.end < open:
-		o.c.count(Late)
+		o.c.countLate(Late, row)
 		return
 	case len(near) == 0 && o.lists.entriesFrom(open) >= maxOpenSessions:
 		o.c.failed(errTooManySessions)

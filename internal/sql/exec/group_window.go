@@ -108,7 +108,7 @@ func (o *windows) process(_ int, b *batch) (taken int, err error) {
 			open--
 		}
 		if open == 0 {
-			o.c.count(Late)
+			o.c.countLate(Late, row)
 		} else if open < total {
 			o.c.count(PartlyLate)
 		}

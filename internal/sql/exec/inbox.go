@@ -39,7 +39,7 @@ type inboxes struct {
 	all []*inbox
 	// operator is nil in a stage without state.
 	operator operator
-	// merge is nil unless the stage is a join with a stream, or passes a table on to one.
+	// merge is nil unless the stage takes its rows in time order: see merges.
 	merge        *merge
 	clock        watermarkClock
 	resumption   resumption
@@ -121,7 +121,7 @@ func (s *inboxes) wakeAt() int64 {
 	case s.resumption.asking() || s.confirmation.asking():
 		return s.resumption.ends.retryAt()
 	}
-	return min(s.clock.wakeAt(s.operator), max(s.confirmation.dueAt, s.c.now+retryInterval))
+	return min(s.clock.wakeAt(s.operator), s.resumption.wakeAt(), max(s.confirmation.dueAt, s.c.now+retryInterval))
 }
 
 // step processes about one batch of rows, and reports whether there may be more.
@@ -320,6 +320,7 @@ func (s *inboxes) process(side int, b *batch) (taken int, err error) {
 		}
 		taken, err = s.operator.process(side, b)
 		s.disorder.note(c, b, taken)
+		c.bursts.taken += int64(taken)
 		return taken, errors.Join(err, c.endCall())
 	}
 	cut, err := c.run(c.next, b)

@@ -142,9 +142,9 @@ func (o *streamJoin) join(side int, b *batch, index int) {
 	o.rest.from = max(o.rest.from, o.oldest())
 	matched := o.rest.from <= o.rest.to && o.emitMatches(&row)
 	if late && (kept || matched || o.outer[side]) {
-		o.c.count(PartlyLate)
+		o.c.countLate(PartlyLate, index)
 	} else if late {
-		o.c.count(Late)
+		o.c.countLate(Late, index)
 	}
 	switch deadline := addTime(addTime(o.reach[side], o.Grace), row.time); {
 	case o.searching:

@@ -304,7 +304,9 @@ func (o *tableJoin) emitChange(side int, b *batch, row int, before, other []byte
 	if o.setRow(side, b, row); o.hasNullKey() {
 		other = nil
 	}
-	time = max(time, decodeRow(o.sides[1-side], other))
+	if time = max(time, decodeRow(o.sides[1-side], other)); o.c.countsDisorder && b.time[row] < time {
+		o.c.countLate(PartlyLate, row)
+	}
 	emit := func(kind rowKind) {
 		if o.Corrections {
 			o.result[o.Keys] = types.Value{Int: until}

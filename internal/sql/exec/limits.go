@@ -32,6 +32,9 @@ const (
 	maxVersionsOfKey = 1000
 	// maxCorrectedVersions bounds the versions of a key that one correction concerns.
 	maxCorrectedVersions = 1000
+	// Late rows are a burst once a task has had burstRows more of them than one in lateWeight of its recent rows.
+	burstRows  = 10
+	lateWeight = 10
 	// tombstoneAge is how long a query remembers a deleted key of a table whose keys cannot move, in case
 	// partitions are added. It is the default of delete.retention.ms.
 	tombstoneAge = 24 * time.Hour
@@ -78,6 +81,8 @@ const (
 	markInterval = 100
 	// quietInterval is how long a chained source must have no rows before its time passes its own timestamps.
 	quietInterval = 500
+	// settleInterval is how long idle senders hold the watermark back once another has resumed with old rows.
+	settleInterval = 1000
 	// retryInterval is how long a task waits after the answer "not yet".
 	retryInterval = 10
 	// clockInterval is the step of a watermark that runs with the clock. While no result is due, a task

@@ -8,7 +8,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/sql/plan"
 )
 
-// merge orders the rows of a join with a stream by timestamp, a table's first on a tie.
+// merge orders the rows of a stage that merges by timestamp, a table's first on a tie.
 //
 // The earliest row at the front of an inbox waits for each empty inbox, until that sender has passed
 // the row's timestamp, or has reached the barrier: the end offsets that the sources had after the row
@@ -71,11 +71,11 @@ func newMerge(c *taskContext, all []*inbox) *merge {
 }
 
 // merges reports whether a stage takes its rows in the order of their timestamps. A join with a stream does,
-// and so do the stages that compute its table, because the join looks up the table's past rows.
+// and so do the stages that compute its table, because the join looks up the table's past rows. The plan names the others.
 func merges(p *plan.Plan, stage int) bool {
 	s := p.Stages[stage]
 	switch {
-	case s.Join != nil && (s.Join.Kind == plan.StreamStream || s.Join.Kind == plan.StreamTable):
+	case s.InTimeOrder, s.Join != nil && (s.Join.Kind == plan.StreamStream || s.Join.Kind == plan.StreamTable):
 		return true
 	case latestOf(s) != nil:
 		return feedsLookups(p, stage)

@@ -7,6 +7,9 @@ import "slices"
 // The sender that resumes first would move the watermark alone, although the others may have records
 // too and merely have not said so yet. So each of them holds the watermark back until it resumes, or
 // until its mark has reached the end offsets that the sources had after the input resumed.
+//
+// A producer that loads old records sends each partition's batch on its own, and the first batch may span many
+// windows while the others are still on their way. So after old rows, the end offsets are read again a little later.
 type resumption struct {
 	// ends provides the barriers. It is nil in a query over history or a pull query.
 	ends *merge
@@ -16,6 +19,9 @@ type resumption struct {
 	awaited int
 	// pending means that some inbox is unconfirmed.
 	pending bool
+	// If settling is set, the barrier that counts is requested at the clock's time settledAt.
+	settling  bool
+	settledAt int64
 }
 
 // update sets and clears inbox.unconfirmed, after the inboxes were polled.
@@ -26,21 +32,47 @@ func (r *resumption) update(all []*inbox) {
 	}
 	active := slices.ContainsFunc(all, func(in *inbox) bool { return !in.timeless && !in.mark.idle })
 	if active && !r.active {
-		r.awaited = m.nextBarrier()
-		for _, in := range all {
-			in.unconfirmed = in.mark.idle && !in.timeless && !in.mark.chained // see confirmation
-			r.pending = r.pending || in.unconfirmed
-		}
+		r.begin(all)
 	}
 	if r.active = active; !r.pending {
 		return
 	}
+	switch {
+	case m.c.flushing: // a flush concerns only the records that the sources already have
+		r.settling = false
+	case r.settling && m.c.now >= r.settledAt:
+		r.settling, r.awaited = false, m.nextBarrier()
+	}
 	m.await(r.awaited)
 	r.pending = false
 	for i, in := range all {
-		in.unconfirmed = in.unconfirmed && in.mark.idle && (m.barriers < r.awaited || !m.reached[i])
+		in.unconfirmed = in.unconfirmed && in.mark.idle && (r.settling || m.barriers < r.awaited || !m.reached[i])
 		r.pending = r.pending || in.unconfirmed
 	}
+}
+
+// begin makes the idle senders unconfirmed, when the first one has resumed.
+func (r *resumption) begin(all []*inbox) {
+	c := r.ends.c
+	idle := c.plan.Settings.Idle
+	r.awaited, r.settling, r.settledAt = r.ends.nextBarrier(), false, c.now+min(idle, settleInterval)
+	for _, in := range all {
+		in.unconfirmed = in.mark.idle && !in.timeless && !in.mark.chained // see confirmation
+		r.pending = r.pending || in.unconfirmed
+		time := in.mark.time
+		if in.hasRow() {
+			time = in.headTime()
+		}
+		r.settling = r.settling || idle > 0 && !in.timeless && !in.mark.idle && time < c.now-idle
+	}
+}
+
+// wakeAt returns when the idle senders have had their time, or Never.
+func (r *resumption) wakeAt() int64 {
+	if r.pending && r.settling {
+		return max(r.settledAt, r.ends.c.now+retryInterval)
+	}
+	return Never
 }
 
 // asking reports whether the task waits for end offsets.

@@ -119,7 +119,7 @@ func New(config Config, env Env, position []byte) (_ *Task, err error) {
 	t := &Task{c: taskContext{
 		plan: config.Plan, stage: config.Plan.Stages[config.ID.Stage], env: env, config: &config, state: config.State,
 		functions: function.Context{Arena: &types.Arena{}, Random: config.Random}, outRows: config.BatchRows, mark: unheard(),
-		lambdas: lambdas, stepSize: newStepSize(config.Memory),
+		lambdas: lambdas, stepSize: newStepSize(config.Memory), countsDisorder: CountsDisorder(config.Plan, config.ID.Stage),
 	}}
 	c := &t.c
 	c.functions.Legacy, c.functions.Warn = c.plan.Legacy(), c.failed
@@ -178,6 +178,7 @@ func (t *Task) rewindTimers(by int64) {
 		}
 	}
 	if s := t.inboxes; s != nil {
+		s.resumption.settledAt -= by
 		if s.confirmation.startedAt -= by; s.clock.idleSince != Never {
 			s.clock.idleSince -= by
 		}

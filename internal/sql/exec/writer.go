@@ -66,15 +66,15 @@ func HasIdleTimeout(p *plan.Plan) bool {
 	return slices.ContainsFunc(p.Stages, func(s *plan.Stage) bool { return idleTimeout(s) > 0 })
 }
 
-// JoinsStream reports whether a query has a join whose rows wait for barriers.
-func JoinsStream(p *plan.Plan) bool {
+// WaitsForBarriers reports whether a query's rows wait for barriers, because it takes them in time order.
+func WaitsForBarriers(p *plan.Plan) bool {
 	return slices.ContainsFunc(p.Stages, func(s *plan.Stage) bool {
-		return s.Join != nil && (s.Join.Kind == plan.StreamStream || s.Join.Kind == plan.StreamTable)
+		return s.InTimeOrder || s.Join != nil && (s.Join.Kind == plan.StreamStream || s.Join.Kind == plan.StreamTable)
 	})
 }
 
 // UsesTime reports whether a query's results depend on its watermarks or its barriers.
-func UsesTime(p *plan.Plan) bool { return p.HasWindows() || JoinsStream(p) }
+func UsesTime(p *plan.Plan) bool { return p.HasWindows() || WaitsForBarriers(p) }
 
 // noteResult moves the mark of a source task that has written a row straight to the sink.
 func (c *taskContext) noteResult(time int64) {

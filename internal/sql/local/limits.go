@@ -3,7 +3,7 @@ package local
 const (
 	// defaultInboxBytes is the size at which an inbox stops its sender.
 	defaultInboxBytes = 1 << 20
-	// activeSources is how many partitions a query that ends reads at a time, unless it joins.
+	// activeSources is how many partitions a query that ends reads at a time, unless it joins or needs time order.
 	activeSources = 4
 	// readBytes is how much is read from an input at a time.
 	readBytes = 256 << 10

@@ -301,6 +301,7 @@ func FuzzSourceBatch(f *testing.F) {
 
 func TestExchangeFormat(t *testing.T) {
 	s := newTestSandbox(Tuning{})
+	delete(s.Properties, "cache.max.bytes.buffering")
 	execute(t, s, `
 		CREATE TABLE people (id STRING PRIMARY KEY, city STRING) WITH (kafka_topic='people', value_format='JSON', partitions=1);
 		CREATE TABLE cities AS SELECT city, COUNT(*) AS n FROM people GROUP BY city;`)

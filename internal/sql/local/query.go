@@ -101,9 +101,9 @@ func (q *Query) beginRound(now int64) error {
 	if q.flow.limit.Muted {
 		q.flow.unmute()
 	}
-	// A join with a stream needs all its senders running. Other queries save their buffers.
+	// A stage that takes its rows in time order needs all its senders running. Other queries save their buffers.
 	sources := activeSources
-	if !q.flow.bounded() || slices.ContainsFunc(q.flow.plan.Stages, func(s *plan.Stage) bool { return s.Join != nil }) {
+	if !q.flow.bounded() || slices.ContainsFunc(q.flow.plan.Stages, func(s *plan.Stage) bool { return s.Join != nil || s.InTimeOrder }) {
 		sources = math.MaxInt
 	}
 	for w := range q.flow.workers {

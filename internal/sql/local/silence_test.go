@@ -43,6 +43,37 @@ func TestBurstAfterSilence(t *testing.T) {
 	}
 }
 
+// A producer sends each partition's batch on its own, so the first must not close the windows of old rows at once.
+func TestOldRowsWaitForTheOtherPartitions(t *testing.T) {
+	for _, c := range []struct{ start, gap, late, written int64 }{{0, 900, 0, 29}, {0, 1100, 145, 29}, {testNow + 5000, 900, 145, 29}} {
+		s := newTestSandbox(Tuning{})
+		s.Properties["polylog.idle.ms"] = "5000"
+		id := execute(t, s, `CREATE STREAM a (id STRING KEY, v INT) WITH (kafka_topic='a', value_format='JSON', partitions=2);
+			CREATE TABLE counts AS SELECT id, COUNT(*) AS n FROM a WINDOW TUMBLING (SIZE 10 MILLISECONDS) GROUP BY id EMIT FINAL;`).QueryID
+		run := func(ms int64) {
+			for end := s.Now + ms; s.Now < end; s.Now += 100 {
+				for w := range s.queries[0].workers {
+					check(t, w.open())
+					w.task.SetFlushing(false)
+					_, err := s.turn(w)
+					check(t, err)
+				}
+			}
+		}
+		run(6000)
+		for partition := range 2 {
+			for time := int64(partition); time < 300; time += 2 {
+				check(t, s.Produce("a", partition, record.Record{Timestamp: c.start + time, Key: []byte("k"), Value: []byte("{}")}))
+			}
+			run(c.gap)
+		}
+		counters, err := s.Counters(id)
+		if check(t, err); counters[exec.Late] != c.late || counters[exec.RecordsOut] != c.written {
+			t.Errorf("%+v: %d rows were late and %d written", c, counters[exec.Late], counters[exec.RecordsOut])
+		}
+	}
+}
+
 // A watermark that runs with the clock wakes its task when a result is due, and otherwise rarely.
 func TestIdleTimeoutSleepsUntilAResultIsDue(t *testing.T) {
 	for query, create := range map[string]string{

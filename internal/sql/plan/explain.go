@@ -21,7 +21,7 @@ func (p *Plan) Explain() string {
 	fmt.Fprintf(&b, "%s query\n", p.Mode)
 	for i, s := range p.Stages {
 		fmt.Fprintf(&b, "stage %d\n", i)
-		line(explainInput(s))
+		line(explainInput(s) + when(s.InTimeOrder, ", in time order"))
 		columns := s.Columns
 		for _, step := range s.Steps {
 			line(explainStep(step, columns))

@@ -74,6 +74,9 @@ type Stage struct {
 	Source *Source `json:"source,omitempty"`
 	Inputs []int   `json:"inputs,omitempty"`
 	Join   *Join   `json:"join,omitempty"`
+	// InTimeOrder makes the stage take its inputs' rows in the order of their timestamps, as far as each sender
+	// keeps to that order. A join with a stream, and the stages of its table, do so without it.
+	InTimeOrder bool `json:"inTimeOrder,omitempty"`
 	// Columns are those of the rows that enter the first step: the source's, the join's or the
 	// inputs'. Names of columns inside a plan are only for EXPLAIN.
 	Columns  []types.Field `json:"columns"`

@@ -9,6 +9,14 @@ import (
 	"github.com/polylog-mq/polylog/internal/sql/types"
 )
 
+const streamDropHint = " (DROP STREAM needs DELETE TOPIC, or the old results stay beside the new ones)"
+
+// DropHint returns the text that follows any advice to create a query again. It is empty for a table, whose new query
+// deletes the old rows, and for a nil plan.
+func (p *Plan) DropHint() string {
+	return when(p != nil && p.Sink != nil && !p.Sink.Table, streamDropHint)
+}
+
 // replace checks CREATE OR REPLACE of an existing relation. The records in the topic must stay
 // readable, and a query's position and state must keep their meaning.
 func (p *planner) replace(s *syntax.Create, old, r *Relation) error {
@@ -30,8 +38,8 @@ func (p *planner) replace(s *syntax.Create, old, r *Relation) error {
 		}
 	}
 	if changed != "" {
-		return syntax.Errorf(s.Name, "CREATE OR REPLACE cannot change %s: drop the %s %s and create it again",
-			changed, old.Kind(), syntax.FormatName(old.Name))
+		return syntax.Errorf(s.Name, "CREATE OR REPLACE cannot change %s: drop the %s %s and create it again%s",
+			changed, old.Kind(), syntax.FormatName(old.Name), when(old.Derived && !old.Table, streamDropHint))
 	}
 	return nil
 }

@@ -60,7 +60,7 @@ func (p *Plan) defects() (all []string) {
 // same text. It reads the latest schemas of Avro sources.
 func (p *Plan) Caveats(catalog Catalog) (all []string) {
 	if defects := p.defects(); p.Legacy() && defects != nil {
-		all = append(all, "The query has legacy semantics: "+strings.Join(defects, "; ")+". For standard SQL's results, drop it and create it again.")
+		all = append(all, "The query has legacy semantics: "+strings.Join(defects, "; ")+". For standard SQL's results, drop it and create it again"+p.DropHint()+".")
 	}
 	for _, s := range p.Sources() {
 		switch key, value, err := s.evolutions(catalog); {
@@ -68,7 +68,7 @@ func (p *Plan) Caveats(catalog Catalog) (all []string) {
 			all = append(all, fmt.Sprintf("The Avro defaults and aliases of %s were not checked: %v.", syntax.FormatName(s.Relation), err))
 		case key != nil && !reflect.DeepEqual(key, s.KeyFormat.Evolution), value != nil && !reflect.DeepEqual(value, s.ValueFormat.Evolution):
 			all = append(all, fmt.Sprintf("The query does not apply the current Avro defaults and aliases of %s to older records. "+
-				"To apply them, drop it and create it again.", syntax.FormatName(s.Relation)))
+				"To apply them, drop it and create it again%s.", syntax.FormatName(s.Relation), p.DropHint()))
 		}
 	}
 	return all
@@ -111,8 +111,8 @@ func (p *planner) inheritSemantics(s *syntax.Create) {
 	}
 }
 
-// setSemantics gives the finished plan its Avro defaults and its version. A persistent query gets the first
-// version if that makes no difference, so that it needs no higher feature level.
+// setSemantics gives the finished plan its Avro defaults, its order of rows and its version. A persistent query
+// gets the first version if that makes no difference, so that it needs no higher feature level.
 func (p *planner) setSemantics() (err error) {
 	plan := p.result.Plan
 	differs := plan.Mode != Persistent || plan.defects() != nil
@@ -128,6 +128,9 @@ func (p *planner) setSemantics() (err error) {
 			s.KeyFormat.Evolution = p.continued.Stages[i].Source.KeyFormat.Evolution
 		}
 		differs = differs || s.KeyFormat.Evolution != nil || s.ValueFormat.Evolution != nil
+	}
+	if !p.props.legacy && plan.Mode != Pull && plan.setTimeOrder() {
+		differs = true
 	}
 	if p.props.legacy || !differs {
 		plan.Version = firstVersion

@@ -6,7 +6,12 @@ import (
 	"github.com/polylog-mq/polylog/internal/bridge/job"
 	"github.com/polylog-mq/polylog/internal/sql/exec"
 	"github.com/polylog-mq/polylog/internal/sql/plan"
+	jobstate "github.com/polylog-mq/polylog/internal/state/job"
 )
+
+// burstCounter is the number of the job's counter that sums exec.Task.TakeBurstRows. It is no exec.Counter, because
+// it depends on when tasks restart.
+const burstCounter = jobstate.MaxCounters - 1
 
 // Losses holds the counters that mean missing or wrong results although the query's input was good.
 type Losses struct {
@@ -16,6 +21,10 @@ type Losses struct {
 	// other queries.
 	Late int64 `json:"late,omitempty"`
 	Read int64 `json:"read,omitempty"`
+	// LateInBursts is the part of Late that was a large share of a task's recent rows.
+	LateInBursts int64 `json:"lateInBursts,omitempty"`
+	// Unordered counts such rows in the stages of exec.CountsDisorder.
+	Unordered int64 `json:"unordered,omitempty"`
 }
 
 // LossesOf sums the losses of a query's tasks. If a shard did not answer, it returns that error with the sum of the others.
@@ -32,6 +41,13 @@ func LossesOf(p *plan.Plan, s *job.Status) (sum Losses, err error) {
 		counters := CountersOf(t)
 		sum.Unwritable += counters[exec.Unwritable]
 		sum.Miscomputed += counters[exec.Miscomputed]
+		if len(t.Counters) > burstCounter && p != nil {
+			if exec.CountsDisorder(p, IDOf(&s.Job.Tasks[i]).Stage) {
+				sum.Unordered += t.Counters[burstCounter]
+			} else {
+				sum.LateInBursts += t.Counters[burstCounter]
+			}
+		}
 		if windows {
 			sum.Late += counters[exec.Late]
 			sum.Read += counters[exec.RecordsIn]

@@ -138,6 +138,7 @@ func (t *task) Checkpoint(dst []byte) ([]byte, error) {
 	for counter, n := range t.exec.TakeCounts() {
 		t.env.job.Count(counter, n)
 	}
+	t.env.job.Count(burstCounter, t.exec.TakeBurstRows())
 	if t.state != nil {
 		if err := t.state.commit(); err != nil {
 			return nil, err

@@ -74,6 +74,10 @@ func (q sqlQuery) jobPlan(w *world) *jobPlan {
 	script += sources.String() + fmt.Sprintf("CREATE %s result %s AS %s;", q.sink, addTopic("result", 4), q.text)
 	if _, err := sandbox.Execute(script); err != nil {
 		w.fail("%s: %v", q.name, err)
+		return j
+	}
+	for _, stage := range sandbox.Queries()[0].Plan.Stages { // odd seeds run the stages as default and stored plans do
+		stage.InTimeOrder = stage.InTimeOrder && w.o.Seed%2 == 0
 	}
 	j.define = func(p *process, done func(*jobstate.Create)) {
 		defineQuery(p, q.name, task.Query{Plan: sandbox.Queries()[0].Plan, Statement: q.text}, done)

@@ -73,6 +73,13 @@ func (w *world) startChain(seed uint64) {
 			}
 		}
 	}
+	if slices.ContainsFunc(c.chain.links, func(l chainLink) bool { return l.sink == countsTable }) { // so each group needs a first row too
+		var first []record.Record
+		for g := range chainKeys {
+			first = append(first, record.Record{Key: fmt.Append(nil, g), Value: fmt.Appendf(nil, "%d,0", g)})
+		}
+		c.queue(0, 0, first...)
+	}
 	w.actors = append(w.actors, c)
 	w.every(200*time.Millisecond, c.tick)
 }

@@ -34,6 +34,8 @@ const (
 	sameColumns    = "id AS id, g AS g, n AS n"
 	swappedColumns = "g AS id, id AS g, n AS n"
 	chainKeys      = 6
+	// countsTable counts the rows of S1 by g.
+	countsTable = "T3"
 	// Records from chainHorizon on only close the windows before it.
 	chainHorizon = 1_000_000_000
 )
@@ -51,7 +53,7 @@ func randomChain(rng *rand.Rand) *chain {
 	}
 	for length := 1 + min(rng.IntN(4), 2); len(c.links) < length; {
 		derived, room := stream != "S1", length-len(c.links)
-		switch kind := rng.IntN(7); {
+		switch kind := rng.IntN(8); {
 		case kind == 0:
 			stream = add(sameColumns, fmt.Sprintf("%s WHERE g <> '1' OR n >= %d", stream, chainHorizon), true)
 		case kind == 1 && derived:
@@ -69,6 +71,9 @@ func randomChain(rng *rand.Rand) *chain {
 		case kind == 4 && room == 1 && !c.skewed && !joined:
 			stream, emit = add(swappedColumns, stream+" PARTITION BY g", true), ""
 			c.links[len(c.links)-1].with = ", TIMESTAMP='n'"
+		case kind == 7 && room > 1 && !c.skewed:
+			c.links = append(c.links, chainLink{verb: "CREATE TABLE", sink: countsTable, columns: "g AS id, COUNT(*) AS n", from: "S1 GROUP BY g", mayIdle: true})
+			stream, joined = add("a.g AS id, a.id AS g, COALESCE(b.n, 0) AS n", stream+" a LEFT JOIN "+countsTable+" b ON a.g = b.id", derived), true
 		case kind >= 5:
 			stream = add(swappedColumns, stream+" PARTITION BY g", true)
 		}
@@ -88,6 +93,17 @@ func (l *chainLink) statement() string {
 	return fmt.Sprintf("%s %s %sSELECT %s FROM %s;", l.verb, l.sink, with, l.columns, l.from)
 }
 
+// runningCounts returns the changes of countsTable for records that are in the order of time.
+func runningCounts(records []sqlnaive.Record) (changes []sqlnaive.Record) {
+	counts := map[any]int64{}
+	for _, r := range records {
+		g := r.Columns["G"]
+		counts[g]++
+		changes = append(changes, sqlnaive.Record{Time: r.Time, Key: g, Columns: map[string]any{"ID": g, "N": counts[g]}})
+	}
+	return changes
+}
+
 // verify implements jobPlan.verify. The last sink follows the sources.
 func (c *chain) verify(topics []topicRecords) error {
 	relations := map[string][][]sqlnaive.Record{}
@@ -104,6 +120,7 @@ func (c *chain) verify(topics []topicRecords) error {
 		put(name, records)
 	}
 	relations["T2"] = relations["T1"]
+	put(countsTable, runningCounts(relations["S1"][0]))
 	for _, l := range c.links[:len(c.links)-1] {
 		if !isTable(l.sink) {
 			put(l.sink, sqlnaive.Stream("SELECT "+l.columns+" FROM "+l.from, relations))
