@@ -89,7 +89,7 @@ func (a *App) definitionsImport() *cobra.Command {
 				return err
 			}
 			if dryRun {
-				return a.compareDefinitions(cmd.Context(), &c, all)
+				return a.compareDefinitions(cmd.Context(), &c, all, skip)
 			}
 			path := with(c.definitionsPath(), "report", "true")
 			if skip {
@@ -104,16 +104,20 @@ func (a *App) definitionsImport() *cobra.Command {
 	}
 	cmd.Flags().StringVar(&c.tenant, "vhost", "", "import the definitions of one vhost into this one")
 	cmd.Flags().BoolVar(&skip, "skip-unsupported", false, "do not fail for shovels and upstreams that cannot be connected to")
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show missing objects, and the SNS topics and subscriptions that differ")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show what is missing, different or invalid; SQL statements are only parsed")
 	a.managementFlags(cmd, &c)
 	cmd.Flags().Lookup("timeout").Usage = "how long to wait for the server's next progress report"
 	return cmd
 }
 
 // compareDefinitions prints the result of an import's dry run. It fails if a definition is invalid.
-func (a *App) compareDefinitions(ctx context.Context, c *adminClient, all json.RawMessage) error {
+func (a *App) compareDefinitions(ctx context.Context, c *adminClient, all json.RawMessage, skip bool) error {
+	path := strings.Replace(c.definitionsPath(), "definitions", "compare-definitions", 1)
+	if skip {
+		path = with(path, "unsupported", "skip")
+	}
 	var r apitypes.Comparison
-	if err := c.ask(ctx, "POST", strings.Replace(c.definitionsPath(), "definitions", "compare-definitions", 1), all, &r); err != nil {
+	if err := c.ask(ctx, "POST", path, all, &r); err != nil {
 		return err
 	}
 	for _, what := range r.Missing {

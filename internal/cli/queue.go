@@ -138,6 +138,9 @@ func (a *App) queueCreate() *cobra.Command {
 					continue
 				}
 				fmt.Fprint(a.Out, c.declared("queue", name, "exists already"))
+				for _, warning := range made.Warnings {
+					fmt.Fprintf(a.Err, "warning: %s\n", warning)
+				}
 			}
 			return nil
 		},
@@ -236,7 +239,7 @@ func writeQueue(w io.Writer, q *apitypes.Queue) error {
 	for _, name := range slices.Sorted(maps.Keys(q.Tags)) {
 		t.row("tag "+name, q.Tags[name])
 	}
-	return t.flush()
+	return flushWithWarnings(t, q.Warnings)
 }
 
 func (a *App) queueAlter() *cobra.Command {

@@ -3,7 +3,9 @@ package ops
 import (
 	"context"
 	"errors"
+	"fmt"
 	"iter"
+	"math"
 	"slices"
 
 	"github.com/polylog-mq/polylog/internal/broker"
@@ -129,4 +131,43 @@ func countDeadLetters(q *queues.Queue) (int64, error) {
 		return ready, nil
 	}
 	return min(letters, ready), nil
+}
+
+// missingTarget describes a queue's dead-letter target, such as "queue 'failed'", if it does not exist. Otherwise it
+// returns "". The target of a mirror's copy does not count, since nothing is dead-lettered before the copy opens.
+func missingTarget(b *broker.Broker, q *queues.Queue) string {
+	s := q.Settings()
+	if s == nil { // this node has no replica, and knows only the declaration
+		s = new(q.OwnSettings())
+	}
+	switch {
+	case !s.DeadLetter || q.IsMirror():
+	case s.DeadLetterExchange != "":
+		if b.Metadata.Exchange(q.Tenant(), s.DeadLetterExchange) == nil {
+			return "exchange '" + s.DeadLetterExchange + "'"
+		}
+	case !s.KeepKeys && b.Metadata.TopicOf(q.Tenant(), s.DeadLetterKey) == nil:
+		return "queue '" + s.DeadLetterKey + "'"
+	}
+	return ""
+}
+
+// fateOfDeadLetters says what happens to the dead letters of a queue whose target is missing.
+func fateOfDeadLetters(q *queues.Queue) string {
+	if q.OwnSettings().ReceiveLimit > 0 {
+		return "messages are delivered again and again until you create it"
+	}
+	return "dead letters are dropped until you create it"
+}
+
+// missingTargets returns a finding for each queue or topic whose dead-letter target does not exist. A non-empty name
+// limits the result to the queue of that name.
+func missingTargets(b *broker.Broker, name string) (found []finding) {
+	for _, q := range deadLetterSources(b, name) {
+		if target := missingTarget(b, q); target != "" && q.Partition().Number() == 0 {
+			text := fmt.Sprintf("the dead-letter %s of %q in vhost %q does not exist: %s", target, q.Name(), q.Tenant(), fateOfDeadLetters(q))
+			found = append(found, finding{math.MaxInt64, text})
+		}
+	}
+	return found
 }

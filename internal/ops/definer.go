@@ -2,21 +2,24 @@ package ops
 
 import (
 	"context"
+	"errors"
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/dynamic"
 )
 
 // Definer validates and stores definitions, with one method for each kind. It checks no permissions: an
 // Operator does that before each operation, and an import once at its start, so that a file which changes
 // the importing user's tags is not imported only in part. Its methods block until the change is committed
-// or their context ends. It is safe for concurrent use.
+// or their context ends. It is safe for concurrent use. See also Definer.ValidateOnly.
 type Definer struct {
 	broker *broker.Broker
 	client shard.Client
+	draft  *draft // not nil if the Definer only validates
 }
 
 // NewDefiner returns a Definer that proposes changes for a client. A mirror, which alone may change its
@@ -38,14 +41,20 @@ func (o *Operator) Node() Node { return o.node }
 
 // PutUser creates a user, or changes a user's password and tags.
 func (d *Definer) PutUser(ctx context.Context, s *metadata.UserSpec) (created bool, err error) {
+	if d.draft != nil {
+		return d.draft.putUser(s)
+	}
 	return broker.AwaitValueContext(ctx, func(done func(bool, error)) { d.broker.Metadata.PutUser(d.client, s, done) })
 }
 
 // PutVhost creates a vhost, or replaces its metadata. If a user is named creator, that user gets full
 // permissions in a new vhost, as in RabbitMQ's API.
 func (d *Definer) PutVhost(ctx context.Context, name string, info metadata.TenantInfo, creator string) (created bool, err error) {
-	if err := CheckVhostName(name); err != nil {
+	if err := checkVhostName(name); err != nil {
 		return false, err
+	}
+	if d.draft != nil {
+		return d.draft.putVhost(name, info)
 	}
 	created, err = broker.AwaitValueContext(ctx, func(done func(bool, error)) { d.broker.Metadata.CreateTenant(d.client, name, info, done) })
 	if err != nil || !created || d.broker.Metadata.User(creator) == nil {
@@ -56,6 +65,9 @@ func (d *Definer) PutVhost(ctx context.Context, name string, info metadata.Tenan
 
 // SetPermission replaces a user's permission in the vhost p.Tenant.
 func (d *Definer) SetPermission(ctx context.Context, user string, p apitypes.Permission) error {
+	if d.draft != nil {
+		return d.draft.setPermission(user, p)
+	}
 	return broker.AwaitContext(ctx, func(done func(error)) {
 		d.broker.Metadata.SetPermission(d.client, user, p.Tenant, p.Configure, p.Write, p.Read, done)
 	})
@@ -63,6 +75,9 @@ func (d *Definer) SetPermission(ctx context.Context, user string, p apitypes.Per
 
 // SetTopicPermission limits the routing keys that a user may use at a topic exchange.
 func (d *Definer) SetTopicPermission(ctx context.Context, user, vhost, exchange, write, read string) error {
+	if d.draft != nil {
+		return d.draft.setTopicPermission(user, vhost, exchange, write, read)
+	}
 	return broker.AwaitContext(ctx, func(done func(error)) {
 		d.broker.Metadata.SetTopicPermission(d.client, user, vhost, exchange, write, read, done)
 	})
@@ -76,4 +91,82 @@ func (d *Definer) ClearTopicPermission(ctx context.Context, user, vhost, exchang
 // AlterSettings changes the stored settings of the broker or of a group.
 func (d *Definer) AlterSettings(ctx context.Context, cmd *dynamic.Alter) error {
 	return broker.AwaitContext(ctx, func(done func(error)) { d.broker.Metadata.AlterSettings(d.client, cmd, false, done) })
+}
+
+// HasVhost reports whether a vhost exists, or would be created by a validate-only Definer.
+func (d *Definer) HasVhost(name string) bool {
+	if d.draft != nil {
+		return d.draft.checkVhost(name) == nil
+	}
+	return d.broker.Metadata.Tenant(name)
+}
+
+// ProtectVhost turns a vhost's deletion protection on or off.
+func (d *Definer) ProtectVhost(ctx context.Context, name string, protected bool) error {
+	if d.draft != nil {
+		return d.draft.protectVhost(name, protected)
+	}
+	return broker.AwaitContext(ctx, func(done func(error)) { d.broker.Metadata.ProtectTenant(d.client, name, protected, done) })
+}
+
+// PutRule adds an ACL, even one that has no effect.
+func (d *Definer) PutRule(ctx context.Context, r access.Rule) error {
+	if d.draft != nil {
+		return d.draft.putRule(r)
+	}
+	return broker.AwaitContext(ctx, func(done func(error)) { d.broker.Metadata.PutRules(d.client, []access.Rule{r}, done) })
+}
+
+// PutPolicy creates or replaces a policy.
+func (d *Definer) PutPolicy(ctx context.Context, p *metadata.Policy) (created bool, err error) {
+	if d.draft != nil {
+		return d.draft.putPolicy(p)
+	}
+	return broker.AwaitValueContext(ctx, func(done func(bool, error)) { d.broker.Metadata.PutPolicy(d.client, p, done) })
+}
+
+// DeclareExchange creates an exchange, or compares the declaration with the existing one.
+func (d *Definer) DeclareExchange(ctx context.Context, s *metadata.ExchangeSpec) (created bool, err error) {
+	if d.draft != nil {
+		return d.draft.declareExchange(s)
+	}
+	return broker.AwaitValueContext(ctx, func(done func(bool, error)) { d.broker.Metadata.DeclareExchange(d.client, s, done) })
+}
+
+// CreateSNSTopic creates an SNS topic, or compares it with the existing one.
+func (d *Definer) CreateSNSTopic(ctx context.Context, s *metadata.SNSTopicSpec) (created bool, err error) {
+	if d.draft != nil {
+		return d.draft.createSNSTopic(s)
+	}
+	return broker.AwaitValueContext(ctx, func(done func(bool, error)) { d.broker.Metadata.CreateSNSTopic(d.client, s, done) })
+}
+
+// ImportBinding adds a binding that is described completely; see metadata.Metadata.ImportBinding.
+func (d *Definer) ImportBinding(ctx context.Context, b *metadata.Binding) error {
+	if d.draft != nil {
+		return d.draft.importBinding(ctx, b)
+	}
+	return broker.AwaitContext(ctx, func(done func(error)) { d.broker.Metadata.ImportBinding(d.client, b, done) })
+}
+
+// ErrNoSNSTopic is the error of Definer.Subscribe for a missing topic.
+var ErrNoSNSTopic = errors.New("there is no SNS topic")
+
+// Subscribe subscribes a queue to an SNS topic, or compares the attributes with those of the existing subscription.
+func (d *Definer) Subscribe(ctx context.Context, vhost, topic, queue string, attributes map[string]string) error {
+	t := d.broker.Metadata.SNSTopic(vhost, topic)
+	if t != nil {
+		if err := d.broker.Metadata.CheckProtected(t); err != nil {
+			return err
+		}
+	}
+	switch {
+	case d.draft != nil:
+		return d.draft.subscribe(vhost, topic, queue, attributes)
+	case t == nil:
+		return ErrNoSNSTopic
+	}
+	return broker.AwaitContext(ctx, func(done func(error)) {
+		d.broker.Metadata.Subscribe(d.client, t, queue, attributes, func(_ *metadata.Subscription, err error) { done(err) })
+	})
 }

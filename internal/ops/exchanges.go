@@ -72,9 +72,7 @@ func (o *Operator) DeclareExchange(ctx context.Context, name string, n *apitypes
 	if err != nil {
 		return x, false, cmp.Or(denied, fromAMQP(err))
 	}
-	if created, err = broker.AwaitValueContext(ctx, func(done func(bool, error)) {
-		o.broker.Metadata.DeclareExchange(o.userClient(ctx), spec, done)
-	}); err != nil {
+	if created, err = NewDefiner(o.broker, o.userClient(ctx)).DeclareExchange(ctx, spec); err != nil {
 		return x, false, err
 	}
 	x, err = o.exchange(access.Create, name)

@@ -263,6 +263,7 @@ func checkDeadLetters(ctx context.Context, c *checkup) (status, message string) 
 	if err != nil {
 		return warning, "checking share groups: " + err.Error()
 	}
+	found = append(found, missingTargets(c.node.Broker(), c.Name)...)
 	parking := ParkingQueues(ctx, c.node.Broker())
 	if c.Name != "" {
 		if parking = slices.DeleteFunc(parking, func(q *queues.Queue) bool { return q.Name() != c.Name }); len(parking)+len(found)+len(shares) == 0 {

@@ -48,7 +48,7 @@ func (op *Operation) drain(ctx context.Context) error {
 // offset. The destination stays set after the drain is switched off, because messages in
 // transit still need it.
 func (op *Operation) setDrain(ctx context.Context, below record.Offset) error {
-	return alterSettings(ctx, op.node.Broker(), op.from, func(s *queues.QueueSettings) error {
+	return alterSettings(ctx, op.node.Broker(), shard.ClientOf(ctx), op.from, func(s *queues.QueueSettings) error {
 		s.Drain = queues.Drain{Below: below, To: op.to.Name(), Rate: int32(op.spec.Rate)}
 		return nil
 	})

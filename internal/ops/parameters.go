@@ -137,7 +137,7 @@ func (d *Definer) PutParameter(ctx context.Context, p *Parameter) (created bool,
 	if _, err := p.Check(); err != nil {
 		return false, err
 	}
-	if p.RefersToSecret() {
+	if p.RefersToSecret() && d.draft == nil {
 		if err := broker.AwaitContext(ctx, func(done func(error)) { d.broker.RequireLevel(member.Level3, done) }); err != nil {
 			return false, err
 		}
@@ -212,9 +212,15 @@ func (d *Definer) ClearLimit(ctx context.Context, k metadata.ParameterKey) error
 }
 
 func (d *Definer) putValue(ctx context.Context, p *metadata.Parameter) (created bool, err error) {
+	if d.draft != nil {
+		return d.draft.putValue(p)
+	}
 	return broker.AwaitValueContext(ctx, func(done func(bool, error)) { d.broker.Metadata.PutParameter(d.client, p, done) })
 }
 
 func (d *Definer) deleteValue(ctx context.Context, k metadata.ParameterKey) error {
+	if d.draft != nil {
+		return d.draft.deleteValue(k)
+	}
 	return broker.AwaitContext(ctx, func(done func(error)) { d.broker.Metadata.DeleteParameter(d.client, k, done) })
 }

@@ -54,7 +54,7 @@ func (o *Operator) PutPolicy(ctx context.Context, name string, operator bool, p 
 			policy.Author = o.Who.Name
 		}
 	}
-	return broker.AwaitValueContext(ctx, func(done func(bool, error)) { o.broker.Metadata.PutPolicy(client, policy, done) })
+	return NewDefiner(o.broker, client).PutPolicy(ctx, policy)
 }
 
 // DeletePolicy deletes a policy.

@@ -153,7 +153,7 @@ func (o *Operator) ChangeQueue(ctx context.Context, name string, settings map[st
 		err = fromSQS((&sqs.Definition{Tenant: o.Tenant, Name: name, Attributes: attributes}).SetAttributes(shard.ClientOf(ctx), o.broker))
 	}
 	if err == nil && len(rest) > 0 {
-		err = alterSettings(ctx, o.broker, q, func(s *queues.QueueSettings) error { return o.changeSettings(name, s, rest) })
+		err = alterSettings(ctx, o.broker, shard.ClientOf(ctx), q, func(s *queues.QueueSettings) error { return o.changeSettings(name, s, rest) })
 	}
 	if err != nil {
 		return apitypes.Queue{}, err
@@ -174,32 +174,40 @@ func (o *Operator) changeSettings(queue string, s *queues.QueueSettings, setting
 }
 
 // alterSettings applies a change to a queue's declared settings, and commits it.
-func alterSettings(ctx context.Context, b *broker.Broker, q *queues.Queue, change func(*queues.QueueSettings) error) error {
+func alterSettings(ctx context.Context, b *broker.Broker, client shard.Client, q *queues.Queue, change func(*queues.QueueSettings) error) error {
 	for {
 		attributes, s := q.Topic().ProtocolAttributes, q.OwnSettings()
 		if err := change(&s); err != nil {
 			return err
 		}
 		c := &metadata.QueueChange{Was: attributes, ProtocolAttributes: attributes, Settings: &s}
-		if err := broker.AwaitContext(ctx, func(done func(error)) { b.AlterQueue(shard.ClientOf(ctx), q, c, done) }); !errors.Is(err, broker.ErrChanged) {
+		if err := broker.AwaitContext(ctx, func(done func(error)) { b.AlterQueue(client, q, c, done) }); !errors.Is(err, broker.ErrChanged) {
 			return err
 		}
 	}
 }
 
 // applySettings sets the named rows of queueSettings in s.
-func (o *Operator) applySettings(s *queues.QueueSettings, settings map[string]string) error {
+func applySettings(s *queues.QueueSettings, settings map[string]string) error {
 	for _, name := range slices.Sorted(maps.Keys(settings)) {
 		i := slices.IndexFunc(queueSettings, func(row queueSetting) bool { return row.name == name })
-		value := settings[name]
-		switch {
+		switch value := settings[name]; {
 		case i < 0:
 			return Errorf(Invalid, "this queue has no setting %q; 'polylog queue describe' lists the settings", name)
 		case !queueSettings[i].set(s, value):
 			return Errorf(Invalid, "%q is not a valid value for %s", value, name)
-		case name == targetName && s.DeadLetter && s.DeadLetterExchange == "" && !s.KeepKeys && len(o.broker.QueuesOf(o.Tenant, value)) == 0:
-			return Errorf(NotFound, "no queue '%s' in vhost '%s'", value, o.Tenant)
 		}
+	}
+	return nil
+}
+
+// applySettings is like the function applySettings, and also refuses a dead-letter queue that does not exist.
+func (o *Operator) applySettings(s *queues.QueueSettings, settings map[string]string) error {
+	if err := applySettings(s, settings); err != nil {
+		return err
+	}
+	if target := settings[targetName]; target != "" && s.DeadLetterExchange == "" && !s.KeepKeys && len(o.broker.QueuesOf(o.Tenant, target)) == 0 {
+		return Errorf(NotFound, "no queue '%s' in vhost '%s'", target, o.Tenant)
 	}
 	return nil
 }

@@ -14,10 +14,10 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp"
-	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 	"github.com/polylog-mq/polylog/internal/protocol/sqs"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/access"
+	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
 // queue checks a permission on a queue, and returns the queue. A topic with one partition is a
@@ -123,6 +123,9 @@ func (o *Operator) describeQueue(ctx context.Context, q *queues.Queue) (apitypes
 	}
 	out := o.summarizeQueue(q, silent)
 	out.Settings = describeSettings(q)
+	if target := missingTarget(o.broker, q); target != "" {
+		out.Warnings = []string{"the dead-letter " + target + " does not exist: " + fateOfDeadLetters(q)}
+	}
 	if d, _ := sqs.DefinitionOf(q); d != nil {
 		out.Attributes, out.Tags = d.Effective(), d.Tags
 	}
@@ -160,7 +163,7 @@ func (o *Operator) DeclareQueue(ctx context.Context, name string, n *apitypes.Ne
 }
 
 // amqpQueueSpec validates the declaration of a queue or stream, and converts it.
-func (o *Operator) amqpQueueSpec(name string, n *apitypes.NewQueue) (*broker.QueueSpec, error) {
+func (o *Operator) amqpQueueSpec(d *Definer, name string, n *apitypes.NewQueue) (*broker.QueueSpec, error) {
 	if err := amqp.CheckQueueName(o.broker, o.Tenant, name); err != nil {
 		return nil, fromAMQP(err)
 	}
@@ -179,18 +182,17 @@ func (o *Operator) amqpQueueSpec(name string, n *apitypes.NewQueue) (*broker.Que
 	if err != nil {
 		return nil, err
 	}
-	if o.amqpClient {
-		m := &wire.QueueDeclare{Queue: []byte(name), Durable: n.Durable || stream, AutoDelete: n.AutoDelete, Arguments: wire.Table(table)}
-		spec, err := amqp.QueueSpecOf(o.broker, o.Tenant, name, m)
-		return spec, fromAMQP(err)
+	q := route.Queue{Durable: n.Durable || stream, AutoDelete: n.AutoDelete, Arguments: table}
+	if n.Table != nil {
+		return queueSpecOf(o.broker, o.Tenant, name, &q)
 	}
-	spec := &broker.QueueSpec{Tenant: o.Tenant, Name: name, Durable: n.Durable || stream, AutoDelete: n.AutoDelete, Arguments: table}
-	return spec, amqp.CompleteQueue(o.broker, spec, "queue '"+name+"'")
+	return d.QueueSpec(o.Tenant, name, q)
 }
 
 // declareAMQP declares a queue or stream as an AMQP client would.
 func (o *Operator) declareAMQP(ctx context.Context, name string, n *apitypes.NewQueue) (_ *queues.Queue, created bool, err error) {
-	spec, err := o.amqpQueueSpec(name, n)
+	d := NewDefiner(o.broker, o.userClient(ctx))
+	spec, err := o.amqpQueueSpec(d, name, n)
 	if err != nil {
 		return nil, false, err
 	}
@@ -200,17 +202,11 @@ func (o *Operator) declareAMQP(ctx context.Context, name string, n *apitypes.New
 	if err := o.authorizeDeadLettering(name, &spec.Settings); err != nil {
 		return nil, false, err
 	}
-	type declared struct {
-		queue   *queues.Queue
-		created bool
+	q, created, err := d.DeclareQueue(ctx, spec)
+	if err == nil && !created {
+		err = o.hasSettings(q, n.Settings)
 	}
-	d, err := broker.AwaitValueContext(ctx, func(done func(declared, error)) {
-		o.broker.DeclareQueue(o.userClient(ctx), spec, func(q *queues.Queue, created bool, err error) { done(declared{q, created}, err) })
-	})
-	if err == nil && !d.created {
-		err = o.hasSettings(d.queue, n.Settings)
-	}
-	return d.queue, d.created, err
+	return q, created, err
 }
 
 // DeleteQueue deletes a queue with its bindings, and returns how many messages were ready.

@@ -85,9 +85,7 @@ func (o *Operator) CreateSNSTopic(ctx context.Context, name string, n apitypes.N
 	if err != nil {
 		return false, err
 	}
-	return broker.AwaitValueContext(ctx, func(done func(bool, error)) {
-		o.broker.Metadata.CreateSNSTopic(o.userClient(ctx), SNSTopicSpec(o.Tenant, name, n), done)
-	})
+	return NewDefiner(o.broker, o.userClient(ctx)).CreateSNSTopic(ctx, SNSTopicSpec(o.Tenant, name, n))
 }
 
 // AlterSNSTopic changes an SNS topic's attributes and tags.

@@ -100,9 +100,7 @@ func (o *Operator) CreateTopic(ctx context.Context, name string, spec apitypes.N
 	for _, setting := range slices.Sorted(maps.Keys(spec.Settings)) {
 		t.Config = append(t.Config, metadata.Config{Name: setting, Value: spec.Settings[setting]})
 	}
-	return awaitTopicResult(ctx, func(done func([]metadata.TopicResult)) {
-		o.broker.Metadata.CreateTopics(shard.ClientOf(ctx), []metadata.NewTopic{t}, false, done)
-	})
+	return NewDefiner(o.broker, shard.ClientOf(ctx)).CreateTopic(ctx, t)
 }
 
 // AlterTopic changes a topic's settings and adds partitions. It validates both before it changes

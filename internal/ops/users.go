@@ -58,7 +58,7 @@ func (o *Operator) PutUser(ctx context.Context, name string, n apitypes.NewUser)
 			return false, Errorf(Invalid, "the password is empty")
 		}
 	}
-	return broker.AwaitValueContext(ctx, func(done func(bool, error)) { o.broker.Metadata.PutUser(shard.ClientOf(ctx), spec, done) })
+	return NewDefiner(o.broker, shard.ClientOf(ctx)).PutUser(ctx, spec)
 }
 
 // DeleteUser deletes a user with its permissions, ACLs and credentials. The user's AMQP
@@ -73,9 +73,11 @@ func (o *Operator) DeleteUser(ctx context.Context, name string) error {
 
 // SetPermission replaces a user's permission in the vhost p.Tenant.
 func (o *Operator) SetPermission(ctx context.Context, user string, p apitypes.Permission) error {
-	return o.administer(ctx, func(done func(error)) {
-		o.broker.Metadata.SetPermission(shard.ClientOf(ctx), user, p.Tenant, p.Configure, p.Write, p.Read, done)
-	})
+	d, err := o.Definer(ctx)
+	if err != nil {
+		return err
+	}
+	return d.SetPermission(ctx, user, p)
 }
 
 // ClearPermission removes a user's permission in a vhost.

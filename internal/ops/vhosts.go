@@ -31,18 +31,15 @@ func (o *Operator) Vhosts(ctx context.Context) ([]apitypes.Tenant, error) {
 // PutVhost creates a vhost, or replaces its description, tags and default queue type. It ignores
 // t.Protected; see ProtectVhost.
 func (o *Operator) PutVhost(ctx context.Context, t apitypes.Tenant) (created bool, err error) {
-	if err := o.RequireAdministrator(); err != nil {
+	d, err := o.Definer(ctx)
+	if err != nil {
 		return false, err
 	}
-	if err := CheckVhostName(t.Name); err != nil {
-		return false, err
-	}
-	info := metadata.TenantInfo{Description: t.Description, Tags: t.Tags, QueueType: t.QueueType}
-	return broker.AwaitValueContext(ctx, func(done func(bool, error)) { o.broker.Metadata.CreateTenant(shard.ClientOf(ctx), t.Name, info, done) })
+	return d.PutVhost(ctx, t.Name, metadata.TenantInfo{Description: t.Description, Tags: t.Tags, QueueType: t.QueueType}, "")
 }
 
-// CheckVhostName refuses the empty name, which the broker would take for the default vhost.
-func CheckVhostName(name string) error {
+// checkVhostName refuses the empty name, which the broker would take for the default vhost.
+func checkVhostName(name string) error {
 	if name == "" {
 		return Errorf(Invalid, "a vhost needs a name")
 	}
@@ -60,5 +57,9 @@ func (o *Operator) DeleteVhost(ctx context.Context, name string) error {
 
 // ProtectVhost turns a vhost's deletion protection on or off.
 func (o *Operator) ProtectVhost(ctx context.Context, name string, protected bool) error {
-	return o.administer(ctx, func(done func(error)) { o.broker.Metadata.ProtectTenant(shard.ClientOf(ctx), name, protected, done) })
+	d, err := o.Definer(ctx)
+	if err != nil {
+		return err
+	}
+	return d.ProtectVhost(ctx, name, protected)
 }

@@ -45,6 +45,7 @@ type Comparison struct {
 	More int64 `json:"more,omitempty" yaml:"more,omitempty"`
 	// Same counts the objects that exist as the file defines them.
 	Same int64 `json:"same" yaml:"same"`
-	// NotCompared counts all other definitions, by the name of their list.
+	// NotCompared counts the definitions that only an import can judge, by the name of their list:
+	// SQL statements, which are only parsed, and the Kafka names of missing objects.
 	NotCompared map[string]int64 `json:"notCompared,omitempty" yaml:"notCompared,omitempty"`
 }

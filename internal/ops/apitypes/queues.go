@@ -23,7 +23,8 @@ type NewQueue struct {
 	Settings map[string]string `json:"settings,omitempty"`
 	// Tags are only for SQS queues.
 	Tags map[string]string `json:"tags,omitempty"`
-	// Table replaces Arguments for callers inside the server that have an AMQP field table.
+	// Table replaces Arguments for callers inside the server that have an AMQP field table. Such a
+	// declaration is treated exactly as an AMQP client's.
 	Table []byte `json:"-" yaml:"-"`
 }
 
@@ -44,6 +45,7 @@ type Queue struct {
 	// policies that apply. Lists of queues omit both.
 	Settings []QueueSetting `json:"settings,omitempty" yaml:"settings,omitempty"`
 	Policies []string       `json:"policies,omitempty" yaml:"policies,omitempty"`
+	Warnings []string       `json:"warnings,omitempty" yaml:"warnings,omitempty" doc:"Settings that lose messages, such as a dead-letter target that does not exist. Lists of queues omit them."`
 	// Attributes and Tags are those of SQS. Lists of queues omit both.
 	Attributes map[string]string `json:"attributes,omitempty" yaml:"attributes,omitempty"`
 	Tags       map[string]string `json:"tags,omitempty" yaml:"tags,omitempty"`

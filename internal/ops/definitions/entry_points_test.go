@@ -101,7 +101,7 @@ func subscriptionCase(title, raw string) entryCase {
 	return entryCase{
 		title: "subscription, " + title, part: "sns_subscriptions", entry: `{"topic":"NAME",` + fields + `}`,
 		v1: "POST /v1/sns-topics/NAME/subscriptions", v1Body: "{" + fields + "}",
-		needs: `{"exchanges":[{"vhost":"/","name":"NAME","type":"fanout"}],"sqs_queues":[{"name":"NAME"}]}`,
+		needs: `{"sns_topics":[{"name":"NAME"}],"sqs_queues":[{"name":"NAME"}]}`,
 	}
 }
 

@@ -1,6 +1,11 @@
 package definitions
 
 import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -9,24 +14,32 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 )
 
-// Document holds all declared objects, in the format of RabbitMQ's definitions.json.
+// Document is a definitions file, in the format of RabbitMQ's definitions.json. RabbitMQ ignores the lists that only
+// Polylog has.
 type Document struct {
-	RabbitVersion    string            `json:"rabbit_version"`
-	RabbitMQVersion  string            `json:"rabbitmq_version"`
-	ProductName      string            `json:"product_name"`
-	ProductVersion   string            `json:"product_version"`
-	Users            []User            `json:"users,omitempty"`
-	Vhosts           []Vhost           `json:"vhosts,omitempty"`
-	Permissions      []Permission      `json:"permissions,omitempty"`
-	TopicPermissions []TopicPermission `json:"topic_permissions,omitempty"`
-	AccessRules      []ruleInfo        `json:"access_rules,omitempty"` // a Polylog extension
-	Parameters       []parameterInfo   `json:"parameters"`
-	GlobalParameters []GlobalParameter `json:"global_parameters,omitempty"`
-	Policies         []Policy          `json:"policies"`
-	Queues           []exportedQueue   `json:"queues"`
-	Exchanges        []Exchange        `json:"exchanges"`
-	Bindings         []Binding         `json:"bindings"`
-	objects
+	fields []field
+}
+
+type field struct {
+	name  string
+	value any
+}
+
+// MarshalJSON implements json.Marshaler. The lists are in import order.
+func (d *Document) MarshalJSON() ([]byte, error) {
+	var b bytes.Buffer
+	e := json.NewEncoder(&b)
+	e.SetEscapeHTML(false)
+	separator := '{'
+	for _, f := range d.fields {
+		fmt.Fprintf(&b, "%c%q:", separator, f.name)
+		if err := e.Encode(f.value); err != nil {
+			return nil, fmt.Errorf("encoding %s: %w", f.name, err)
+		}
+		separator = ','
+	}
+	b.WriteByte('}')
+	return b.Bytes(), nil
 }
 
 // Export returns the definitions of the whole server, or those of one vhost in a form that can be imported into
@@ -35,105 +48,22 @@ func Export(o *ops.Operator, vhost string) (*Document, error) {
 	if err := authorize(o, vhost); err != nil {
 		return nil, err
 	}
-	n, whole, vhosts := o.Node(), vhost == "", []string{vhost}
-	b := n.Broker()
-	if whole {
-		vhosts = slices.Collect(b.Metadata.Tenants())
-	}
-	d := Document{
-		RabbitVersion: amqp.DefaultVersion, RabbitMQVersion: amqp.DefaultVersion, ProductName: "Polylog", ProductVersion: n.Version(),
-		Queues: []exportedQueue{}, Exchanges: []Exchange{}, Bindings: []Binding{},
-	}
-	redis, err := surveyRedis(b)
-	if err != nil {
-		return nil, err
-	}
-	if whole {
-		d.addGlobal(b)
-	}
-	d.addRouting(b, vhosts)
-	for _, vhost := range vhosts {
-		said := vhost
-		if !whole {
-			said = ""
+	e := newExport(o.Node(), vhost)
+	d := &Document{[]field{
+		{"rabbit_version", amqp.DefaultVersion}, {"rabbitmq_version", amqp.DefaultVersion}, {"product_name", "Polylog"}, {"product_version", e.node.Version()},
+	}}
+	for _, k := range kinds {
+		if k.about().global && !e.whole {
+			continue
 		}
-		if err := d.addSQL(n.SQL(), vhost, said); err != nil {
-			return nil, err
-		}
-		for t := range b.Metadata.TopicsOf(vhost) {
-			switch info, exclusive, declared := DescribeQueue(b.QueueOf(t.Partitions[0])); {
-			case exclusive:
-				continue
-			case !d.add(b, t, said):
-				d.Queues = append(d.Queues, exportedQueue{info, false})
-			case declared:
-				d.Queues = append(d.Queues, exportedQueue{info, true})
-			}
-			d.addRedis(redis, t, said)
-			d.addKafka(b, t, said)
+		if list := k.entries(e); len(list) > 0 || k.about().always {
+			d.fields = append(d.fields, field{k.about().part, list})
 		}
 	}
-	if !whole {
-		d.forget()
+	if e.err != nil {
+		return nil, e.err
 	}
-	return &d, nil
-}
-
-// addRouting exports the parameters, policies, exchanges and bindings of vhosts.
-func (d *Document) addRouting(b *broker.Broker, vhosts []string) {
-	d.Parameters = []parameterInfo{}
-	for _, p := range Parameters(b, vhosts) {
-		d.Parameters = append(d.Parameters, parameterInfo(p))
-	}
-	d.Policies = Policies(b, vhosts, false)
-	for _, vhost := range vhosts {
-		for x := range b.Metadata.Exchanges(vhost) {
-			if x.Name != "" && !strings.HasPrefix(x.Name, "amq.") {
-				d.Exchanges = append(d.Exchanges, DescribeExchange(vhost, x))
-			}
-		}
-	}
-	for _, x := range Bindings(b, vhosts) {
-		t := b.Metadata.TopicOf(x.Vhost, x.Destination)
-		if exclusive := x.Kind == "queue" && t != nil && t.Definition != nil && t.Definition.Exclusive; x.Source != "" && !exclusive {
-			x.Properties = ""
-			d.Bindings = append(d.Bindings, x)
-		}
-	}
-}
-
-// addGlobal exports the definitions that belong to no vhost.
-func (d *Document) addGlobal(b *broker.Broker) {
-	for _, u := range b.Metadata.Users() {
-		info := DescribeUser(b, u)
-		for _, v := range u.Verifiers {
-			info.Scram = append(info.Scram, scramInfo{v.Mechanism.String(), v.Iterations, v.Salt, v.StoredKey, v.ServerKey})
-		}
-		d.Users = append(d.Users, info)
-	}
-	for _, v := range Vhosts(b) {
-		d.Vhosts = append(d.Vhosts, v)
-	}
-	slices.SortFunc(d.Vhosts, func(x, y Vhost) int { return strings.Compare(x.Name, y.Name) })
-	d.Permissions, d.TopicPermissions = Permissions(b), TopicPermissions(b)
-	d.GlobalParameters, d.AccessRules = GlobalParameters(b), allRules(b)
-}
-
-// forget clears the vhost field of all definitions except parameters, as RabbitMQ does, so that
-// one vhost's definitions can be imported into another vhost.
-func (d *Document) forget() {
-	for i := range d.Policies {
-		d.Policies[i].Vhost = ""
-	}
-	for i := range d.Exchanges {
-		d.Exchanges[i].Vhost = ""
-	}
-	for i := range d.Queues {
-		d.Queues[i].Vhost = ""
-	}
-	for i := range d.Bindings {
-		d.Bindings[i].Vhost = ""
-	}
+	return d, nil
 }
 
 // authorize returns an error unless the principal is an administrator, and the vhost, if one is named, exists.
@@ -143,4 +73,114 @@ func authorize(o *ops.Operator, vhost string) error {
 	}
 	_, err := ops.NewOperator(o.Node(), o.Who, vhost)
 	return err
+}
+
+// exporting is one reading of the server's definitions.
+type exporting struct {
+	node   ops.Node
+	broker *broker.Broker
+	vhosts []string
+	whole  bool     // all vhosts are exported
+	found  *objects // nil until exporting.objects is called
+	err    error    // why a list is incomplete
+}
+
+// newExport starts the export of a vhost, or of the whole server if vhost is "".
+func newExport(n ops.Node, vhost string) *exporting {
+	e := &exporting{node: n, broker: n.Broker(), vhosts: []string{vhost}, whole: vhost == ""}
+	if e.whole {
+		e.vhosts = slices.Collect(e.broker.Metadata.Tenants())
+	}
+	return e
+}
+
+// named returns the vhost field of an entry. As in RabbitMQ, the export of one vhost has it only in parameters, so
+// that it can be imported into another vhost.
+func (e *exporting) named(vhost string) string {
+	if !e.whole {
+		return ""
+	}
+	return vhost
+}
+
+func (e *exporting) users() (list []User) {
+	for _, u := range e.broker.Metadata.Users() {
+		info := DescribeUser(e.broker, u)
+		for _, v := range u.Verifiers {
+			info.Scram = append(info.Scram, scramInfo{v.Mechanism.String(), v.Iterations, v.Salt, v.StoredKey, v.ServerKey})
+		}
+		list = append(list, info)
+	}
+	return list
+}
+
+func (e *exporting) allVhosts() []Vhost {
+	return slices.SortedFunc(maps.Values(Vhosts(e.broker)), func(x, y Vhost) int { return strings.Compare(x.Name, y.Name) })
+}
+
+func (e *exporting) policies() []Policy {
+	list := Policies(e.broker, e.vhosts, false)
+	for i := range list {
+		list[i].Vhost = e.named(list[i].Vhost)
+	}
+	return list
+}
+
+func (e *exporting) exchanges() (list []Exchange) {
+	for _, vhost := range e.vhosts {
+		for x := range e.broker.Metadata.Exchanges(vhost) {
+			if x.Name != "" && !strings.HasPrefix(x.Name, "amq.") {
+				list = append(list, DescribeExchange(e.named(vhost), x))
+			}
+		}
+	}
+	return list
+}
+
+func (e *exporting) bindings() (list []Binding) {
+	for _, x := range Bindings(e.broker, e.vhosts) {
+		t := e.broker.Metadata.TopicOf(x.Vhost, x.Destination)
+		if exclusive := x.Kind == "queue" && t != nil && t.Definition != nil && t.Definition.Exclusive; x.Source != "" && !exclusive {
+			x.Vhost, x.Properties = e.named(x.Vhost), ""
+			list = append(list, x)
+		}
+	}
+	return list
+}
+
+func (e *exporting) parameters() (list []parameterInfo) {
+	for _, p := range Parameters(e.broker, e.vhosts) {
+		list = append(list, parameterInfo(p))
+	}
+	return list
+}
+
+// objects returns the entries for topics, queues and streams. They are read in one pass, so that the lists agree.
+func (e *exporting) objects() *objects {
+	if e.found != nil {
+		return e.found
+	}
+	b, o := e.broker, new(objects)
+	redis, err := broker.AwaitValue(b.RedisGroups.SurveyStreams)
+	e.found, e.err = o, cmp.Or(e.err, err)
+	for _, vhost := range e.vhosts {
+		named := e.named(vhost)
+		for t := range b.Metadata.TopicsOf(vhost) {
+			q := b.QueueOf(t.Partitions[0])
+			info, exclusive, declared := DescribeQueue(q)
+			if exclusive {
+				continue
+			}
+			if whole := o.add(b, t, named); !whole || declared {
+				info.Vhost = named
+				o.queues = append(o.queues, exportedQueue{info, whole})
+			}
+			if settings := ops.AlteredSettings(b, q); len(settings) > 0 {
+				o.queueSettings = append(o.queueSettings, queueSettingsInfo{t.Name, named, settings})
+			}
+			o.addRedis(redis, t, named)
+			o.addKafka(b, t, named)
+		}
+	}
+	return o
 }

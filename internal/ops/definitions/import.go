@@ -31,18 +31,16 @@ import (
 
 // importing is one import of definitions. It adds missing objects and keeps existing ones. A
 // definition that fails is reported, and the import continues.
-//
-// Only administrators may import, and that is checked once, at the start. With an ops.Operator it
-// would be checked for each definition, and a file that changes the importing user's tags would be
-// imported only in part.
 type importing struct {
 	broker *broker.Broker
-	client shard.Client // nil for a mirror, which alone may change its copies
-	sql    *sql.Engine
-	who    access.Principal // executes the SQL statements that have no owner
-	user   string           // the importing user, who gets full permissions in new vhosts
-	vhost  string           // the target vhost; "" to use each definition's own
-	skip   bool             // if set, invalid shovels and upstreams do not count as failures
+	// importing.to makes the changes. In a dry run it only validates them, and importing.plan is not nil.
+	to    *ops.Definer
+	plan  *apitypes.Comparison
+	sql   *sql.Engine
+	who   access.Principal // executes the SQL statements that have no owner
+	user  string           // the importing user, who gets full permissions in new vhosts
+	vhost string           // the target vhost; "" to use each definition's own
+	skip  bool             // if set, invalid shovels and upstreams do not count as failures
 
 	// audit receives a copy of request for each definition. It is nil for the import at start-up.
 	audit   *audit.Log
@@ -64,8 +62,8 @@ type importing struct {
 	// taken by another object. The map does not change after readKafkaNames has filled it.
 	displaced map[objectID]*displacedObject
 
-	kind        atomic.Pointer[kind] // the kind being imported
-	done, total atomic.Int64         // definitions of the kind being imported
+	kind        atomic.Pointer[traits] // the kind being imported
+	done, total atomic.Int64           // definitions of the kind being imported
 
 	mu           sync.Mutex // guards the fields below
 	report       apitypes.ImportReport
@@ -78,7 +76,7 @@ type importing struct {
 // definition is one object to create.
 type definition struct {
 	what string // kind, name and vhost, for people
-	make func() error
+	make func(context.Context) error
 }
 
 // importWarning is the reason why a definition was skipped or changed, in cases that do not
@@ -115,19 +113,14 @@ type Options struct {
 // deletes nothing. A definition that fails is in the report, and the others are still imported. The import
 // continues after ctx has ended. If the cluster's unavailability stops it, it returns a report and an error.
 func Apply(ctx context.Context, o *ops.Operator, f File, opts Options) (*apitypes.ImportReport, error) {
-	if err := authorize(o, opts.Vhost); err != nil {
+	im, err := newImport(ctx, o, opts)
+	if err != nil {
 		return nil, err
-	}
-	n := o.Node()
-	im := &importing{
-		broker: n.Broker(), client: shard.ClientOf(ctx), sql: n.SQL(), who: o.Who, user: o.Who.Name, vhost: opts.Vhost, skip: opts.SkipUnsupported,
-		report: apitypes.ImportReport{LeftOut: []apitypes.LeftOut{}}, unread: map[string]int{},
-		audit: n.Audit(), request: audit.RequestOf(ctx).Entry,
 	}
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		im.run(maps.Clone(f))
+		im.run(context.WithoutCancel(ctx), maps.Clone(f))
 	}()
 	ticker := time.NewTicker(progressTime)
 	defer ticker.Stop()
@@ -143,8 +136,18 @@ func Apply(ctx context.Context, o *ops.Operator, f File, opts Options) (*apitype
 	}
 }
 
-// definer returns the Definer that makes the import's changes.
-func (im *importing) definer() *ops.Definer { return ops.NewDefiner(im.broker, im.client) }
+// newImport prepares an import for the request that ctx belongs to.
+func newImport(ctx context.Context, o *ops.Operator, opts Options) (*importing, error) {
+	if err := authorize(o, opts.Vhost); err != nil {
+		return nil, err
+	}
+	n := o.Node()
+	return &importing{
+		broker: n.Broker(), to: ops.NewDefiner(n.Broker(), shard.ClientOf(ctx)), sql: n.SQL(), who: o.Who, user: o.Who.Name,
+		vhost: opts.Vhost, skip: opts.SkipUnsupported, audit: n.Audit(), request: audit.RequestOf(ctx).Entry,
+		report: apitypes.ImportReport{LeftOut: []apitypes.LeftOut{}}, unread: map[string]int{},
+	}, nil
+}
 
 // Load imports definitions at start-up. The error names those that failed, such as changes of a mirror's copies.
 func Load(n ops.Node, definitions io.Reader) error {
@@ -163,10 +166,10 @@ func Load(n ops.Node, definitions io.Reader) error {
 // in new vhosts.
 func importParts(n ops.Node, client shard.Client, user string, parts map[string]json.RawMessage, trusts metadata.Trust) error {
 	im := &importing{
-		broker: n.Broker(), client: client, sql: n.SQL(), who: listen.Peer("127.0.0.1:0"), user: user, alsoTrusts: trusts,
+		broker: n.Broker(), to: ops.NewDefiner(n.Broker(), client), sql: n.SQL(), who: listen.Peer("127.0.0.1:0"), user: user, alsoTrusts: trusts,
 		report: apitypes.ImportReport{LeftOut: []apitypes.LeftOut{}}, unread: map[string]int{},
 	}
-	im.run(parts)
+	im.run(context.Background(), parts)
 	Log(n.Logger(), &im.report)
 	return cmp.Or(im.fatal, Failure(&im.report))
 }
@@ -225,17 +228,17 @@ func StatusOf(err error) int {
 }
 
 // run imports the definitions kind by kind, in dependency order.
-func (im *importing) run(parts map[string]json.RawMessage) {
+func (im *importing) run(ctx context.Context, parts map[string]json.RawMessage) {
 	for _, part := range slices.Sorted(maps.Keys(parts)) {
 		im.checkPart(part, parts[part])
 	}
 	im.dropRepeatedSQSQueues(parts)
 	im.readKafkaNames(parts[partKafkaNames])
-	for i := range kinds {
-		k := &kinds[i]
+	for _, kind := range kinds {
+		k := kind.about()
 		if k.part == partKafkaNames { // all lists that create objects have been imported
-			im.importDisplaced()
-			im.importPostponed()
+			im.importDisplaced(ctx)
+			im.importPostponed(ctx)
 			im.reportDisplaced()
 		}
 		text, there := parts[k.part]
@@ -247,13 +250,13 @@ func (im *importing) run(parts map[string]json.RawMessage) {
 		case k.global && im.vhost != "":
 			im.note(k.field(), importWarning{errors.New("it is about the whole server, not about one vhost")})
 		default:
-			im.importAll(k, items)
+			im.importAll(ctx, kind, items)
 		}
 	}
 	for _, field := range slices.Sorted(maps.Keys(im.unread)) {
 		im.note(field, importWarning{fmt.Errorf("there is no such field, so it was ignored (entries with it: %d)", im.unread[field])})
 	}
-	if im.withoutVhost > 0 {
+	if im.withoutVhost > 0 && im.plan == nil {
 		im.note("definitions without a vhost", importWarning{fmt.Errorf("%d went to '%s'; they can be imported into another one", im.withoutVhost, metadata.DefaultTenant)})
 	}
 	if im.fatal != nil {
@@ -264,7 +267,7 @@ func (im *importing) run(parts map[string]json.RawMessage) {
 // checkPart reports an unknown top-level field. A non-empty list is a failure, since the user
 // expects its objects to be created.
 func (im *importing) checkPart(part string, text json.RawMessage) {
-	if slices.Contains(remarks, part) || slices.ContainsFunc(kinds, func(k kind) bool { return k.part == part }) {
+	if slices.Contains(remarks, part) || slices.ContainsFunc(kinds, func(k kind) bool { return k.about().part == part }) {
 		return
 	}
 	var list []json.RawMessage
@@ -273,8 +276,8 @@ func (im *importing) checkPart(part string, text json.RawMessage) {
 		return
 	}
 	var names []string
-	for i := range kinds {
-		names = append(names, kinds[i].part)
+	for _, k := range kinds {
+		names = append(names, k.about().part)
 	}
 	im.note("field '"+part+"'", errors.New("definitions have no such field"+suggestion(part, names)))
 }
@@ -288,17 +291,23 @@ func suggestion(name string, known []string) string {
 	return ""
 }
 
-// importAll imports the definitions of one kind concurrently.
-func (im *importing) importAll(k *kind, items []json.RawMessage) {
+// importAll imports the definitions of one kind, concurrently if the kind allows it.
+func (im *importing) importAll(ctx context.Context, k kind, items []json.RawMessage) {
 	im.done.Store(0)
 	im.total.Store(int64(len(items)))
-	im.kind.Store(k)
+	im.kind.Store(k.about())
+	together := importsAtOnce
+	if k.about().inOrder || im.plan != nil {
+		together = 1
+	}
 	var next atomic.Int64
 	var makers sync.WaitGroup
-	for range min(k.together, len(items)) {
+	for range min(together, len(items)) {
 		makers.Go(func() {
-			for i := next.Add(1) - 1; i < int64(len(items)) && !im.over(); i = next.Add(1) - 1 {
-				im.makeOne(k, items[i])
+			for i := next.Add(1) - 1; i < int64(len(items)) && !im.over() && ctx.Err() == nil; i = next.Add(1) - 1 {
+				if d, ok := im.readOne(k, items[i]); ok && !im.postpone(k.about(), items[i], d) {
+					im.importCounted(ctx, d)
+				}
 				im.done.Add(1)
 			}
 		})
@@ -307,13 +316,15 @@ func (im *importing) importAll(k *kind, items []json.RawMessage) {
 }
 
 // importPostponed imports the definitions that importing.afterwards has postponed.
-func (im *importing) importPostponed() {
+func (im *importing) importPostponed(ctx context.Context) {
 	for _, d := range im.later {
 		if im.over() {
 			break
 		}
-		if err := im.apply(d); err != nil {
+		if effect, err := im.apply(ctx, d); err != nil {
 			im.note(d.what, err)
+		} else if effect == ops.Changed { // a missing object is in the plan already
+			im.note(d.what, importWarning{errChanges})
 		}
 	}
 	im.later = nil
@@ -333,60 +344,62 @@ func (im *importing) over() bool {
 	return im.fatal != nil
 }
 
-func (im *importing) makeOne(k *kind, text json.RawMessage) {
-	if d, _, ok := im.readOne(k, text); ok && !im.postpone(k, text, d) {
-		im.importCounted(d)
-	}
-}
-
-// readOne parses an entry of a list, as kind.read does. It adds a malformed one to the report.
-func (im *importing) readOne(k *kind, text json.RawMessage) (d definition, entry any, ok bool) {
+// readOne parses an entry of a list. It adds a malformed one to the report.
+func (im *importing) readOne(k kind, text json.RawMessage) (d definition, ok bool) {
 	err := CheckValues(text, MaxValues)
 	if err == nil {
-		d, entry, err = k.read(im, text)
+		d, err = k.read(im, text)
 	}
 	if err != nil {
-		im.note(fmt.Sprintf("%s %.200s", k.noun, text), err)
-	} else if err = im.readFields(k, text); err != nil {
+		im.note(fmt.Sprintf("%s %.200s", k.about().noun, text), err)
+	} else if err = im.readFields(k.about(), text); err != nil {
 		im.note(d.what, err)
 	}
-	return d, entry, err == nil
+	return d, err == nil
 }
 
-// importCounted imports a definition, and adds the outcome to the report.
-func (im *importing) importCounted(d definition) {
-	if err := im.apply(d); err != nil {
+// importCounted imports a definition, and adds the outcome to the report or the plan.
+func (im *importing) importCounted(ctx context.Context, d definition) {
+	switch effect, err := im.apply(ctx, d); {
+	case errors.Is(err, errNotCompared):
+		im.plan.NotCompared[im.kind.Load().part]++
+	case err != nil:
 		im.note(d.what, err)
-		return
+	case im.plan != nil:
+		im.addToPlan(d.what, effect)
+	default:
+		im.mu.Lock()
+		im.report.Definitions++
+		im.mu.Unlock()
 	}
-	im.mu.Lock()
-	im.report.Definitions++
-	im.mu.Unlock()
 }
 
 // apply imports a definition, and records it in the audit log. The log gets only the status of a
-// failure, because the error's text may quote a secret from the file.
-func (im *importing) apply(d definition) error {
-	err := d.make()
+// failure, because the error's text may quote a secret from the file. The effect is known only in a dry run.
+func (im *importing) apply(ctx context.Context, d definition) (ops.Effect, error) {
+	err := d.make(ctx)
+	if im.plan != nil {
+		return im.to.TakeEffect(), err
+	}
 	e := im.request
 	if e.Target = d.what; err != nil {
 		status := StatusOf(err)
 		e.Error = fmt.Sprint(status, " ", http.StatusText(status))
 	}
 	im.audit.Changed(e)
-	return err
+	return ops.Unchanged, err
 }
 
-// readFields counts a definition's unknown fields. In the lists named by strictParts, an
-// unknown field is an error.
-func (im *importing) readFields(k *kind, text json.RawMessage) error {
+// readFields counts a definition's unknown fields. In a strict list, an unknown field is an error.
+func (im *importing) readFields(k *traits, text json.RawMessage) error {
+	known := strings.Fields(k.fields)
 	var fields map[string]json.RawMessage
 	_ = json.Unmarshal(text, &fields) // cannot fail: text was already parsed as an object
 	for _, name := range slices.Sorted(maps.Keys(fields)) {
 		switch {
-		case slices.Contains(k.fields, name):
-		case slices.Contains(strictParts, k.part):
-			return fmt.Errorf("there is no such field as '%s'%s", name, suggestion(name, k.fields))
+		case slices.Contains(known, name):
+		case k.strict:
+			return fmt.Errorf("there is no such field as '%s'%s", name, suggestion(name, known))
 		default:
 			im.mu.Lock()
 			im.unread[fmt.Sprintf("'%s' of %s", name, k.part)]++

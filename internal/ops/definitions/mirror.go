@@ -20,7 +20,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/textfile"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/state/access"
-	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
 // This file copies definitions between two Polylogs, for a mirror. The mirror itself creates the topics, queues
@@ -30,6 +29,7 @@ import (
 
 // sharedDefinition is one entry of a list of definitions.
 type sharedDefinition struct {
+	kind kind
 	part string
 	// identity is the JSON of the fields that name the entry, and has no secret.
 	identity string
@@ -43,57 +43,45 @@ type sharedDefinition struct {
 
 // sharedDocument is the response of /v1/mirror/definitions.
 type sharedDocument struct {
-	Cluster string `json:"cluster"`
-	Document
-	credentials
-	GroupConfigs []sharedGroupConfig `json:"group_configs"`
+	Cluster   string     `json:"cluster"`
+	Exchanges []Exchange `json:"exchanges"`
 	// QueueRoutes is the result of Metadata.QueueRoutes.
 	QueueRoutes map[string]string `json:"queue_routes"`
 	// RestrictedTopics is the result of Metadata.RestrictedSNSTopics.
 	RestrictedTopics []string `json:"restricted_topics"`
+
+	// entries holds the entries of all lists, in the order in which they can be created.
+	entries []sharedDefinition
 }
 
 // localShared returns the definitions that a mirror would copy from this cluster. Federation is left out,
 // because a second link would take messages away from the first.
-func localShared(n ops.Node) *sharedDocument {
-	b := n.Broker()
-	d, vhosts := &sharedDocument{credentials: credentialsOf(n), GroupConfigs: groupConfigsOf(b)}, slices.Collect(b.Metadata.Tenants())
-	d.addGlobal(b)
-	d.addRouting(b, vhosts)
-	d.GlobalParameters = nil
-	d.Parameters = slices.DeleteFunc(d.Parameters, func(p parameterInfo) bool {
-		return p.Component == federation.Upstream || p.Component == federation.UpstreamSet
-	})
-	return d
-}
-
-// shared returns the entries of the lists, in the order in which they can be created. copyGuard names them alike.
-func (d *sharedDocument) shared() []sharedDefinition {
-	return slices.Concat(
-		sharedList("users", d.Users, func(u *User) any { return u.Name }),
-		sharedList("vhosts", d.Vhosts, func(v *Vhost) any { return v.Name }),
-		sharedList("permissions", d.Permissions, func(p *Permission) any { return []string{p.User, p.Vhost} }),
-		sharedList("topic_permissions", d.TopicPermissions, func(p *TopicPermission) any { return []string{p.User, p.Vhost, p.Exchange} }),
-		sharedList("access_rules", d.AccessRules, func(r *ruleInfo) any { return r }),
-		sharedList("policies", d.Policies, func(p *Policy) any { return []string{p.Vhost, p.Name} }),
-		sharedList("exchanges", d.Exchanges, func(x *Exchange) any { return []string{x.Vhost, x.Name} }),
-		sharedList("bindings", d.Bindings, func(x *Binding) any { return x.withoutSNS() }),
-		sharedList("parameters", d.Parameters, func(p *parameterInfo) any { return []string{p.Vhost, p.Component, p.Name} }),
-		sharedList("access_keys", d.AccessKeys, func(k *sharedAccessKey) any { return k.ID }),
-		sharedList("tokens", d.Tokens, func(t *sharedToken) any { return t.ID }),
-		sharedList("quotas", d.Quotas, func(q *sharedQuota) any { return q.For }),
-		sharedList("group_configs", d.GroupConfigs, func(g *sharedGroupConfig) any { return g.Group }),
-	)
-}
-
-func sharedList[T any](part string, list []T, identity func(*T) any) []sharedDefinition {
-	shared := make([]sharedDefinition, len(list))
-	for i := range list {
-		x := &list[i]
-		id := text(identity(x))
-		shared[i] = sharedDefinition{part: part, identity: id, key: mirror.KeyOf(part, id), value: x, text: json.RawMessage(text(x))}
+func localShared(n ops.Node) (all []sharedDefinition) {
+	e := newExport(n, "")
+	for _, k := range sharedKinds {
+		for _, entry := range k.entries(e) {
+			if p, ok := entry.(*parameterInfo); !ok || p.Component != federation.Upstream && p.Component != federation.UpstreamSet {
+				all = append(all, share(k, entry))
+			}
+		}
 	}
-	return shared
+	return all
+}
+
+func (d *sharedDocument) shared() []sharedDefinition { return d.entries }
+
+func share(k kind, entry any) sharedDefinition {
+	part, id := k.about().part, k.identity(entry)
+	return sharedDefinition{kind: k, part: part, identity: id, key: mirror.KeyOf(part, id), value: entry, text: json.RawMessage(text(entry))}
+}
+
+// describe names the definition for people.
+func (x *sharedDefinition) describe() string { return x.kind.name(x.value) }
+
+// keyOf returns the key under which a mirror records that it has copied an entry, such as a *User.
+func keyOf(entry any) mirror.Key {
+	k := sharedKindOf(entry)
+	return mirror.KeyOf(k.about().part, k.identity(entry))
 }
 
 // SharedDefinitions returns the JSON that Follow reads in another cluster. It leaves out what was copied from
@@ -102,7 +90,7 @@ func sharedList[T any](part string, list []T, identity func(*T) any) []sharedDef
 func SharedDefinitions(n ops.Node, asking string) []byte {
 	theirs, id := mirror.LoadOwned(n.Broker(), asking), n.Broker().ClusterID()
 	lists := map[string][]json.RawMessage{}
-	for _, x := range localShared(n).shared() {
+	for _, x := range localShared(n) {
 		if !theirs[x.key] {
 			lists[x.part] = append(lists[x.part], x.text)
 		}
@@ -145,8 +133,8 @@ func follow(n ops.Node, source *sharedDocument, local []sharedDefinition, owned 
 		return skipped, err
 	}
 	for _, x := range slices.Backward(removed) {
-		if err := broker.Await(func(done func(error)) { removeShared(b, x.value, done) }); err != nil {
-			failed, kept[x.key] = cmp.Or(failed, fmt.Errorf("deleting %s: %w", describeShared(x.value), err)), true
+		if err := x.kind.removeEntry(x.value, b); err != nil {
+			failed, kept[x.key] = cmp.Or(failed, fmt.Errorf("deleting %s: %w", x.describe(), err)), true
 			keepLogins([]sharedDefinition{x}, jobs, kept)
 		}
 	}
@@ -164,41 +152,13 @@ func PreviewFollow(n ops.Node, document []byte) (lines []string, _ error) {
 	imported, removed, kept := compareShared(n.Broker(), wanted, local, owned)
 	for _, x := range removed {
 		if !kept[x.key] && x.part != "vhosts" {
-			lines = append(lines, describeShared(x.value)+": is deleted")
+			lines = append(lines, x.describe()+": is deleted")
 		}
 	}
 	for _, x := range imported {
-		lines = append(lines, describeShared(x.value)+": is copied from the source")
+		lines = append(lines, x.describe()+": is copied from the source")
 	}
 	return lines, nil
-}
-
-// describeShared names a definition for people.
-func describeShared(value any) string {
-	switch x := value.(type) {
-	case *User:
-		return "the user '" + x.Name + "'"
-	case *Vhost:
-		return "the vhost '" + x.Name + "'"
-	case *Permission:
-		return called("the permission of user", x.User, x.Vhost)
-	case *TopicPermission:
-		return called("the topic permission for '"+x.Exchange+"' of user", x.User, x.Vhost)
-	case *ruleInfo:
-		r, _ := ops.ReadRule(x.Rule) // the import reports an invalid rule
-		return fmt.Sprintf("the rule %q", r)
-	case *Policy:
-		return called("the policy", x.Name, x.Vhost)
-	case *Exchange:
-		return called("the exchange", x.Name, x.Vhost)
-	case *Binding:
-		return called(fmt.Sprintf("the binding with the key '%s' of '%s' to", x.Key, x.Destination), x.Source, x.Vhost)
-	case *parameterInfo:
-		return called("the "+x.Component+" parameter", x.Name, x.Vhost)
-	case mirrorOnly:
-		return x.describe()
-	}
-	return "a definition"
 }
 
 // loadBothSides returns a source's definitions, this cluster's, and the keys of those that were copied.
@@ -213,19 +173,34 @@ func loadBothSides(n ops.Node, document []byte) (source *sharedDocument, local [
 	if err := b.Metadata.AwaitDefinitions(); err != nil {
 		return nil, nil, nil, err
 	}
-	owned, local = mirror.LoadOwned(b, source.Cluster), localShared(n).shared()
+	owned, local = mirror.LoadOwned(b, source.Cluster), localShared(n)
 	disownReplacedUsers(local, n.Mirrors().Following(source.Cluster), owned)
 	return source, local, owned, nil
 }
 
 // readShared decodes what SharedDefinitions has returned.
 func readShared(document []byte) (*sharedDocument, error) {
+	unreadable := errors.New("the source's definitions cannot be read") // a decoder's error could quote a secret
 	source := new(sharedDocument)
-	if err := textfile.UnmarshalJSON(document, source); err != nil {
-		return nil, errors.New("the source's definitions cannot be read") // the error could quote a secret
+	var parts File
+	if textfile.UnmarshalJSON(document, source) != nil || textfile.UnmarshalJSON(document, &parts) != nil {
+		return nil, unreadable
 	}
-	for i := range source.Parameters {
-		source.Parameters[i].pauseShovel()
+	for _, k := range sharedKinds {
+		list, ok := parts[k.about().part]
+		if !ok {
+			continue
+		}
+		entries, err := k.decode(list)
+		if err != nil {
+			return nil, unreadable
+		}
+		for _, entry := range entries {
+			if p, ok := entry.(*parameterInfo); ok {
+				p.pauseShovel()
+			}
+			source.entries = append(source.entries, share(k, entry))
+		}
 	}
 	return source, nil
 }
@@ -297,16 +272,16 @@ func userOf(value any) string {
 	return ""
 }
 
-// importShared creates or replaces definitions. Those that are mirrorOnly come last, since credentials need
+// importShared creates or replaces definitions. Those of mirrorKinds come last, since credentials need
 // their users and vhosts.
 func importShared(n ops.Node, all []sharedDefinition, trusts metadata.Trust) error {
 	lists, parts := map[string][]json.RawMessage{}, map[string]json.RawMessage{}
-	var later []mirrorOnly
+	var later []sharedDefinition
 	var failed error
 	for _, x := range all {
-		switch c, ok := x.value.(mirrorOnly); {
-		case ok:
-			later = append(later, c)
+		switch {
+		case slices.Contains(mirrorKinds, x.kind):
+			later = append(later, x)
 		case x.inPlace:
 			failed = cmp.Or(failed, alterShared(n.Broker(), x.value))
 		default:
@@ -318,7 +293,7 @@ func importShared(n ops.Node, all []sharedDefinition, trusts metadata.Trust) err
 	}
 	failed = cmp.Or(failed, importParts(n, shard.NoClient, "", parts, trusts))
 	for _, c := range later {
-		if err := broker.Await(func(done func(error)) { c.put(n, done) }); err != nil {
+		if err := c.kind.copyEntry(c.value, n); err != nil {
 			failed = cmp.Or(failed, fmt.Errorf("copying %s: %w", c.describe(), err))
 		}
 	}
@@ -362,7 +337,7 @@ func bindsReplaced(value any, replaced map[mirror.Key]bool) bool {
 }
 
 func exchangeKey(x objectID) mirror.Key {
-	return mirror.KeyOf("exchanges", text([]string{x.vhost, x.name}))
+	return keyOf(&Exchange{Vhost: x.vhost, Name: x.name})
 }
 
 // bindsOtherQueue reports whether a definition is the binding of a queue that is no mirror here.
@@ -381,36 +356,6 @@ func (p *parameterInfo) pauseShovel() {
 	if p.Component == shovel.Component && json.Unmarshal(p.Value, &fields) == nil && fields != nil {
 		fields[shovel.Paused] = json.RawMessage("true")
 		p.Value = json.RawMessage(text(fields))
-	}
-}
-
-// removeShared deletes a local definition.
-func removeShared(b *broker.Broker, value any, done func(error)) {
-	m, client := b.Metadata, shard.NoClient
-	switch x := value.(type) {
-	case *User:
-		m.DeleteUser(client, x.Name, done)
-	case *Permission:
-		m.ClearPermission(client, x.User, x.Vhost, done)
-	case *TopicPermission:
-		m.ClearTopicPermission(client, x.User, x.Vhost, x.Exchange, done)
-	case *ruleInfo:
-		r, _ := ops.ReadRule(x.Rule) // it describes a stored rule
-		m.DeleteRules(client, []access.Rule{r}, done)
-	case *Policy:
-		m.DeletePolicy(client, x.Vhost, x.Name, false, done)
-	case *Exchange:
-		m.DeleteExchange(client, x.Vhost, x.Name, false, done)
-	case *Binding:
-		b.Unbind(client, &metadata.Binding{
-			Tenant: x.Vhost, Source: x.Source, Destination: x.Destination, ToExchange: x.Kind == "exchange", Key: x.Key, Arguments: route.Table(x.Table),
-		}, nil, done)
-	case mirrorOnly:
-		x.remove(b, done)
-	case *parameterInfo:
-		x.remove(b, done)
-	default: // a vhost holds data
-		done(nil)
 	}
 }
 

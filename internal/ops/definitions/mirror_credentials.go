@@ -10,37 +10,29 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
-// credentials holds what a mirror copies for clients' logins, and no definitions file has.
-type credentials struct {
-	AccessKeys []sharedAccessKey `json:"access_keys"`
-	Tokens     []sharedToken     `json:"tokens"`
-	Quotas     []sharedQuota     `json:"quotas"`
+func (e *exporting) accessKeys() (list []sharedAccessKey) {
+	for _, k := range e.broker.Metadata.AccessKeys() {
+		list = append(list, sharedAccessKey{k.ID, k.User, k.Tenant, []byte(e.node.AccessKeySecret(k)), k.Created})
+	}
+	return list
 }
 
-// mirrorOnly is a definition that a mirror copies and no definitions file has, such as an element of credentials.
-type mirrorOnly interface {
-	// describe names it for people, without its secret.
-	describe() string
-	put(n ops.Node, done func(error))
-	remove(b *broker.Broker, done func(error))
+func (e *exporting) tokens() (list []sharedToken) {
+	for _, t := range e.broker.Metadata.UserSnapshot().Tokens() {
+		list = append(list, sharedToken(*t))
+	}
+	return list
 }
 
-func credentialsOf(n ops.Node) (c credentials) {
-	all := n.Broker().Metadata.UserSnapshot()
-	for _, k := range all.AccessKeys() {
-		c.AccessKeys = append(c.AccessKeys, sharedAccessKey{k.ID, k.User, k.Tenant, []byte(n.AccessKeySecret(k)), k.Created})
-	}
-	for _, t := range all.Tokens() {
-		c.Tokens = append(c.Tokens, sharedToken(*t))
-	}
-	for _, q := range all.Quotas() {
+func (e *exporting) quotas() (list []sharedQuota) {
+	for _, q := range e.broker.Metadata.UserSnapshot().Quotas() {
 		shared := sharedQuota{For: sharedSubjects(q.For), Limits: map[string]float64{}}
 		for _, l := range q.Limits {
 			shared.Limits[l.Name] = l.Value
 		}
-		c.Quotas = append(c.Quotas, shared)
+		list = append(list, shared)
 	}
-	return c
+	return list
 }
 
 // sharedAccessKey has its secret in plain, because each cluster encrypts it with a key of its own.

@@ -16,8 +16,8 @@ type sharedGroupConfig struct {
 	Config [][2]string `json:"config"`
 }
 
-func groupConfigsOf(b *broker.Broker) (list []sharedGroupConfig) {
-	all := b.Metadata.DynamicSettings()
+func (e *exporting) groupConfigs() (list []sharedGroupConfig) {
+	all := e.broker.Metadata.DynamicSettings()
 	for _, id := range all.Groups() {
 		g := sharedGroupConfig{Group: id}
 		for _, p := range all.Of(dynamic.Resource{Level: dynamic.Group, Name: id}) {

@@ -36,7 +36,7 @@ func CopyGuard(k *mirror.Kind) metadata.CopyGuard {
 			return shareRefusal(k, c)
 		case *dynamic.Alter:
 			if c.Level == dynamic.Group {
-				return g.check("group_configs", c.Name, "the configuration of the group '"+c.Name+"'")
+				return g.check(&sharedGroupConfig{Group: c.Name})
 			}
 		}
 		return nil
@@ -56,15 +56,15 @@ func shareRefusal(k *mirror.Kind, c metadata.ShareChange) error {
 	return nil
 }
 
-// copyGuard checks one command. It names definitions as sharedDocument.shared does.
+// copyGuard checks one command.
 type copyGuard struct {
 	owners *mirror.Owners
 	rights *access.Snapshot
 }
 
-// check returns a *metadata.CopyError if a mirror copies a definition. what describes it for people.
-func (g copyGuard) check(part string, identity any, what string) error {
-	return g.checkKey(mirror.KeyOf(part, text(identity)), what)
+// check returns a *metadata.CopyError if a mirror copies a definition. The entry needs only the fields of its key.
+func (g copyGuard) check(entry any) error {
+	return g.checkKey(keyOf(entry), sharedKindOf(entry).name(entry))
 }
 
 func (g copyGuard) checkKey(key mirror.Key, what string) error {
@@ -97,22 +97,21 @@ func (g copyGuard) accessCommand(cmd access.Command) error {
 	case *access.DeleteExtendedRules:
 		return g.rules(c.Rules)
 	case *access.PutAccessKey:
-		return g.check("access_keys", c.ID, "the access key '"+c.ID+"'")
+		return g.check(&sharedAccessKey{ID: c.ID})
 	case *access.DeleteAccessKey:
-		return g.check("access_keys", c.ID, "the access key '"+c.ID+"'")
+		return g.check(&sharedAccessKey{ID: c.ID})
 	case *access.DeleteToken:
-		return g.check("tokens", c.ID, "the token '"+c.ID+"'")
+		return g.check(&sharedToken{ID: c.ID})
 	case *access.ChangeQuota:
-		return g.check("quotas", sharedSubjects(c.For), "the quota")
+		return g.check(&sharedQuota{For: sharedSubjects(c.For)})
 	}
 	return nil
 }
 
-func (g copyGuard) user(name string) error { return g.check("users", name, "the user '"+name+"'") }
+func (g copyGuard) user(name string) error { return g.check(&User{Name: name}) }
 
 func (g copyGuard) permission(user, tenant string) error {
-	vhost := route.TenantName(tenant)
-	return g.check("permissions", []string{user, vhost}, called("the permission of user", user, vhost))
+	return g.check(&Permission{User: user, Vhost: route.TenantName(tenant)})
 }
 
 // topicPermissions checks a user's topic permission for an exchange, or all in the tenant if exchange is "".
@@ -125,7 +124,7 @@ func (g copyGuard) topicPermissions(user, tenant, exchange string) error {
 		if p.Tenant != tenant || exchange != "" && p.Exchange != exchange {
 			continue
 		}
-		if err := g.check("topic_permissions", []string{user, vhost, p.Exchange}, called("the topic permission of user", user, vhost)); err != nil {
+		if err := g.check(&TopicPermission{User: user, Vhost: vhost, Exchange: p.Exchange}); err != nil {
 			return err
 		}
 	}
@@ -151,7 +150,7 @@ func (g copyGuard) rules(list []access.Rule) error {
 }
 
 func (g copyGuard) rule(r access.Rule, what string) error {
-	return cmp.Or(g.checkKey(mirror.RuleKey(r), what), g.check("access_rules", ruleInfo{ops.DescribeRule(r)}, what))
+	return cmp.Or(g.checkKey(mirror.RuleKey(r), what), g.checkKey(keyOf(&ruleInfo{ops.DescribeRule(r)}), what))
 }
 
 // rulesOf checks the rules that are deleted with a user. A user of this cluster's own can have copied ones.
@@ -190,27 +189,26 @@ func (g copyGuard) routeCommand(cmd route.Command) error {
 	case *route.DeletePolicy:
 		return g.policy(c.Tenant, c.Name, c.Operator)
 	case *route.DeleteExchange:
-		vhost := route.TenantName(c.Tenant)
-		return g.check("exchanges", []string{vhost, c.Name}, called("the exchange", c.Name, vhost))
+		return g.check(&Exchange{Vhost: route.TenantName(c.Tenant), Name: c.Name})
 	case *route.Unbind:
 		x := describeBinding(route.TenantName(c.Tenant), &metadata.Binding{
 			Source: c.Source, Destination: c.Destination, ToExchange: c.ToExchange, Key: c.Key, Arguments: c.Arguments,
 		})
 		x.Properties = ""
-		return g.check("bindings", x.withoutSNS(), fmt.Sprintf("the binding of '%s' to '%s'", x.Destination, x.Source))
+		return g.check(&x)
 	}
 	return nil
 }
 
 func (g copyGuard) vhost(tenant string) error {
-	return g.check("vhosts", route.TenantName(tenant), "the vhost '"+route.TenantName(tenant)+"'")
+	return g.check(&Vhost{Name: route.TenantName(tenant)})
 }
 
 func (g copyGuard) policy(tenant, name string, operator bool) error {
 	if operator {
 		return g.parameter(metadata.ParameterKey{Component: componentOperatorPolicy, Tenant: tenant, Name: name})
 	}
-	return g.check("policies", []string{route.TenantName(tenant), name}, called("the policy", name, route.TenantName(tenant)))
+	return g.check(&Policy{Vhost: route.TenantName(tenant), Name: name})
 }
 
 func (g copyGuard) parameter(k metadata.ParameterKey) error {
@@ -222,6 +220,5 @@ func (g copyGuard) parameter(k metadata.ParameterKey) error {
 	case parameter.TenantLimits:
 		k.Name = ops.LimitsName
 	}
-	vhost := route.TenantName(k.Tenant)
-	return g.check("parameters", []string{vhost, k.Component, k.Name}, called("the "+k.Component+" parameter", k.Name, vhost))
+	return g.check(&parameterInfo{Vhost: route.TenantName(k.Tenant), Component: k.Component, Name: k.Name})
 }

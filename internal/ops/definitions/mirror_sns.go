@@ -74,7 +74,7 @@ func alterShared(b *broker.Broker, value any) error {
 		}
 	})
 	if err != nil {
-		return fmt.Errorf("changing %s: %w", describeShared(value), err)
+		return fmt.Errorf("changing %s: %w", sharedKindOf(value).name(value), err)
 	}
 	return nil
 }

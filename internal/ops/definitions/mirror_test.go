@@ -1,6 +1,7 @@
 package definitions
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/polylog-mq/polylog/internal/bridge/mirror"
@@ -49,4 +50,40 @@ func FuzzSharedDefinitions(f *testing.F) {
 			t.Errorf("%s %s would be replaced", wanted[0].part, wanted[0].identity)
 		}
 	})
+}
+
+// A standby stores hashes of these identities. If one changed, an upgraded standby would take its copies for its own.
+func TestIdentitiesAreAsReleased(t *testing.T) {
+	d, err := readShared([]byte(`{"users":[{"name":"u"}],"vhosts":[{"name":"v"}],"permissions":[{"user":"u","vhost":"v"}],
+		"topic_permissions":[{"user":"u","vhost":"v","exchange":"x"}],
+		"access_rules":[{"principal":"u","permission":"deny","operation":"read","resource":"topic","pattern":"literal","name":"t","host":"*"}],
+		"policies":[{"vhost":"v","name":"p"}],"exchanges":[{"vhost":"v","name":"x"}],
+		"bindings":[{"vhost":"v","source":"x","destination":"q","destination_type":"queue","routing_key":"<k>","arguments":{"a":1,"x-sns-FilterPolicy":"{}"}}],
+		"parameters":[{"vhost":"v","component":"shovel","name":"s"}],"access_keys":[{"id":"k"}],"tokens":[{"id":"t"}],
+		"quotas":[{"for":[["user","u"]]}],"group_configs":[{"group":"g"}]}`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var got []string
+	for _, x := range d.shared() {
+		if got = append(got, x.part+" "+x.identity); x.key != mirror.KeyOf(x.part, x.identity) || x.key != keyOf(x.value) {
+			t.Errorf("%s has another key", x.describe())
+		}
+	}
+	const want = `users "u"
+vhosts "v"
+permissions ["u","v"]
+topic_permissions ["u","v","x"]
+access_rules {"principal":"u","permission":"deny","operation":"read","resource":"topic","pattern":"literal","name":"t","host":"*"}
+policies ["v","p"]
+exchanges ["v","x"]
+bindings {"source":"x","vhost":"v","destination":"q","destination_type":"queue","routing_key":"\u003ck\u003e","arguments":{"a":1}}
+parameters ["v","shovel","s"]
+access_keys "k"
+tokens "t"
+quotas [["user","u"]]
+group_configs "g"`
+	if text := strings.Join(got, "\n"); text != want {
+		t.Errorf("the identities are\n%s", text)
+	}
 }

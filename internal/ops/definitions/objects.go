@@ -3,6 +3,7 @@ package definitions
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/protocol/kinesis"
 	"github.com/polylog-mq/polylog/internal/protocol/sqs"
 )
@@ -21,18 +23,16 @@ import (
 // topics, queues, Kinesis streams, SQS queues, Redis streams. Each later list adds the settings
 // of its protocol, such as the SQS attributes of a queue that was declared over AMQP.
 
-// objects holds the definition lists that only Polylog has. RabbitMQ ignores these lists in an
-// import.
+// objects holds the exported entries for topics, queues and streams.
 type objects struct {
-	Topics         []topicInfo   `json:"topics,omitempty"`
-	SQSQueues      []sqsInfo     `json:"sqs_queues,omitempty"`
-	KinesisStreams []kinesisInfo `json:"kinesis_streams,omitempty"`
-	RedisStreams   []redisInfo   `json:"redis_streams,omitempty"`
-
-	KafkaNames   []kafkaNameInfo   `json:"kafka_names,omitempty"`
-	TopicConfigs []topicConfigInfo `json:"topic_configs,omitempty"`
-
-	SQLStatements []statementInfo `json:"sql_statements,omitempty"`
+	topics         []topicInfo
+	queues         []exportedQueue
+	sqsQueues      []sqsInfo
+	kinesisStreams []kinesisInfo
+	redisStreams   []redisInfo
+	kafkaNames     []kafkaNameInfo
+	topicConfigs   []topicConfigInfo
+	queueSettings  []queueSettingsInfo
 }
 
 // texts maps setting names to string values. In a file, a value may also be a number, a boolean
@@ -82,17 +82,17 @@ const kafkaOffsets = "__consumer_offsets"
 // in o are enough to recreate the object.
 func (o *objects) add(b *broker.Broker, t *shard.Topic, vhost string) (whole bool) {
 	if d, own := sqs.DefinitionOf(b.QueueOf(t.Partitions[0])); d != nil && len(t.Partitions) == 1 {
-		o.SQSQueues, whole = append(o.SQSQueues, sqsInfo{d.Name, vhost, d.Attributes, d.Tags}), own
+		o.sqsQueues, whole = append(o.sqsQueues, sqsInfo{d.Name, vhost, d.Attributes, d.Tags}), own
 	}
 	if d, own := kinesis.DefinitionOf(t); d != nil {
 		d.Tenant = vhost
-		o.KinesisStreams, whole = append(o.KinesisStreams, kinesisInfo{*d}), own
+		o.kinesisStreams, whole = append(o.kinesisStreams, kinesisInfo{*d}), own
 	}
 	if whole || t.Definition != nil {
 		return whole
 	}
 	if t.Name != kafkaOffsets {
-		o.Topics = append(o.Topics, topicInfo{t.Name, vhost, new(int32(len(t.Partitions))), textsOf(t.Config)})
+		o.topics = append(o.topics, topicInfo{t.Name, vhost, new(int32(len(t.Partitions))), textsOf(t.Config)})
 	}
 	return true
 }
@@ -102,10 +102,10 @@ type objectID struct{ vhost, name string }
 
 // creating calls create, and adds the object to im.created if it did not exist before.
 func (im *importing) creating(vhost, name string, create func() error) error {
-	if !im.broker.Metadata.Tenant(vhost) {
+	if !im.to.HasVhost(vhost) {
 		return fmt.Errorf("there is no vhost '%s'; list it under 'vhosts', or create it with 'polylog vhost create'", vhost)
 	}
-	existed := im.broker.Metadata.TopicOf(vhost, name) != nil
+	existed := im.to.TopicOf(vhost, name) != nil
 	err := create()
 	if err == nil && !existed {
 		im.created.Store(objectID{vhost, name}, true)
@@ -119,19 +119,13 @@ func (im *importing) hasCreated(id objectID) bool {
 	return created
 }
 
-// protocolDefinition is an object as one protocol defines it.
-type protocolDefinition interface {
-	// Create creates the object, or compares it with the existing one.
-	Create(shard.Client, *broker.Broker) error
-	// Apply gives the settings to an object that an earlier list has created.
-	Apply(shard.Client, *broker.Broker) error
-}
-
-func (im *importing) define(vhost, name string, d protocolDefinition) error {
+// define creates an object as one protocol defines it. If an earlier list has created the object, put is told to add
+// that protocol's settings instead.
+func (im *importing) define(vhost, name string, put func(adds bool) error) error {
 	if im.hasCreated(objectID{vhost, name}) {
-		return d.Apply(im.client, im.broker)
+		return put(true)
 	}
-	return im.creating(vhost, name, func() error { return d.Create(im.client, im.broker) })
+	return im.creating(vhost, name, func() error { return put(false) })
 }
 
 // vhostOf returns the vhost that a definition goes to. Unlike importing.home, it does not count
@@ -142,14 +136,14 @@ func (im *importing) vhostOf(vhost string) string {
 
 func (x *topicInfo) definition(im *importing) definition {
 	x.Vhost = im.vhostOf(x.Vhost)
-	return definition{called("topic", x.Name, x.Vhost), func() error {
-		return im.creating(x.Vhost, x.Name, func() error { return x.create(im.client, im.broker, im.displaced[objectID{x.Vhost, x.Name}] != nil) })
+	return definition{called("topic", x.Name, x.Vhost), func(ctx context.Context) error {
+		return im.creating(x.Vhost, x.Name, func() error { return x.create(ctx, im.to, im.displaced[objectID{x.Vhost, x.Name}] != nil) })
 	}}
 }
 
 // create creates the topic. If the parameter displaced is set, the topic may get a Kafka name
 // that differs from its own name.
-func (x *topicInfo) create(client shard.Client, b *broker.Broker, displaced bool) error {
+func (x *topicInfo) create(ctx context.Context, d *ops.Definer, displaced bool) error {
 	t := metadata.NewTopic{Tenant: x.Vhost, Name: x.Name, Partitions: -1, Replication: -1, Config: x.Config.config(), AnyKafkaName: displaced}
 	if x.Partitions != nil {
 		t.Partitions = *x.Partitions
@@ -157,15 +151,8 @@ func (x *topicInfo) create(client shard.Client, b *broker.Broker, displaced bool
 	if t.Partitions == 0 {
 		return errors.New("partitions is 0; give at least 1, or leave it out for the server's default")
 	}
-	if displaced {
-		if err := broker.Await(func(done func(error)) { b.Metadata.PrepareKafkaName(x.Vhost, x.Name, done) }); err != nil {
-			return err
-		}
-	}
-	err := broker.Await(func(done func(error)) {
-		b.Metadata.CreateTopics(client, []metadata.NewTopic{t}, false, func(r []metadata.TopicResult) { done(r[0].Err) })
-	})
-	has := b.Metadata.TopicOf(x.Vhost, x.Name)
+	err := d.CreateTopic(ctx, t)
+	has := d.TopicOf(x.Vhost, x.Name)
 	switch {
 	case !errors.Is(err, broker.ErrTopicExists) || has == nil:
 		return err
@@ -179,22 +166,19 @@ func (x *topicInfo) create(client shard.Client, b *broker.Broker, displaced bool
 
 func (x *sqsInfo) definition(im *importing) definition {
 	x.Vhost = im.vhostOf(x.Vhost)
-	d := &sqs.Definition{Tenant: x.Vhost, Name: x.Name, Attributes: x.Attributes, Tags: x.Tags}
+	d := sqs.Definition{Tenant: x.Vhost, Name: x.Name, Attributes: x.Attributes, Tags: x.Tags}
 	what := called("SQS queue", d.Name, d.Tenant)
-	return definition{what, func() error {
+	return definition{what, func(ctx context.Context) error {
 		moved := im.vhost != "" && d.MoveRedriveSources()
-		if err := broker.Await(func(done func(error)) { im.broker.Metadata.PrepareKafkaName(d.Tenant, d.Name, done) }); err != nil {
-			return fmt.Errorf("its Kafka name is taken: %w", err)
-		}
-		if err := im.define(d.Tenant, d.Name, d); err != nil {
+		if err := im.define(d.Tenant, d.Name, func(adds bool) error { return im.to.DefineSQSQueue(ctx, d, adds) }); err != nil {
 			return err
 		}
 		created := func(name string) bool { return im.hasCreated(objectID{d.Tenant, name}) }
 		if moved && created(d.Name) {
 			im.note(what, importWarning{errors.New("the sourceQueueArns of its RedriveAllowPolicy now name the queues of this vhost")})
 		}
-		im.afterwards(definition{"redrive policy of " + what, func() error {
-			return pass(kept(d.SetRedrivePolicy(im.client, im.broker, created)), sqs.ErrNoDeadLetterQueue)
+		im.afterwards(definition{"redrive policy of " + what, func(context.Context) error {
+			return pass(kept(im.to.SetRedrivePolicy(d, created)), sqs.ErrNoDeadLetterQueue)
 		}})
 		return nil
 	}}
@@ -203,9 +187,9 @@ func (x *sqsInfo) definition(im *importing) definition {
 func (x *kinesisInfo) definition(im *importing) definition {
 	x.Tenant = im.vhostOf(x.Tenant)
 	what := called("Kinesis stream", x.Name, x.Tenant)
-	return definition{what, func() error {
-		err := im.define(x.Tenant, x.Name, &x.Definition)
-		if t := im.broker.Metadata.TopicOf(x.Tenant, x.Name); err == nil && t != nil && x.ClosedShards > 0 && im.hasCreated(objectID{x.Tenant, x.Name}) {
+	return definition{what, func(ctx context.Context) error {
+		err := im.define(x.Tenant, x.Name, func(adds bool) error { return im.to.DefineKinesisStream(ctx, &x.Definition, adds) })
+		if t := im.to.TopicOf(x.Tenant, x.Name); err == nil && t != nil && x.ClosedShards > 0 && im.hasCreated(objectID{x.Tenant, x.Name}) {
 			im.note(what, importWarning{fmt.Errorf("its splits and merges are not restored, so shard ids, Kafka partitions and Redis keys may differ: "+
 				"its shards are all open and end with number %d", len(t.Partitions)-1)})
 		}
@@ -217,7 +201,7 @@ func (x *kinesisInfo) definition(im *importing) definition {
 // The queue is not made FIFO: the name means nothing to RabbitMQ clients, which would then get
 // one message at a time.
 func (im *importing) warnOfFIFOName(x *Queue) {
-	if q := im.broker.Queue(x.Vhost, x.Name); strings.HasSuffix(x.Name, ".fifo") && q != nil && !q.OwnSettings().Grouped {
+	if q := im.broker.Queue(x.Vhost, x.Name); strings.HasSuffix(x.Name, ".fifo") && (q == nil && im.plan != nil || q != nil && !q.OwnSettings().Grouped) {
 		im.note(called("queue", x.Name, x.Vhost), importWarning{errors.New(
 			"it is a standard queue despite its name; for an SQS FIFO queue, delete it and list it under 'sqs_queues' instead of 'queues'")})
 	}

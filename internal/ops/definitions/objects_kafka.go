@@ -2,6 +2,7 @@ package definitions
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -23,9 +24,6 @@ import (
 // import creates them last.
 
 const partKafkaNames = "kafka_names"
-
-// creatingParts are the lists whose entries can create a topic, queue or stream.
-var creatingParts = []string{"topics", "queues", "kinesis_streams", "sqs_queues", "redis_streams"}
 
 // kafkaNameInfo is an object of the default vhost whose usual Kafka name was taken.
 type kafkaNameInfo struct {
@@ -58,10 +56,10 @@ func kafkaNameOf(b *broker.Broker, t *shard.Topic) (name string, displaced bool)
 // the object would get when it is created.
 func (o *objects) addKafka(b *broker.Broker, t *shard.Topic, vhost string) {
 	if name, displaced := kafkaNameOf(b, t); displaced {
-		o.KafkaNames = append(o.KafkaNames, kafkaNameInfo{t.Name, name})
+		o.kafkaNames = append(o.kafkaNames, kafkaNameInfo{t.Name, name})
 	}
 	if altered := b.Metadata.AlteredConfig(t); len(altered) > 0 {
-		o.TopicConfigs = append(o.TopicConfigs, topicConfigInfo{t.Name, vhost, textsOf(altered)})
+		o.topicConfigs = append(o.topicConfigs, topicConfigInfo{t.Name, vhost, textsOf(altered)})
 	}
 }
 
@@ -87,9 +85,9 @@ func (im *importing) readKafkaNames(text json.RawMessage) {
 
 // postpone reports whether d, which was parsed from text, defines an object listed in
 // kafka_names. If so, it saves d for importDisplaced.
-func (im *importing) postpone(k *kind, text json.RawMessage, d definition) bool {
+func (im *importing) postpone(k *traits, text json.RawMessage, d definition) bool {
 	var id struct{ Name, Vhost string }
-	if len(im.displaced) == 0 || !slices.Contains(creatingParts, k.part) || json.Unmarshal(text, &id) != nil {
+	if len(im.displaced) == 0 || !k.creates || json.Unmarshal(text, &id) != nil {
 		return false
 	}
 	x := im.displaced[objectID{im.vhostOf(id.Vhost), id.Name}]
@@ -105,13 +103,13 @@ func (im *importing) postpone(k *kind, text json.RawMessage, d definition) bool 
 // importDisplaced creates the objects listed in kafka_names one by one, shortest Kafka name
 // first. A substitute Kafka name is longer than the taken name that it replaces, and the taken
 // name may itself be a substitute, so this order reproduces the exported names.
-func (im *importing) importDisplaced() {
+func (im *importing) importDisplaced(ctx context.Context) {
 	for _, x := range slices.SortedFunc(maps.Values(im.displaced), func(a, b *displacedObject) int {
 		return cmp.Or(cmp.Compare(len(a.KafkaName), len(b.KafkaName)), cmp.Compare(a.KafkaName, b.KafkaName), cmp.Compare(a.Name, b.Name))
 	}) {
 		for _, d := range x.definitions {
 			if !im.over() {
-				im.importCounted(d)
+				im.importCounted(ctx, d)
 			}
 		}
 	}
@@ -136,13 +134,15 @@ func (im *importing) reportDisplaced() {
 
 func (x *kafkaNameInfo) definition(im *importing) definition {
 	vhost := im.vhostOf("")
-	return definition{called("Kafka name of", x.Name, vhost), func() error {
-		t := im.broker.Metadata.TopicOf(vhost, x.Name)
+	return definition{called("Kafka name of", x.Name, vhost), func(context.Context) error {
+		t := im.to.TopicOf(vhost, x.Name)
 		switch {
 		case t == nil:
 			return errNoSuchObject
 		case vhost != metadata.DefaultTenant: // only objects in the default vhost have Kafka names
 			return nil
+		case im.plan != nil && im.hasCreated(objectID{vhost, x.Name}): // its name is chosen when it is created
+			return errNotCompared
 		}
 		if name, _ := kafkaNameOf(im.broker, t); name != x.KafkaName {
 			return importWarning{fmt.Errorf("it is '%s' here, not '%s'; update the Kafka clients and access rules that use either name", name, x.KafkaName)}
@@ -155,21 +155,15 @@ var errNoSuchObject = errors.New("there is no such topic, queue or stream")
 
 func (x *topicConfigInfo) definition(im *importing) definition {
 	x.Vhost = im.vhostOf(x.Vhost)
-	return definition{called("topic settings of", x.Name, x.Vhost), func() error {
-		t := im.broker.Metadata.TopicOf(x.Vhost, x.Name)
+	return definition{called("topic settings of", x.Name, x.Vhost), func(ctx context.Context) error {
+		t := im.to.TopicOf(x.Vhost, x.Name)
 		switch {
 		case t == nil:
 			return errNoSuchObject
 		case !im.hasCreated(objectID{x.Vhost, x.Name}):
 			return kept(compareConfig(slices.Concat(t.Config, im.broker.Metadata.AlteredConfig(t)), x.Config.config()))
 		}
-		alter := metadata.AlterTopic{UUID: t.UUID}
-		for _, c := range x.Config.config() {
-			alter.Changes = append(alter.Changes, metadata.ConfigChange{Name: c.Name, Op: metadata.ConfigSet, Value: c.Value})
-		}
-		return broker.Await(func(done func(error)) {
-			im.broker.Metadata.AlterTopics(im.client, []metadata.AlterTopic{alter}, false, func(r []metadata.TopicResult) { done(r[0].Err) })
-		})
+		return im.to.ConfigureTopic(ctx, t, x.Config.config())
 	}}
 }
 

@@ -2,6 +2,7 @@ package definitions
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"unicode/utf8"
@@ -9,6 +10,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/redisgroups"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/state/redisstream"
 )
 
@@ -49,27 +51,19 @@ func (o *objects) addRedis(surveyed map[*shard.Partition]redisgroups.Stream, t *
 				info.BinaryGroups = append(info.BinaryGroups, []byte(name))
 			}
 		}
-		o.RedisStreams = append(o.RedisStreams, info)
+		o.redisStreams = append(o.redisStreams, info)
 	}
-}
-
-// surveyRedis returns the groups and settings of all streams that have any.
-func surveyRedis(b *broker.Broker) (all map[*shard.Partition]redisgroups.Stream, err error) {
-	err = broker.Await(func(done func(error)) {
-		b.RedisGroups.SurveyStreams(func(found map[*shard.Partition]redisgroups.Stream, err error) { all = found; done(err) })
-	})
-	return all, err
 }
 
 func (x *redisInfo) definition(im *importing) definition {
 	x.Vhost = im.vhostOf(x.Vhost)
-	return definition{called("Redis stream", x.Name, x.Vhost), func() error {
+	return definition{called("Redis stream", x.Name, x.Vhost), func(ctx context.Context) error {
 		if x.IdmpDuration < 0 || x.IdmpDuration > redisstream.MaxWindowSeconds || x.IdmpMaxSize < 0 || x.IdmpMaxSize > redisstream.MaxWindowSize {
 			return fmt.Errorf("idmp_duration is at most %d, and idmp_maxsize at most %d", redisstream.MaxWindowSeconds, redisstream.MaxWindowSize)
 		}
 		var p *shard.Partition
 		err := im.creating(x.Vhost, x.Name, func() (err error) {
-			p, err = x.partition(im.client, im.broker)
+			p, err = x.partition(ctx, im.to)
 			return err
 		})
 		if err != nil {
@@ -79,24 +73,20 @@ func (x *redisInfo) definition(im *importing) definition {
 			x.Groups = append(x.Groups, string(name))
 		}
 		for _, name := range x.Groups {
-			create := &redisstream.Create{In: redisstream.In{Partition: p.ID(), Group: name}, At: redisstream.Position{Read: -1}}
-			if err := proposeCursor(im.client, im.broker, p, create); err != nil && !errors.Is(err, redisstream.ErrExists) {
+			if err := im.to.AddRedisGroup(ctx, p, name); err != nil {
 				return fmt.Errorf("its group '%s': %w", name, err)
 			}
 		}
-		return kept(x.configure(im.client, im.broker, p))
+		return kept(x.configure(ctx, im, p))
 	}}
 }
 
 // partition returns the partition that the definition is about, and creates the stream if
-// there is none.
-func (x *redisInfo) partition(client shard.Client, b *broker.Broker) (*shard.Partition, error) {
-	t := b.Metadata.TopicOf(x.Vhost, x.Name)
+// there is none. The partition is nil if only a dry run has created it.
+func (x *redisInfo) partition(ctx context.Context, d *ops.Definer) (_ *shard.Partition, err error) {
+	t := d.TopicOf(x.Vhost, x.Name)
 	if t == nil && x.Partition == 0 {
-		err := broker.Await(func(done func(error)) {
-			b.CreateStream(client, x.Vhost, x.Name, func(stream *shard.Topic, _ bool, err error) { t = stream; done(err) })
-		})
-		if err != nil {
+		if t, err = d.CreateRedisStream(ctx, x.Vhost, x.Name); err != nil {
 			return nil, err
 		}
 	}
@@ -111,13 +101,13 @@ func (x *redisInfo) partition(client shard.Client, b *broker.Broker) (*shard.Par
 
 // configure sets the stream's deduplication window for idempotent producers, unless the stream
 // already has a non-default window.
-func (x *redisInfo) configure(client shard.Client, b *broker.Broker, p *shard.Partition) error {
-	if x.IdmpDuration == 0 && x.IdmpMaxSize == 0 {
+func (x *redisInfo) configure(ctx context.Context, im *importing, p *shard.Partition) error {
+	if x.IdmpDuration == 0 && x.IdmpMaxSize == 0 || p == nil {
 		return nil
 	}
 	var has redisstream.Window
 	err := broker.Await(func(done func(error)) {
-		b.RedisGroups.Inspect(p, redisgroups.Selection{}, func(info *redisgroups.StreamInfo, err error) {
+		im.broker.RedisGroups.Inspect(p, redisgroups.Selection{}, func(info *redisgroups.StreamInfo, err error) {
 			has = info.State.Window
 			done(err)
 		})
@@ -131,10 +121,6 @@ func (x *redisInfo) configure(client shard.Client, b *broker.Broker, p *shard.Pa
 	case has != redisstream.DefaultWindow():
 		return fmt.Errorf("%w: its idmp_duration is %d and its idmp_maxsize %d", broker.ErrNotEquivalent, has.Seconds, has.Size)
 	default:
-		return proposeCursor(client, b, p, &redisstream.Configure{In: redisstream.In{Partition: p.ID()}, Window: want})
+		return im.to.SetRedisWindow(ctx, p, want)
 	}
-}
-
-func proposeCursor(client shard.Client, b *broker.Broker, p *shard.Partition, c redisstream.Command) error {
-	return broker.Await(func(done func(error)) { b.RedisGroups.Propose(client, p, nil, c, func(_ any, err error) { done(err) }) })
 }

@@ -2,6 +2,7 @@ package definitions
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 
@@ -35,33 +36,23 @@ func (x *snsTopicInfo) spec() *metadata.SNSTopicSpec {
 
 func (x *snsTopicInfo) definition(im *importing) definition {
 	x.Vhost = im.vhostOf(x.Vhost)
-	return definition{called("SNS topic", x.Name, x.Vhost), func() error {
+	return definition{called("SNS topic", x.Name, x.Vhost), func(ctx context.Context) error {
 		spec := x.spec()
 		spec.Trusts = im.trusts
-		return im.topicResult(x.Vhost, x.Name, broker.Await(func(done func(error)) {
-			im.broker.Metadata.CreateSNSTopic(im.client, spec, func(_ bool, err error) { done(err) })
-		}))
+		_, err := im.to.CreateSNSTopic(ctx, spec)
+		return im.topicResult(x.Vhost, x.Name, err)
 	}}
 }
 
 func (x *subscriptionInfo) definition(im *importing) definition {
 	x.Vhost = im.vhostOf(x.Vhost)
-	return definition{called(fmt.Sprintf("subscription of queue '%s' to SNS topic", x.Queue), x.Topic, x.Vhost), func() error {
-		t := im.broker.Metadata.SNSTopic(x.Vhost, x.Topic)
-		if t == nil {
-			return errNoSNSTopic(x.Topic)
+	return definition{called(fmt.Sprintf("subscription of queue '%s' to SNS topic", x.Queue), x.Topic, x.Vhost), func(ctx context.Context) error {
+		err := im.to.Subscribe(ctx, x.Vhost, x.Topic, x.Queue, x.Attributes)
+		if errors.Is(err, ops.ErrNoSNSTopic) {
+			return fmt.Errorf("%w '%s'; list it under 'sns_topics'", err, x.Topic)
 		}
-		if err := im.broker.Metadata.CheckProtected(t); err != nil {
-			return err
-		}
-		return kept(broker.Await(func(done func(error)) {
-			im.broker.Metadata.Subscribe(im.client, t, x.Queue, x.Attributes, func(_ *metadata.Subscription, err error) { done(err) })
-		}))
+		return kept(err)
 	}}
-}
-
-func errNoSNSTopic(name string) error {
-	return fmt.Errorf("there is no SNS topic '%s'; list it under 'sns_topics'", name)
 }
 
 // trust records that the file has asked for the routes of a policy or an exchange. Denials exist only in the default vhost.

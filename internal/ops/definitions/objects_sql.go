@@ -1,14 +1,16 @@
 package definitions
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"reflect"
 	"strings"
 
 	"github.com/polylog-mq/polylog/internal/broker"
-	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/sql"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
@@ -20,25 +22,25 @@ type statementInfo struct {
 }
 
 // statementFields returns the JSON fields of statementInfo, so that an import accepts all that an export writes.
-func statementFields() (names []string) {
+func statementFields() string {
+	var names []string
 	for _, f := range reflect.VisibleFields(reflect.TypeFor[statementInfo]()) {
 		if name, _, _ := strings.Cut(f.Tag.Get("json"), ","); name != "" {
 			names = append(names, name)
 		}
 	}
-	return names
+	return strings.Join(names, " ")
 }
 
-// addSQL exports a vhost's SQL definitions under the vhost name said.
-func (o *objects) addSQL(engine *sql.Engine, vhost, said string) error {
-	if vhost == metadata.DefaultTenant {
-		vhost = ""
+func (e *exporting) statements() (list []statementInfo) {
+	for _, vhost := range e.vhosts {
+		all, err := e.node.SQL().Export(shard.TenantKey(vhost))
+		for _, x := range all {
+			list = append(list, statementInfo{e.named(vhost), x})
+		}
+		e.err = cmp.Or(e.err, err)
 	}
-	all, err := engine.Export(vhost)
-	for _, x := range all {
-		o.SQLStatements = append(o.SQLStatements, statementInfo{said, x})
-	}
-	return err
+	return list
 }
 
 // definition executes the statement with the rights of its owner. The importing user is an
@@ -47,7 +49,13 @@ func (o *objects) addSQL(engine *sql.Engine, vhost, said string) error {
 func (x *statementInfo) definition(im *importing) definition {
 	vhost := im.vhostOf(x.Vhost)
 	what := called("SQL statement", fmt.Sprintf("%.80s", x.Statement), vhost)
-	return definition{what, func() error {
+	return definition{what, func(ctx context.Context) error {
+		if im.plan != nil {
+			session := im.sql.NewSession(im.who, vhost)
+			maps.Copy(session.Properties, x.Properties)
+			_, err := session.Parse(x.Statement)
+			return cmp.Or(err, errNotCompared)
+		}
 		exported, who, owner := x.Exported, im.who, im.who
 		switch named := im.broker.Metadata.AccessSnapshot().LoggedIn(im.who, x.Owner); {
 		case x.OwnerDeleted || x.Owner != "" && !named.Stored:
@@ -59,7 +67,7 @@ func (x *statementInfo) definition(im *importing) definition {
 			// client is on this machine, so it could have created the same query without a login.
 			owner = access.Principal{Tenant: who.Tenant, Host: who.Host, Loopback: true}
 		}
-		err := im.sql.NewSession(who, vhost).Import(context.Background(), exported, owner)
+		err := im.sql.NewSession(who, vhost).Import(ctx, exported, owner)
 		if e, ok := errors.AsType[*sql.Error](err); ok && e.Kind == sql.Unavailable {
 			return fmt.Errorf("%w: %w", broker.ErrUnavailable, err)
 		}

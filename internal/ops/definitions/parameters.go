@@ -1,6 +1,7 @@
 package definitions
 
 import (
+	"context"
 	"encoding/json"
 	"slices"
 	"strings"
@@ -9,7 +10,6 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
-	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 	"github.com/polylog-mq/polylog/internal/state/parameter"
@@ -66,7 +66,7 @@ func Policies(b *broker.Broker, vhosts []string, operator bool) []Policy {
 }
 
 // put creates or replaces a policy for an import, which checks no permissions.
-func (p *Policy) put(client shard.Client, b *broker.Broker, operator bool) error {
+func (p *Policy) put(ctx context.Context, d *ops.Definer, operator bool) error {
 	t, err := wire.FromJSON(p.Definition)
 	if err != nil {
 		return err
@@ -78,7 +78,7 @@ func (p *Policy) put(client shard.Client, b *broker.Broker, operator bool) error
 		Tenant: p.Vhost, Name: p.Name, Operator: operator, Pattern: p.Pattern, ApplyTo: p.ApplyTo, Priority: p.Priority, Definition: route.Table(t),
 		Author: p.Author,
 	}
-	_, err = broker.AwaitValue(func(done func(bool, error)) { b.Metadata.PutPolicy(client, policy, done) })
+	_, err = d.PutPolicy(ctx, policy)
 	return err
 }
 

@@ -2,6 +2,7 @@ package definitions
 
 import (
 	"cmp"
+	"context"
 	"crypto/md5"
 	"encoding/base64"
 	"iter"
@@ -13,7 +14,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
-	"github.com/polylog-mq/polylog/internal/protocol/amqp"
+	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
@@ -58,21 +59,19 @@ func DescribeQueue(queue *queues.Queue) (info Queue, exclusive, declared bool) {
 	}, d.Exclusive, true
 }
 
-// declare creates the queue without a permission check. It fails if the queue cannot get its
-// Kafka name.
-func (x *Queue) declare(client shard.Client, b *broker.Broker) error {
+// declare creates the queue. It fails if the queue cannot get its Kafka name.
+func (x *Queue) declare(ctx context.Context, d *ops.Definer) error {
 	args, err := wire.FromJSON(x.Arguments)
 	if err != nil {
 		return err
 	}
-	spec := &broker.QueueSpec{Tenant: x.Vhost, Name: x.Name, Durable: bool(x.Durable), AutoDelete: bool(x.AutoDelete), Arguments: route.Table(args)}
-	spec.NeedsKafkaName = true
-	if err := amqp.CompleteQueue(b, spec, called("queue", x.Name, x.Vhost)); err != nil {
+	spec, err := d.QueueSpec(x.Vhost, x.Name, route.Queue{Durable: bool(x.Durable), AutoDelete: bool(x.AutoDelete), Arguments: route.Table(args)})
+	if err != nil {
 		return err
 	}
-	return broker.Await(func(done func(error)) {
-		b.DeclareQueue(client, spec, func(_ *queues.Queue, _ bool, err error) { done(err) })
-	})
+	spec.NeedsKafkaName = true
+	_, _, err = d.DeclareQueue(ctx, spec)
+	return err
 }
 
 // Binding is a binding, in answers and in definitions.
@@ -171,4 +170,11 @@ func SortBindings(all []Binding) []Binding {
 			strings.Compare(x.Key, y.Key), strings.Compare(x.Properties, y.Properties))
 	})
 	return all
+}
+
+// remove deletes a binding that was read from the server, for a mirror.
+func (x *Binding) remove(b *broker.Broker, done func(error)) {
+	b.Unbind(shard.NoClient, &metadata.Binding{
+		Tenant: x.Vhost, Source: x.Source, Destination: x.Destination, ToExchange: x.Kind == "exchange", Key: x.Key, Arguments: route.Table(x.Table),
+	}, nil, done)
 }

@@ -1,9 +1,11 @@
 package definitions
 
 import (
+	"context"
 	"fmt"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/state/access"
@@ -21,11 +23,11 @@ func (x *ruleInfo) definition(im *importing) definition {
 	what := fmt.Sprintf("access rule for '%s'", x.Principal)
 	r, err := ops.ReadRule(x.Rule)
 	if err != nil {
-		return definition{what, func() error { return err }}
+		return definition{what, func(context.Context) error { return err }}
 	}
 	what += fmt.Sprintf(" (%s)", r)
-	return definition{what, func() error {
-		err := broker.Await(func(done func(error)) { im.broker.Metadata.PutRules(im.client, []access.Rule{r}, done) })
+	return definition{what, func(ctx context.Context) error {
+		err := im.to.PutRule(ctx, r)
 		if reason := r.CheckEffective(); err == nil && reason != nil {
 			im.note(what, importWarning{fmt.Errorf("it is stored, but has no effect: %w", reason)})
 		}
@@ -40,4 +42,14 @@ func allRules(b *broker.Broker) []ruleInfo {
 		list = append(list, ruleInfo{ops.DescribeRule(r)})
 	}
 	return list
+}
+
+func (x *ruleInfo) describe() string {
+	r, _ := ops.ReadRule(x.Rule) // the import reports an invalid rule
+	return fmt.Sprintf("the rule %q", r)
+}
+
+func (x *ruleInfo) remove(b *broker.Broker, done func(error)) {
+	r, _ := ops.ReadRule(x.Rule) // it describes a stored rule
+	b.Metadata.DeleteRules(shard.NoClient, []access.Rule{r}, done)
 }

@@ -5,7 +5,6 @@ import (
 	"math"
 	"slices"
 
-	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 	"github.com/polylog-mq/polylog/internal/state/lease"
@@ -331,17 +330,4 @@ func typeName(tag byte) string {
 		return "table"
 	}
 	return "void"
-}
-
-// CompleteQueue fills in the vhost's default queue type and the settings derived from the
-// arguments, for a queue declared outside AMQP. The last parameter names the queue in errors
-// about invalid arguments.
-func CompleteQueue(b *broker.Broker, q *broker.QueueSpec, where string) error {
-	q.Arguments = b.Metadata.QueueArguments(q.Tenant, &queues.QueueDefinition{Durable: q.Durable, AutoDelete: q.AutoDelete, Arguments: q.Arguments})
-	settings, err := settingsOf(wire.Table(q.Arguments), where)
-	if err != nil {
-		return fmt.Errorf("%w: %s", broker.ErrInvalidArgument, exceptionOf(err).text)
-	}
-	q.Settings = *settings
-	return nil
 }

@@ -72,13 +72,6 @@ func DefinitionOf(t *shard.Topic) (d *Definition, whole bool) {
 	return d, whole
 }
 
-// InitialShards returns the number of shards that the stream is created with, or 0 if the definition
-// is invalid.
-func (d *Definition) InitialShards() int {
-	_, shards, _ := d.plan(0)
-	return int(shards)
-}
-
 // plan checks the definition, and returns its attributes and shard count. The given time, in s
 // since the Unix epoch, becomes the consumers' registration time.
 func (d *Definition) plan(now int64) (n attributes, shards int64, err error) {
@@ -143,24 +136,35 @@ func (d *Definition) check(in *createStreamInput) error {
 // Create creates the stream. An existing stream is left unchanged; if it differs from the
 // definition, the error wraps broker.ErrNotEquivalent.
 func (d *Definition) Create(client shard.Client, b *broker.Broker) error {
-	n, shards, err := d.plan(clock.System().Now().Unix())
-	if err != nil {
+	t, err := d.NewTopic(b.Metadata.TopicOf(d.Tenant, d.Name))
+	if t == nil {
 		return err
 	}
-	if t := b.Metadata.TopicOf(d.Tenant, d.Name); t != nil {
-		return d.compare(t, &n)
-	}
-	t := metadata.NewTopic{
-		Tenant: d.Tenant, Name: d.Name, Partitions: int32(shards), Replication: -1, Config: streamConfig(cmp.Or(d.RetentionHours, minRetentionHours)),
-	}
-	if t.ProtocolAttributes, err = n.encode(nil); err != nil {
-		return err
-	}
-	err = createTopic(client, b, t)
-	if t := b.Metadata.TopicOf(d.Tenant, d.Name); errors.Is(err, broker.ErrTopicExists) && t != nil { // another node imports the same file
-		return d.compare(t, &n)
+	err = createTopic(client, b, *t)
+	if existing := b.Metadata.TopicOf(d.Tenant, d.Name); errors.Is(err, broker.ErrTopicExists) && existing != nil { // another node imports the same file
+		_, err = d.NewTopic(existing)
 	}
 	return err
+}
+
+// NewTopic validates the definition, and returns the topic that Create would create. If a topic of that name is given
+// as existing, it returns nil, with the result of their comparison.
+func (d *Definition) NewTopic(existing *shard.Topic) (*metadata.NewTopic, error) {
+	n, shards, err := d.plan(clock.System().Now().Unix())
+	switch {
+	case err != nil:
+		return nil, err
+	case existing != nil:
+		return nil, d.compare(existing, &n)
+	}
+	t := &metadata.NewTopic{
+		Tenant: d.Tenant, Name: d.Name, Partitions: int32(shards), Replication: -1, AnyKafkaName: true,
+		Config: streamConfig(cmp.Or(d.RetentionHours, minRetentionHours)),
+	}
+	if t.ProtocolAttributes, err = n.encode(nil); err != nil {
+		return nil, err
+	}
+	return t, nil
 }
 
 // compare returns an error if an existing topic differs from the definition, whose attributes
@@ -194,19 +198,26 @@ func (d *Definition) compare(t *shard.Topic, wanted *attributes) error {
 // created. That definition determines partitions and retention.
 func (d *Definition) Apply(client shard.Client, b *broker.Broker) error {
 	t := b.Metadata.TopicOf(d.Tenant, d.Name)
-	switch {
-	case !isStream(t):
-		return errors.New("the definitions also have it as a kind of object that Kinesis cannot use")
-	case d.Shards != 0 || d.RetentionHours != 0:
-		return errors.New("the definitions also have it as a topic or stream, which determines its shards and retention")
-	}
-	n, _, err := d.plan(clock.System().Now().Unix())
+	c, err := d.Change(t)
 	if err != nil {
 		return err
 	}
-	c := &metadata.QueueChange{Was: t.ProtocolAttributes}
-	if c.ProtocolAttributes, err = n.encode(t.ProtocolAttributes); err != nil {
-		return err
-	}
 	return broker.Await(func(done func(error)) { b.AnnotateTopic(client, t, c, done) })
+}
+
+// Change validates the definition, and returns the change that Apply would make to a topic, which may be nil.
+func (d *Definition) Change(t *shard.Topic) (*metadata.QueueChange, error) {
+	switch {
+	case !isStream(t):
+		return nil, errors.New("the definitions also have it as a kind of object that Kinesis cannot use")
+	case d.Shards != 0 || d.RetentionHours != 0:
+		return nil, errors.New("the definitions also have it as a topic or stream, which determines its shards and retention")
+	}
+	n, _, err := d.plan(clock.System().Now().Unix())
+	if err != nil {
+		return nil, err
+	}
+	c := &metadata.QueueChange{Was: t.ProtocolAttributes}
+	c.ProtocolAttributes, err = n.encode(t.ProtocolAttributes)
+	return c, err
 }

@@ -67,14 +67,12 @@ func (e *overBroker) Create(client shard.Client, tenant, name string, c *Config)
 		created bool
 		err     error
 	}
-	notes, err := c.Encode()
+	spec, err := c.queueSpec(tenant, name)
 	if err != nil {
 		return nil, false, err
 	}
-	asked := queues.DefaultQueueSettings()
-	c.ask(&asked, new(Config))
 	done := make(chan answer, 1)
-	e.b.DeclareQueue(client, &broker.QueueSpec{Tenant: tenant, Name: name, Durable: true, Settings: asked, ProtocolAttributes: notes}, func(q *queues.Queue, created bool, err error) {
+	e.b.DeclareQueue(client, spec, func(q *queues.Queue, created bool, err error) {
 		done <- answer{q, created, err}
 	})
 	a := <-done
@@ -344,3 +342,18 @@ func collect(errs []error, left *sync.WaitGroup) func(each []error, err error) {
 		left.Done()
 	}
 }
+
+// queueSpec returns the declaration of a new queue with these attributes.
+func (c *Config) queueSpec(tenant, name string) (*broker.QueueSpec, error) {
+	attributes, err := c.Encode()
+	return &broker.QueueSpec{Tenant: tenant, Name: name, Durable: true, Settings: c.initialSettings(), ProtocolAttributes: attributes}, err
+}
+
+func (c *Config) initialSettings() queues.QueueSettings {
+	s := queues.DefaultQueueSettings()
+	c.ask(&s, new(Config))
+	return s
+}
+
+// InitialSettings returns the settings of a standard queue that was created without attributes.
+func InitialSettings() queues.QueueSettings { return (&Config{Created: 1}).initialSettings() }

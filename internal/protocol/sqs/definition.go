@@ -22,6 +22,8 @@ type Definition struct {
 	Tenant, Name string
 	// Attributes holds the explicitly set attributes, by Amazon's names.
 	Attributes, Tags map[string]string
+	// Draft, if not nil, takes the changes instead of the broker.
+	Draft *Draft
 }
 
 // DefinitionOf returns the attributes and tags that SQS has set on a queue or topic, or nil if
@@ -35,7 +37,7 @@ func DefinitionOf(q *queues.Queue) (d *Definition, whole bool) {
 	}
 	own := q.OwnSettings()
 	whole = t.Definition != nil && len(t.Definition.Arguments) == 0 && (own.Grouped || own.Fair)
-	return &Definition{t.Tenant, t.Name, c.Attributes, c.Tags}, whole
+	return &Definition{Tenant: t.Tenant, Name: t.Name, Attributes: c.Attributes, Tags: c.Tags}, whole
 }
 
 // unrestricted allows everything.
@@ -46,6 +48,9 @@ func (unrestricted) Authorize(access.Principal, access.Action, access.Resource) 
 // request returns a request about the queue, which need not exist.
 func (d *Definition) request(client shard.Client, b *broker.Broker) *request {
 	s := &service{Options: Options{Access: unrestricted{}, Clock: clock.System()}, engine: Over(b)}
+	if d.Draft != nil {
+		s.engine = d.Draft
+	}
 	tenant := aws.TenantOf(aws.AccountOf(d.Tenant))
 	return &request{Call: &aws.Call{Client: client}, service: s, tenant: tenant, queue: s.engine.Queue(tenant, d.Name)}
 }
@@ -76,8 +81,10 @@ func (d *Definition) Create(client shard.Client, b *broker.Broker) error {
 		_, err := r.createQueue(in)
 		return err
 	}
-	if set, _ := DefinitionOf(b.Queue(d.Tenant, d.Name)); set == nil && r.queue.IsTopic() {
-		return nameOfLog(d.Name)
+	if r.queue.IsTopic() {
+		if set, _ := DefinitionOf(b.Queue(d.Tenant, d.Name)); set == nil {
+			return nameOfLog(d.Name)
+		}
 	}
 	if fifo, _ := named(in.Attributes, fifoQueue); canonical(fifoQueue, fifo) == "true" && !r.queue.Config().FIFO() {
 		return fmt.Errorf("%w: it is a standard queue; for a FIFO queue, delete it and import again", broker.ErrNotEquivalent)

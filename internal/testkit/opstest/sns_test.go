@@ -129,7 +129,7 @@ func defineSNS(n *node) {
 		n.t.Fatalf("imported: %+v", want)
 	}
 	for _, again := range texts(file, exported) {
-		n.contains(run(again, "first", "--dry-run"), "2 definitions as on the server", "sqs_queues: 1 not compared")
+		n.contains(run(again, "first", "--dry-run"), "3 definitions as on the server")
 		if out := run(again, "first"); out != "imported -: 3 definitions\n" || n.cli("definitions", "export", "--vhost", "first") != exported {
 			n.t.Errorf("a second import changes something: %s", out)
 		}
@@ -146,7 +146,8 @@ func defineSNS(n *node) {
 			n.contains(out, "different tags", "different attributes: FilterPolicy")
 		}
 	}
-	out, _, code := n.tryCLI(`{"sns_subscriptions":[{"topic":"t","queue":"q","attributes":{"FilterPolicy":{"a":1}}}]}`, "definitions", "import", "-", "--dry-run")
+	out, _, code := n.tryCLI(`{"sns_topics":[{"name":"t"}],"sqs_queues":[{"name":"q"}],
+		"sns_subscriptions":[{"topic":"t","queue":"q","attributes":{"FilterPolicy":{"a":1}}}]}`, "definitions", "import", "-", "--dry-run")
 	if n.contains(out, "must be an object or an array"); code == 0 {
 		n.t.Error("the dry run accepts an invalid filter")
 	}
@@ -167,7 +168,7 @@ func compareSNSBindings(n *node) {
 		{"source": "t", "destination": "twice", "destination_type": "queue", "routing_key": "b", "arguments": {"x-sns-FilterPolicy": "{\"k\":[\"b\"]}"}},
 		{"source": "t", "destination": "plain", "destination_type": "queue", "routing_key": ""}]}`)
 	exported := n.cli("definitions", "export", "--vhost", "bound")
-	n.contains(run(exported, "--dry-run"), "4 definitions as on the server")
+	n.contains(run(exported, "--dry-run"), "6 definitions as on the server")
 
 	n.cli("sns", "alter-subscription", "t", "plain", "--vhost", "bound", "--filter", `{"k":["c"]}`)
 	for _, out := range texts(run(exported, "--dry-run"), run(exported)) {
@@ -183,8 +184,8 @@ func refuseInDryRun(n *node) {
 	n.cli("sns", "create", "checked")
 	n.api("PUT", "/v1/topics/spread", `{"partitions":3}`)
 	for reason, file := range map[string]string{
-		"the vhost 'nope'":    `"sns_topics": [{"name": "t", "vhost": "nope"}]`,
-		"the queue 'typo'":    `"sns_subscriptions": [{"topic": "checked", "queue": "typo"}]`,
+		"tenant: 'nope'":      `"sns_topics": [{"name": "t", "vhost": "nope"}]`,
+		"no queue 'typo'":     `"sns_subscriptions": [{"topic": "checked", "queue": "typo"}]`,
 		"no SNS topic 'typo'": `"sqs_queues": [{"name": "new"}], "sns_subscriptions": [{"topic": "typo", "queue": "new"}]`,
 		"FIFO SQS Queues":     `"sqs_queues": [{"name": "new.fifo"}], "sns_subscriptions": [{"topic": "checked", "queue": "new.fifo"}]`,
 		"are reserved":        `"sns_topics": [{"name": "amq.fifo"}]`,

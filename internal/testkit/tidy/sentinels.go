@@ -109,7 +109,6 @@ var answered = []struct {
 		{"internal/state/tier", "", "only the nodes' background work changes tiered objects"},
 		{"internal/state/backup", "ErrStale", "only the backup's leader receives it"},
 		{"internal/broker", "ErrTooManyFilters ErrTooManyTags", "they wrap ErrPolicy"},
-		{"internal/broker", "ErrFIFOQueue", "it wraps ErrInvalidArgument"},
 		{"internal/state/route", "ErrStale", "the broker tries again"},
 		{"internal/state/route", "ErrInternal ErrMalformedTable ErrTooMany", "publishing errors, or wrapped in the broker's ErrInvalidArgument and ErrPolicy"},
 		{"internal/state/lease", "", "the broker wraps them or has an error of its own"},
