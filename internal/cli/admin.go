@@ -53,7 +53,7 @@ type adminClient struct {
 func (a *App) adminFlags(cmd *cobra.Command, c *adminClient) *cobra.Command {
 	f := cmd.Flags()
 	f.StringVar(&c.base, "http", a.env(httpEnv, defaultHTTP), "HTTP address of the server; also "+httpEnv)
-	f.StringVarP(&c.user, "user", "u", a.env(userEnv, ""), "an administrator's name:password; also "+userEnv+". Not needed on the server's machine")
+	f.StringVarP(&c.user, "user", "u", a.env(userEnv, ""), "name:password to log in with; also "+userEnv+". Not needed on the server's machine")
 	f.DurationVar(&c.limit, "timeout", cmp.Or(a.httpTimeout, 10*time.Second), "how long to wait for the server; if not given, changes have no time limit")
 	c.timeout, c.progress = f.Lookup("timeout"), a.newProgress()
 	a.tlsFlags(cmd, &c.secured)

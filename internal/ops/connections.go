@@ -10,7 +10,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 	"github.com/polylog-mq/polylog/internal/record"
-	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
@@ -102,17 +101,13 @@ func (o *Operator) remoteAMQPConnections(ctx context.Context) (all []apitypes.Co
 // Administrators and users with the tag monitoring see all connections. Users with the tag
 // management or policymaker see their own.
 func (o *Operator) Connections(ctx context.Context) ([]apitypes.Connection, error) {
-	tagged := func(tags ...string) bool {
-		u := o.broker.Metadata.User(o.Who.Name)
-		return u != nil && slices.ContainsFunc(tags, u.HasTag)
-	}
-	seesAll := o.RequireAdministrator() == nil || tagged("monitoring")
-	if !seesAll && !tagged("management", access.PolicymakerTag) {
-		return nil, Errorf(Denied, "user '%s' has none of the tags %s, monitoring, policymaker and management", o.Who.Name, access.AdministratorTag)
+	role := RoleOf(o.broker, o.Who)
+	if role == NoRole {
+		return nil, errNoRole(o.Who)
 	}
 	all := append([]apitypes.Connection{}, localConnections(ctx, o.node)...)
 	all = append(all, o.remoteConnections(ctx)...)
-	all = slices.DeleteFunc(all, func(c apitypes.Connection) bool { return !seesAll && c.User != o.Who.Name })
+	all = slices.DeleteFunc(all, func(c apitypes.Connection) bool { return role < Monitoring && c.User != o.Who.Name })
 	slices.SortFunc(all, func(a, b apitypes.Connection) int {
 		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Node, b.Node))
 	})

@@ -27,7 +27,7 @@ type Connectors struct {
 
 // Connectors returns the operations on connectors, or a Denied error if the principal may use none.
 func (o *Operator) Connectors() (*Connectors, error) {
-	if u := o.broker.Metadata.User(o.Who.Name); o.RequireAdministrator() != nil && (u == nil || !u.HasTag("monitoring")) {
+	if o.RequireMonitoring() != nil {
 		return nil, Errorf(Denied, "connectors are for users with the tag administrator or monitoring, and %s has neither", o.Who)
 	}
 	return &Connectors{o, o.node.Connectors(), shard.TenantKey(o.Tenant)}, nil

@@ -113,6 +113,11 @@ func (o *Operator) findMirror(name string) (*job.Job, error) {
 	if err := o.RequireAdministrator(); err != nil {
 		return nil, err
 	}
+	return o.mirrorJob(name)
+}
+
+// mirrorJob is findMirror without a permission check.
+func (o *Operator) mirrorJob(name string) (*job.Job, error) {
 	if err := o.broker.Metadata.AwaitDefinitions(); err != nil {
 		return nil, err
 	}
@@ -122,9 +127,16 @@ func (o *Operator) findMirror(name string) (*job.Job, error) {
 	return nil, Errorf(NotFound, "no mirror '%s'", name)
 }
 
-// Mirror returns the status of a mirror. It needs an administrator.
+// Mirror returns the status of a mirror. It needs the role Monitoring.
 func (o *Operator) Mirror(ctx context.Context, name string) (*apitypes.Mirror, error) {
-	s, err := o.mirrorStatus(ctx, name)
+	if err := o.RequireMonitoring(); err != nil {
+		return nil, err
+	}
+	j, err := o.mirrorJob(name)
+	if err != nil {
+		return nil, err
+	}
+	s, err := mirrorStatus(ctx, o.node, j)
 	if err != nil {
 		return nil, err
 	}
@@ -150,9 +162,9 @@ func mirrorStatus(ctx context.Context, n Node, j *job.Job) (*mirror.Status, erro
 	return mirror.StatusOf(n.Broker(), tasks, time.Now())
 }
 
-// Mirrors returns the status of all mirrors. It needs an administrator.
+// Mirrors returns the status of all mirrors. It needs the role Monitoring.
 func (o *Operator) Mirrors(ctx context.Context) ([]*apitypes.Mirror, error) {
-	if err := o.RequireAdministrator(); err != nil {
+	if err := o.RequireMonitoring(); err != nil {
 		return nil, err
 	}
 	return DescribeMirrors(ctx, o.node)

@@ -68,19 +68,15 @@ func guard(n ops.Node, rt endpoint) http.Handler {
 			fail(w, ops.Errorf(ops.Unavailable, "%w", err))
 			return
 		}
-		b := n.Broker()
-		who, err := authorize(n, r, rt.permission != "")
+		op, err := enter(n, r, &rt)
 		if err != nil {
-			w.Header().Set("WWW-Authenticate", `Basic realm="Polylog"`)
+			if ops.KindOf(err) != ops.NotFound {
+				w.Header().Set("WWW-Authenticate", `Basic realm="Polylog"`)
+			}
 			fail(w, err)
 			return
 		}
-		op, err := ops.NewOperator(n, who, r.URL.Query().Get("tenant"))
-		if err != nil {
-			fail(w, err)
-			return
-		}
-		c := &call{Request: r, node: n, ops: op, b: b, tenant: op.Tenant, w: w}
+		c := &call{Request: r, node: n, ops: op, b: n.Broker(), tenant: op.Tenant, w: w}
 		if err := c.checkQuery(&rt); err != nil {
 			fail(w, err)
 			return

@@ -4,36 +4,32 @@ import (
 	"cmp"
 	"errors"
 	"net/http"
-	"slices"
 
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
-	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
-// authorize checks that a request comes from an administrator or, if anyUser is set, from any
-// user who is logged in. Clients on this machine may be administrators without credentials.
-func authorize(n ops.Node, r *http.Request, anyUser bool) (access.Principal, error) {
+// enter identifies a request's sender, and returns its Operator if the route admits it. Clients on
+// this machine may be administrators without credentials.
+func enter(n ops.Node, r *http.Request, rt *endpoint) (*ops.Operator, error) {
 	who, err := n.Identify(r)
 	if err != nil {
-		return who, ops.Errorf(ops.Unauthenticated, "%w", err)
+		return nil, ops.Errorf(ops.Unauthenticated, "%w", err)
 	}
-	err = n.Broker().Authorize(who, access.Admin, access.Resource{Type: access.Cluster})
-	switch {
-	case err == nil, anyUser && who.Name != "":
-		return who, nil
+	switch tenant := r.URL.Query().Get("tenant"); {
+	case ops.RoleOf(n.Broker(), who) == ops.Administrator, rt.anyUser && who.Name != "":
+		return ops.NewOperator(n, who, tenant)
 	case who.Name == "":
-		return who, ops.Errorf(ops.Unauthenticated, "the request needs a name and password, or a token: %s",
+		return nil, ops.Errorf(ops.Unauthenticated, "the request needs a name and password, or a token: %s",
 			cmp.Or(who.NotLocal, "it comes from another machine"))
+	case rt.permission != "":
+		return ops.Enter(n, who, tenant)
 	}
-	return who, ops.Errorf(ops.Denied, "the request is refused: it needs the tag administrator, which user '%s' does not have", who.Name)
+	return nil, ops.Errorf(ops.Denied, "the request is refused: it needs the tag administrator, which user '%s' does not have", who.Name)
 }
 
 // monitorPermission describes what RequireMonitor requires.
 const monitorPermission = "the tag monitoring or administrator"
-
-// monitorTags are the tags of users who may read a node's health and metrics.
-var monitorTags = []string{"monitoring", access.AdministratorTag}
 
 // RequireMonitor guards h. It admits clients on this machine, clients with a verified
 // certificate, and users with the tag monitoring or administrator.
@@ -51,7 +47,7 @@ func RequireMonitor(n ops.Node, h http.Handler) http.Handler {
 	})
 }
 
-// authorizeMonitor checks that a request comes from a user with one of monitorTags.
+// authorizeMonitor checks that a request comes from a user with at least the role ops.Monitoring.
 func authorizeMonitor(n ops.Node, r *http.Request) error {
 	if err := n.Await(r.Context()); err != nil {
 		return ops.Errorf(ops.Unavailable, "%w", err)
@@ -60,10 +56,11 @@ func authorizeMonitor(n ops.Node, r *http.Request) error {
 	if err != nil || who.Name == "" {
 		return ops.Errorf(ops.Unauthenticated, "%w", cmp.Or(err, errors.New("clients on other machines need a name and password, or a token")))
 	}
-	if u := n.Broker().Metadata.User(who.Name); u == nil || !slices.ContainsFunc(monitorTags, u.HasTag) {
-		return ops.Errorf(ops.Denied, "user '%s' has neither the tag monitoring nor administrator", who.Name)
+	op, err := ops.NewOperator(n, who, "")
+	if err != nil {
+		return err
 	}
-	return nil
+	return op.RequireMonitoring()
 }
 
 // Forbidden answers with status 403 and the reason.

@@ -10,11 +10,11 @@ import (
 func connectionRoutes() []endpoint {
 	const permission = "the tag administrator or monitoring; for the user's own connections, management or policymaker"
 	return []endpoint{
-		withResult("GET /v1/connections", "List the connections of all protocols and nodes", listConnections).needs(permission),
+		withResult("GET /v1/connections", "List the connections of all protocols and nodes", listConnections).needsOnly(permission),
 		plain("DELETE /v1/connections/{name}", "Close a connection", closeConnection,
 			numberParam("node", "The connection's node, needed only if several nodes have a connection of this name."),
-			textParam("reason", "The text that an AMQP client receives.")).needs(permission),
-		withResult("GET /v1/channels", "List the Redis channels that have subscribers", listChannels),
+			textParam("reason", "The text that an AMQP client receives.")).needsOnly(permission),
+		withResult("GET /v1/channels", "List the Redis channels that have subscribers", listChannels).needs(listsVisible),
 	}
 }
 

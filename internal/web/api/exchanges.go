@@ -4,13 +4,15 @@ import "github.com/polylog-mq/polylog/internal/ops/apitypes"
 
 func exchangeRoutes() []endpoint {
 	return []endpoint{
-		withResult("GET /v1/exchanges", "List exchanges", listExchanges),
-		withResult("GET /v1/exchanges/{name}", "Describe an exchange", getExchange),
-		withBodyAndResult("PUT /v1/exchanges/{name}", "Declare an exchange", putExchange),
-		plain("DELETE /v1/exchanges/{name}", "Delete an exchange", deleteExchange, flagParam("if-unused", "Fail if the exchange has bindings.")),
-		withResult("GET /v1/bindings", "List bindings", listBindings),
-		withBody("POST /v1/bindings", "Create a binding", bind),
-		withBody("POST /v1/bindings/remove", "Delete a binding", unbind),
+		withResult("GET /v1/exchanges", "List exchanges", listExchanges).needs(listsVisible),
+		withResult("GET /v1/exchanges/{name}", "Describe an exchange", getExchange).needs("describe on the exchange"),
+		withBodyAndResult("PUT /v1/exchanges/{name}", "Declare an exchange", putExchange).
+			needs("create on the exchange; for an alternate exchange, read on the exchange and write on the alternate"),
+		plain("DELETE /v1/exchanges/{name}", "Delete an exchange", deleteExchange, flagParam("if-unused", "Fail if the exchange has bindings.")).
+			needs("delete on the exchange"),
+		withResult("GET /v1/bindings", "List bindings", listBindings).needs("any right on a binding's source for it to be listed"),
+		withBody("POST /v1/bindings", "Create a binding", bind).needs("read on the source and write on the destination"),
+		withBody("POST /v1/bindings/remove", "Delete a binding", unbind).needs("read on the source and write on the destination"),
 	}
 }
 

@@ -6,36 +6,43 @@ import (
 )
 
 func groupRoutes() []endpoint {
+	const (
+		readsGroup          = "read on a Kafka group, or on the stream of a Redis group"
+		readsGroupAndTopics = "read on a Kafka group and its topics, or on the stream of a Redis group"
+	)
 	stream := textParam("stream", "The stream of a Redis group. Omit it for a Kafka consumer group or share group.")
 	return []endpoint{
-		withResult("GET /v1/groups", "List groups of all kinds, with their lag", func(c *call) ([]apitypes.Group, error) { return c.ops.Groups(c.Context()) }),
-		withResult("GET /v1/groups/{name}", "Describe a group", describeGroup, stream),
+		withResult("GET /v1/groups", "List groups of all kinds, with their lag", func(c *call) ([]apitypes.Group, error) { return c.ops.Groups(c.Context()) }).
+			needs(listsVisible),
+		withResult("GET /v1/groups/{name}", "Describe a group", describeGroup, stream).needs(readsGroup),
 		withBody("PUT /v1/groups/{name}", "Create a Kafka consumer group or a Redis group", func(c *call, g apitypes.NewGroup) error {
 			return c.ops.CreateGroup(c.Context(), c.group(), g)
-		}, stream),
+		}, stream).needs(readsGroupAndTopics),
 		withBody("PATCH /v1/groups/{name}", "Change the settings of a Kafka group", func(c *call, change apitypes.ConfigChange) error {
 			return c.ops.AlterGroup(c.Context(), c.group(), change)
 		}),
-		plain("DELETE /v1/groups/{name}", "Delete a group", func(c *call) error { return c.ops.DeleteGroup(c.Context(), c.group()) }, stream),
+		plain("DELETE /v1/groups/{name}", "Delete a group", func(c *call) error { return c.ops.DeleteGroup(c.Context(), c.group()) }, stream).
+			needs("read and delete on a Kafka group, or read on the stream of a Redis group"),
 		plain("DELETE /v1/groups/{name}/offsets", "Delete a Kafka group's offsets for one topic", func(c *call) error {
 			return c.ops.DeleteGroupOffsets(c.Context(), c.name(), c.URL.Query().Get("topic"))
-		}, textParam("topic", "The topic. Required.")),
+		}, textParam("topic", "The topic. Required.")).needs("read and delete on the group, and read on the topic"),
 		withBodyAndResult("POST /v1/groups/{name}/seek", "Move a group's offsets", func(c *call, seek apitypes.Seek) ([]apitypes.Move, error) {
 			return c.ops.SeekGroup(c.Context(), c.group(), seek)
-		}, stream),
+		}, stream).needs(readsGroupAndTopics),
 		withResult("POST /v1/groups/{name}/redrive", "Deliver a share group's dead letters again", func(c *call) (apitypes.Count, error) {
 			return countOf(c.ops.RedriveGroup(c.Context(), c.name()))
 		}),
-		withResult("GET /v1/groups/{name}/pending", "List a Redis group's pending entries", listPending, append(entryPageParams(), stream)...),
+		withResult("GET /v1/groups/{name}/pending", "List a Redis group's pending entries", listPending, append(entryPageParams(), stream)...).
+			needs("read on the stream"),
 		withBodyAndResult("POST /v1/groups/{name}/ack", "Acknowledge pending entries", func(c *call, ids apitypes.EntryIDs) (apitypes.Count, error) {
 			return countOf(c.ops.AckEntries(c.Context(), c.group(), ids))
-		}, stream),
+		}, stream).needs("read on the stream"),
 		withBodyAndResult("POST /v1/groups/{name}/claim", "Give pending entries to a consumer", func(c *call, claim apitypes.Claim) (apitypes.Count, error) {
 			return countOf(c.ops.ClaimEntries(c.Context(), c.group(), claim))
-		}, stream),
+		}, stream).needs("read on the stream"),
 		plain("DELETE /v1/groups/{name}/consumers", "Delete a Redis consumer that has no pending entries", func(c *call) error {
 			return c.ops.DeleteGroupConsumer(c.Context(), c.group(), c.URL.Query().Get("consumer"))
-		}, stream, consumerParam()),
+		}, stream, consumerParam()).needs("read on the stream"),
 	}
 }
 

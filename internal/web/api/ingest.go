@@ -29,7 +29,7 @@ func ingestRoutes() []endpoint {
 			numberParam("partition", "The partition of records that name none. By default, the key decides."))
 		r.request, r.requestMedia = reflect.TypeFor[[]apitypes.NewRecord](), []string{"application/x-ndjson", "application/jsonl", "*/*"}
 		r.headers = []parameter{textParam("Idempotency-Key", "For five minutes, a repeated request of the same user with this key writes nothing twice.")}
-		return r.needs("write permission on the topic or queue")
+		return r.needsOnly("write permission on the topic or queue")
 	}
 	return []endpoint{
 		write("POST /v1/topics/{name}/records", "Write records to a topic or stream"),

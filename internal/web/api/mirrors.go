@@ -9,8 +9,8 @@ import (
 
 func mirrorRoutes() []endpoint {
 	return []endpoint{
-		withResult("GET /v1/mirrors", "List the mirrors with their status", listMirrors),
-		withResult("GET /v1/mirrors/{name}", "Show the status of a mirror", getMirror),
+		withResult("GET /v1/mirrors", "List the mirrors with their status", listMirrors).needsOnly(monitorPermission),
+		withResult("GET /v1/mirrors/{name}", "Show the status of a mirror", getMirror).needsOnly(monitorPermission),
 		withBodyAndResult("PUT /v1/mirrors/{name}", "Check a source, and create a mirror of it", createMirror),
 		mirrorAction("pause", "Pause a mirror", (*ops.Operator).PauseMirror),
 		mirrorAction("resume", "Resume a mirror and its stopped topics", (*ops.Operator).ResumeMirror),

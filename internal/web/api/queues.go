@@ -8,20 +8,29 @@ import (
 
 func queueRoutes() []endpoint {
 	return []endpoint{
-		withResult("GET /v1/queues", "List queues", listQueues),
-		withResult("GET /v1/queues/{name}", "Describe a queue", getQueue),
-		withBodyAndResult("PUT /v1/queues/{name}", "Declare a queue, which survives a restart only if durable is true", putQueue),
-		withBodyAndResult("PATCH /v1/queues/{name}", "Change a queue's settings", changeQueue),
+		withResult("GET /v1/queues", "List queues", listQueues).needs(listsVisible),
+		withResult("GET /v1/queues/{name}", "Describe a queue", getQueue).needs("describe on the queue"),
+		withBodyAndResult("PUT /v1/queues/{name}", "Declare a queue, which survives a restart only if durable is true", putQueue).
+			needs("create on the queue; for a dead-letter target, read on the queue and write on the target"),
+		withBodyAndResult("PATCH /v1/queues/{name}", "Change a queue's settings", changeQueue).
+			needs("alter on the queue; for a dead-letter target, read on the queue and write on the target"),
 		withResult("DELETE /v1/queues/{name}", "Delete a queue", deleteQueue,
-			flagParam("if-unused", "Fail if the queue has consumers."), flagParam("if-empty", "Fail if the queue has messages.")),
+			flagParam("if-unused", "Fail if the queue has consumers."), flagParam("if-empty", "Fail if the queue has messages.")).
+			needs("delete on the queue"),
 		withResult("POST /v1/queues/{name}/purge", "Delete a queue's ready messages", purgeQueue,
-			flagParam("all", "Also delete the messages that are in flight, scheduled or being dead-lettered.")),
-		withResult("POST /v1/queues/{name}/peek", "Show a queue's oldest messages, and change nothing", peekQueue, numberParam("max", "The most messages to return. The default is 10.")),
-		withBodyAndResult("POST /v1/queues/{name}/redrive", "Move messages to another queue", redriveQueue),
-		withResult("GET /v1/operations", "List the running and recent redrives of all nodes", listOperations),
-		plain("POST /v1/operations/{name}/pause", "Pause a redrive", setOperationState(apitypes.OperationPaused)),
-		plain("POST /v1/operations/{name}/resume", "Resume a redrive", setOperationState(apitypes.OperationRunning)),
-		plain("POST /v1/operations/{name}/stop", "Stop a redrive", setOperationState(apitypes.OperationStopped)),
+			flagParam("all", "Also delete the messages that are in flight, scheduled or being dead-lettered.")).needs("read on the queue"),
+		withResult("POST /v1/queues/{name}/peek", "Show a queue's oldest messages, and change nothing", peekQueue, numberParam("max", "The most messages to return. The default is 10.")).
+			needs("read on the queue"),
+		withBodyAndResult("POST /v1/queues/{name}/redrive", "Move messages to another queue", redriveQueue).
+			needs("read on the queue and write on the destination"),
+		withResult("GET /v1/operations", "List the running and recent redrives of all nodes", listOperations).
+			needs("read on a redrive's queue for it to be listed"),
+		plain("POST /v1/operations/{name}/pause", "Pause a redrive", setOperationState(apitypes.OperationPaused)).
+			needs("read on the redrive's queue"),
+		plain("POST /v1/operations/{name}/resume", "Resume a redrive", setOperationState(apitypes.OperationRunning)).
+			needs("read on the redrive's queue"),
+		plain("POST /v1/operations/{name}/stop", "Stop a redrive", setOperationState(apitypes.OperationStopped)).
+			needs("read on the redrive's queue"),
 	}
 }
 

@@ -42,7 +42,7 @@ func allRoutes() []endpoint {
 
 // endpoint is one route of the API. Create one with the functions plain, withResult, withBody
 // or withBodyAndResult, which take the types of the bodies from the handler's signature. A
-// route requires an administrator, unless endpoint.needs has been called on it.
+// route requires an administrator, unless endpoint.needs or endpoint.needsOnly has been called on it.
 type endpoint struct {
 	pattern string // for http.ServeMux, with the method
 	summary string // one imperative phrase, without a full stop
@@ -59,6 +59,8 @@ type endpoint struct {
 	responseMedia string
 	// permission describes what the operation requires of a user. Empty means an administrator.
 	permission string
+	// anyUser is set by endpoint.needsOnly.
+	anyUser bool
 	// beforeReady is explained at admit.
 	beforeReady bool
 
@@ -104,12 +106,22 @@ func withBodyAndResult[B, R any](pattern, summary string, h func(*call, B) (R, e
 	}
 }
 
-// needs opens the route to every user who is logged in. The handler's ops.Operator method must
-// then check the permission, which the argument describes, such as "write on the topic".
-func (r endpoint) needs(permission string) endpoint {
-	r.permission = permission
+// needs opens the route to the users whom ops.Enter admits, as it does for the console. The
+// handler's ops.Operator method must check the rights, which the argument describes, such as "read
+// on the queue". A row of teamRoutes in package guardtest must show that it does.
+func (r endpoint) needs(rights string) endpoint {
+	r.permission = "the tag management or a higher one, and " + rights
 	return r
 }
+
+// needsOnly is like needs, but opens the route to every user who is logged in.
+func (r endpoint) needsOnly(permission string) endpoint {
+	r.permission, r.anyUser = permission, true
+	return r
+}
+
+// listsVisible is the argument of endpoint.needs for a list that its handler filters.
+const listsVisible = "any right on an object for it to be listed"
 
 // parameter is a query parameter or a request header.
 type parameter struct {

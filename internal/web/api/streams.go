@@ -7,34 +7,38 @@ const maxEntries = 1000
 
 func streamRoutes() []endpoint {
 	return []endpoint{
-		withResult("GET /v1/streams", "List Kinesis and Redis streams", func(c *call) ([]apitypes.Stream, error) { return c.ops.Streams(c.Context()) }),
-		withResult("GET /v1/sorted-sets", "List Redis sorted sets", func(c *call) ([]apitypes.SortedSet, error) { return c.ops.SortedSets(c.Context()) }),
+		withResult("GET /v1/streams", "List Kinesis and Redis streams", func(c *call) ([]apitypes.Stream, error) { return c.ops.Streams(c.Context()) }).
+			needs(listsVisible),
+		withResult("GET /v1/sorted-sets", "List Redis sorted sets", func(c *call) ([]apitypes.SortedSet, error) { return c.ops.SortedSets(c.Context()) }).
+			needs(listsVisible),
 		withResult("GET /v1/streams/{name}", "Describe a stream with its shards, consumers and groups", func(c *call) (apitypes.Stream, error) {
 			return c.ops.Stream(c.Context(), c.name())
-		}),
+		}).needs("describe on the stream"),
 		withBody("PUT /v1/streams/{name}", "Create a stream", func(c *call, s apitypes.NewStream) error {
 			return c.ops.CreateStream(c.Context(), c.name(), s)
-		}),
+		}).needs("create on the stream"),
 		withBody("PATCH /v1/streams/{name}", "Change a Kinesis stream's shards or retention", func(c *call, change apitypes.StreamChange) error {
 			return c.ops.AlterStream(c.Context(), c.name(), change)
-		}),
-		plain("DELETE /v1/streams/{name}", "Delete a stream", func(c *call) error { return c.ops.DeleteStream(c.Context(), c.name()) }),
-		withResult("GET /v1/streams/{name}/entries", "List a stream's entries with their ids", listEntries, entryPageParams()...),
+		}).needs("alter on the stream for shards, or alter-configs for retention"),
+		plain("DELETE /v1/streams/{name}", "Delete a stream", func(c *call) error { return c.ops.DeleteStream(c.Context(), c.name()) }).
+			needs("delete on the stream"),
+		withResult("GET /v1/streams/{name}/entries", "List a stream's entries with their ids", listEntries, entryPageParams()...).
+			needs("read on the stream"),
 		withBodyAndResult("POST /v1/streams/{name}/trim", "Delete a stream's oldest entries", func(c *call, trim apitypes.StreamTrim) (apitypes.Count, error) {
 			return countOf(c.ops.TrimStream(c.Context(), c.name(), trim))
-		}),
+		}).needs("delete on the stream"),
 		withBody("POST /v1/streams/{name}/split", "Split a Kinesis shard", func(c *call, split apitypes.ShardSplit) error {
 			return c.ops.SplitShard(c.Context(), c.name(), split)
-		}),
+		}).needs("alter on the stream"),
 		withBody("POST /v1/streams/{name}/merge", "Merge two adjacent Kinesis shards", func(c *call, merge apitypes.ShardMerge) error {
 			return c.ops.MergeShards(c.Context(), c.name(), merge)
-		}),
+		}).needs("alter on the stream"),
 		plain("PUT /v1/streams/{name}/consumers", "Register a Kinesis consumer", func(c *call) error {
 			return c.ops.RegisterStreamConsumer(c.Context(), c.name(), c.URL.Query().Get("consumer"))
-		}, consumerParam()),
+		}, consumerParam()).needs("read on the stream"),
 		plain("DELETE /v1/streams/{name}/consumers", "Deregister a Kinesis consumer", func(c *call) error {
 			return c.ops.DeregisterStreamConsumer(c.Context(), c.name(), c.URL.Query().Get("consumer"))
-		}, consumerParam()),
+		}, consumerParam()).needs("read on the stream"),
 	}
 }
 

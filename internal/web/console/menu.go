@@ -57,7 +57,7 @@ func (q *request) navigation(page string) (all []link) {
 	if connectors != nil {
 		add(true, "connectors", "Connectors", failedConnectors(connectors))
 	}
-	add(q.all, "mirrors", "Mirrors", "")
+	add(q.sees, "mirrors", "Mirrors", "")
 
 	heading = "Operate"
 	add(q.all, "cluster", "Cluster", "")

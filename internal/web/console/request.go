@@ -6,7 +6,6 @@ import (
 	"math"
 	"net/http"
 	"net/url"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -50,9 +49,6 @@ func missing(what, name string) error {
 	return ops.Errorf(ops.NotFound, "there is no %s called %q", what, name)
 }
 
-// tags are the RabbitMQ user tags that grant access to its management UI, and to this console.
-var tags = []string{access.AdministratorTag, "monitoring", access.PolicymakerTag, "management"}
-
 // identify authenticates the request by its session cookie, by API credentials, or as a trusted
 // local client. It reports whether that succeeded.
 func (q *request) identify() bool {
@@ -63,10 +59,7 @@ func (q *request) identify() bool {
 	if err != nil || who.Name != "" {
 		return err == nil && q.setUser(who.Name)
 	}
-	q.who = who
-	q.all = q.b.Authorize(q.who, access.Admin, access.Resource{Type: access.Cluster}) == nil
-	q.sees = q.all
-	return q.all
+	return q.actAs(who)
 }
 
 // stillLoggedIn reports whether the login with which a long request began is still valid, and may
@@ -87,13 +80,16 @@ func (q *request) audit() {
 
 // setUser sets the request's user, and reports whether that user may use the console.
 func (q *request) setUser(name string) bool {
-	u := q.b.Metadata.User(name)
-	if u == nil || !slices.ContainsFunc(tags, u.HasTag) {
+	return q.actAs(q.b.Metadata.AccessSnapshot().LoggedIn(access.Principal{Host: hostOf(q.RemoteAddr)}, name))
+}
+
+// actAs is setUser for a principal. It changes nothing if the principal may not use the console.
+func (q *request) actAs(who access.Principal) bool {
+	role := ops.RoleOf(q.b, who)
+	if role == ops.NoRole {
 		return false
 	}
-	q.who = q.b.Metadata.AccessSnapshot().LoggedIn(access.Principal{Host: hostOf(q.RemoteAddr)}, name)
-	q.all = u.HasTag(access.AdministratorTag)
-	q.sees = q.all || u.HasTag("monitoring")
+	q.who, q.all, q.sees = who, role == ops.Administrator, role >= ops.Monitoring
 	return true
 }
 
@@ -117,18 +113,18 @@ func (q *request) enter() error {
 			}
 		}
 	}
-	if !q.maySee(q.vhost) {
-		return q.deniedVhost()
-	}
-	if !q.b.Metadata.Tenant(q.vhost) {
+	if q.maySee(q.vhost) && !q.b.Metadata.Tenant(q.vhost) {
 		return missing("vhost", q.vhost)
 	}
 	var err error
-	if q.ops, err = ops.NewOperator(q.c.node, q.who, q.vhost); err != nil {
+	if q.ops, err = ops.Enter(q.c.node, q.who, q.vhost); err != nil {
 		return err
 	}
-	if q.route.need == administrator && !q.all {
-		return ops.Errorf(ops.Denied, "only administrators may do this; %s is not one", q.who)
+	switch q.route.need {
+	case administrator:
+		return q.ops.RequireAdministrator()
+	case monitoring:
+		return q.ops.RequireMonitoring()
 	}
 	if q.route.need.action == 0 {
 		return nil
@@ -137,12 +133,6 @@ func (q *request) enter() error {
 		return q.mayUseGroup(q.FormValue("name"), stream)
 	}
 	return q.may(q.route.need.action, q.route.need.on, q.FormValue("name"))
-}
-
-// deniedVhost returns the error for a user who may not enter the request's vhost. It does not
-// reveal whether the vhost exists.
-func (q *request) deniedVhost() error {
-	return ops.Errorf(ops.Denied, "the user %s has no permissions in the vhost %q: ask an administrator to add them", q.who.Name, q.vhost)
 }
 
 // mayUseGroup returns nil if the user may read as a member of a group. For a Redis group
@@ -156,7 +146,7 @@ func (q *request) mayUseGroup(name, stream string) error {
 
 // maySee reports whether the user may see a vhost's objects.
 func (q *request) maySee(vhost string) bool {
-	return q.sees || q.b.Metadata.MayEnter(q.who.Name, vhost)
+	return ops.MayEnter(q.b, q.who, vhost)
 }
 
 // may returns nil if the user may perform an action in the request's vhost.
@@ -165,7 +155,7 @@ func (q *request) may(a access.Action, on access.Type, name string) error {
 		return nil
 	}
 	if q.ops == nil { // the navigation menu of an error page asks too
-		return q.deniedVhost()
+		return ops.OutsideVhost(q.who, q.vhost)
 	}
 	return q.ops.Authorize(a, on, name)
 }

@@ -20,6 +20,8 @@ var (
 	user = need{id: 2}
 	// administrator is required to manage users, vhosts and the node.
 	administrator = need{id: 3}
+	// monitoring admits the users who may see all vhosts.
+	monitoring = need{id: 4}
 
 	seeQueue    = need{action: access.Describe, on: access.Topic}
 	readQueue   = need{action: access.Consume, on: access.Topic}
@@ -170,8 +172,8 @@ var routes = []pageRoute{
 	{pattern: "POST /protect-vhost", need: administrator, handle: protectVhost},
 	{pattern: "POST /delete-vhost", need: administrator, handle: deleteVhost},
 
-	{pattern: "GET /mirrors", need: administrator, handle: mirrorsView, live: true},
-	{pattern: "GET /mirror", need: administrator, handle: mirrorView, live: true},
+	{pattern: "GET /mirrors", need: monitoring, handle: mirrorsView, live: true},
+	{pattern: "GET /mirror", need: monitoring, handle: mirrorView, live: true},
 	{pattern: "POST /new-mirror", need: administrator, handle: newMirror},
 	{pattern: "POST /pause-mirror", need: administrator, handle: pauseMirror},
 	{pattern: "POST /resume-mirror", need: administrator, handle: resumeMirror},
