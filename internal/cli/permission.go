@@ -20,7 +20,7 @@ func (a *App) permissionCommand() *cobra.Command {
 		a.permissionRule("deny", "Deny a user an operation, even if another rule allows it", "rules", "deny"),
 		a.permissionRule("revoke", "Remove an allow rule", "rules/remove", "allow"),
 		a.permissionRule("undeny", "Remove a deny rule", "rules/remove", "deny"),
-		a.permissionRules())
+		a.permissionRules(), a.permissionCheck())
 }
 
 func (a *App) permissionSet() *cobra.Command {
@@ -161,6 +161,9 @@ func (a *App) permissionRule(verb, short, path, permission string) *cobra.Comman
 				return err
 			}
 			_, err := fmt.Fprintf(a.Out, "%s: %s\n", verb, plural(len(rules), "rule"))
+			if permission == "deny" {
+				a.warnOfPaths(cmd.Context(), &c, rules)
+			}
 			return err
 		},
 	}

@@ -42,6 +42,8 @@ type Node interface {
 	Set(key, value string) error
 	// Changed returns the values that Set has changed, by key.
 	Changed() map[string]string
+	// KafkaAllowsWithoutRules returns the setting kafka.allow-without-rules.
+	KafkaAllowsWithoutRules() bool
 	// CreateAccessKey durably stores an access key with its encrypted secret, and then calls
 	// done. An empty id or secret is generated. The node must be serving.
 	CreateAccessKey(client shard.Client, key access.AccessKey, secret string, done func(id, secret string, err error))

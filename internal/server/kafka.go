@@ -40,6 +40,9 @@ func startKafka(s *Server) (service, error) {
 	})}, nil
 }
 
+// KafkaAllowsWithoutRules implements ops.Node.
+func (s *Server) KafkaAllowsWithoutRules() bool { return s.opts.Config.Kafka.AllowWithoutRules }
+
 // kafkaService adapts the Kafka server to ops.Clients and ops.Timed.
 type kafkaService struct{ *kafka.Server }
 

@@ -12,6 +12,7 @@ import (
 // are built. Each file lists its own routes.
 func allRoutes() []endpoint {
 	return slices.Concat(
+		accessRoutes(),
 		accessKeyRoutes(),
 		clusterRoutes(),
 		connectionRoutes(),

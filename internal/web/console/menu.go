@@ -68,6 +68,7 @@ func (q *request) navigation(page string) (all []link) {
 	heading = "Control access"
 	add(q.all, "users", "Users", "")
 	add(q.all, "acls", "ACLs", "")
+	add(q.all, "access", "Check access", "")
 	add(q.all, "credentials", "Keys and tokens", "")
 	add(q.all, "quotas", "Quotas", "")
 	add(q.all, "vhosts", "Vhosts", "")

@@ -147,3 +147,25 @@ func TestGroupHidesTopicsOfOthers(t *testing.T) {
 	w.logIn("bob", "/", ".*")
 	w.see("groups", "orders, payroll")
 }
+
+func TestAccessPageListsPaths(t *testing.T) {
+	w := start(t)
+	w.queue("hr.failed", "")
+	w.queue("hr", "hr.failed")
+	w.do("put-user", url.Values{"user": {"ann"}, "password": {"pw"}})
+	w.do("permit", url.Values{"user": {"ann"}, "in": {"/"}, "configure": {"^$"}, "write": {"^$"}, "read": {"failed"}})
+	w.see("access?user=ann&name=hr", "through its dead-letter target, from the queue hr.failed")
+	w.see("access?user=ann&name=hr&kind=exchange", "No route gives ann further access")
+	w.refused(http.MethodGet, "access?user=bob&name=hr", nil, http.StatusNotFound, "such user")
+}
+
+func TestMonitorSeesMirrors(t *testing.T) {
+	w := start(t)
+	w.do("put-user", url.Values{"user": {"watcher"}, "password": {"pw"}, "tags": {"monitoring"}})
+	w.host = "mq.example"
+	w.ask(http.MethodPost, "login", url.Values{"user": {"watcher"}, "password": {"pw"}})
+	if page := w.text("mirrors"); !strings.Contains(page, "0 mirrors") || strings.Contains(page, `data-ask="new"`) {
+		t.Errorf("the page lacks the list, or offers a new mirror:\n%s", page)
+	}
+	w.refused(http.MethodPost, "pause-mirror", url.Values{"name": {"main"}}, http.StatusForbidden, "administrators may do this")
+}

@@ -152,6 +152,7 @@ var routes = []pageRoute{
 	{pattern: "POST /put-user", need: administrator, handle: putUser},
 	{pattern: "POST /delete-user", need: administrator, handle: deleteUser},
 	{pattern: "POST /permit", need: administrator, handle: permit},
+	{pattern: "GET /access", need: administrator, handle: accessView},
 
 	{pattern: "GET /acls", need: administrator, handle: acls, live: true},
 	{pattern: "POST /put-acl", need: administrator, handle: putACL},
