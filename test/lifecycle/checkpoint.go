@@ -20,6 +20,7 @@ func (w *world) checkpoint() {
 	}
 	w.execute("FLUSH;")
 	w.awaitHealth()
+	w.await(w.nodes[0].checkTeams)
 	// Sinks and the mirror may still be catching up. Waiting hides no fault, since results accumulate:
 	// a row that was lost or doubled stays so.
 	harness.EventuallyEvery(w, time.Second, func() error {

@@ -21,8 +21,8 @@ import (
 	"github.com/polylog-mq/polylog/test/harness"
 )
 
-// requestTime is the clients' timeout. All of them log in as the application over TLS. Only Kafka's
-// retries a write, since only its writes are idempotent.
+// requestTime is the clients' timeout. They log in over TLS, those of SQS and AMQP as the dispatch
+// team and the others as the shop team. Only Kafka's retries a write, since only its writes are idempotent.
 const requestTime = 15 * time.Second
 
 func (w *world) kafka(nodes []*node, more ...kgo.Opt) (*kgo.Client, error) {
@@ -31,7 +31,7 @@ func (w *world) kafka(nodes []*node, more ...kgo.Opt) (*kgo.Client, error) {
 		seeds = append(seeds, n.tls["kafka"])
 	}
 	return kgo.NewClient(append([]kgo.Opt{
-		kgo.SeedBrokers(seeds...), kgo.DialTLSConfig(w.authority.Client()), kgo.SASL(plain.Auth{User: application, Pass: password}.AsMechanism()),
+		kgo.SeedBrokers(seeds...), kgo.DialTLSConfig(w.authority.Client()), kgo.SASL(plain.Auth{User: shopTeam, Pass: password}.AsMechanism()),
 		kgo.AlwaysRetryEOF(), kgo.MetadataMinAge(100 * time.Millisecond), kgo.FetchMaxWait(200 * time.Millisecond), kgo.DisableClientMetrics(),
 		kgo.RetryBackoffFn(func(int) time.Duration { return 100 * time.Millisecond }), kgo.ProducerLinger(0),
 	}, more...)...)
@@ -39,7 +39,7 @@ func (w *world) kafka(nodes []*node, more ...kgo.Opt) (*kgo.Client, error) {
 
 func (n *node) redis() *redis.Client {
 	return redis.NewClient(&redis.Options{
-		Addr: n.tls["redis"], TLSConfig: n.w.authority.Client(), Username: application, Password: password,
+		Addr: n.tls["redis"], TLSConfig: n.w.authority.Client(), Username: shopTeam, Password: password,
 		MaxRetries: -1, DialerRetries: 1, ReadTimeout: requestTime,
 	})
 }
@@ -48,7 +48,7 @@ func (n *node) redis() *redis.Client {
 func (n *node) withChannel(ctx context.Context, use func(*amqp.Channel) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	conn, err := amqp.DialConfig("amqps://"+application+":"+password+"@"+n.tls["amqp"], amqp.Config{
+	conn, err := amqp.DialConfig("amqps://"+dispatchTeam+":"+password+"@"+n.tls["amqp"], amqp.Config{
 		TLSClientConfig: n.w.authority.Client(),
 		Dial: func(network, address string) (net.Conn, error) {
 			socket, err := amqp.DefaultDial(requestTime)(network, address)
@@ -68,26 +68,26 @@ func (n *node) withChannel(ctx context.Context, use func(*amqp.Channel) error) e
 	return use(channel)
 }
 
-func (n *node) awsConfig() aws.Config {
+func (n *node) awsConfig(team string) aws.Config {
 	return aws.Config{
 		BaseEndpoint: new("https://" + n.tls["aws"]), Region: "us-east-1", HTTPClient: harness.AWSTransport{RoundTripper: n.w.https.Transport},
 		Retryer: func() aws.Retryer { return aws.NopRetryer{} },
 		Credentials: aws.CredentialsProviderFunc(func(context.Context) (aws.Credentials, error) {
-			return aws.Credentials{AccessKeyID: application, SecretAccessKey: password}, nil
+			return aws.Credentials{AccessKeyID: team, SecretAccessKey: password}, nil
 		}),
 	}
 }
 
 func (n *node) sqs() *sqs.Client {
-	return sqs.NewFromConfig(n.awsConfig(), func(o *sqs.Options) { o.HTTPSignerV4 = signer(n.w.now) })
+	return sqs.NewFromConfig(n.awsConfig(dispatchTeam), func(o *sqs.Options) { o.HTTPSignerV4 = signer(n.w.now) })
 }
 
 func (n *node) sns() *sns.Client {
-	return sns.NewFromConfig(n.awsConfig(), func(o *sns.Options) { o.HTTPSignerV4 = signer(n.w.now) })
+	return sns.NewFromConfig(n.awsConfig(shopTeam), func(o *sns.Options) { o.HTTPSignerV4 = signer(n.w.now) })
 }
 
 func (n *node) kinesis() *kinesis.Client {
-	return kinesis.NewFromConfig(n.awsConfig(), func(o *kinesis.Options) { o.HTTPSignerV4 = signer(n.w.now) })
+	return kinesis.NewFromConfig(n.awsConfig(shopTeam), func(o *kinesis.Options) { o.HTTPSignerV4 = signer(n.w.now) })
 }
 
 // signer dates signatures by the shop's clock, which a long stop moves ahead of the real one.

@@ -17,11 +17,12 @@ import (
 	"github.com/polylog-mq/polylog/test/harness"
 )
 
-// The users, who all have the same password. It is also the secret of the application's access key.
+// The users, who all have the same password. It is also the secret of the teams' access keys.
 const (
 	operator        = "operator"
 	standbyOperator = "standby-operator"
-	application     = "shop"
+	shopTeam        = "shop"
+	dispatchTeam    = "dispatch"
 	password        = "a-password-for-the-shop"
 )
 
@@ -184,7 +185,7 @@ func (n *node) get(path string, answer any) error {
 	return n.request(http.MethodGet, path, nil, answer)
 }
 
-// sql returns the application's client of the SQL API.
+// sql returns the shop team's client of the SQL API.
 func (n *node) sql() harness.SQL {
-	return harness.SQL{URL: n.url() + "/v1/sql", User: application, Password: password, Client: n.w.https}
+	return harness.SQL{URL: n.url() + "/v1/sql", User: shopTeam, Password: password, Client: n.w.https}
 }

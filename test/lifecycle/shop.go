@@ -19,12 +19,9 @@ var shopSQL string
 //go:embed chain.sql
 var chainSQL string
 
-// definitions are the commands that create the shop's users, topics and queues.
+// definitions are the commands that create the shop's topics and queues.
 var definitions = []string{
 	"permission set " + operator + " --configure .* --write .* --read .*",
-	"user create " + application,
-	"permission set " + application + " --configure .* --write .* --read .*",
-	"access-key create " + application + " --secret --id " + application,
 	"topic create orders --partitions 2",
 	"topic create payments --partitions 3",
 	"stream create clicks --type kinesis --shards 2",
@@ -43,6 +40,7 @@ func (w *world) openShop() {
 	w.postgres("postgres", "CREATE DATABASE shop")
 	w.postgres("postgres", "CREATE DATABASE reports")
 	w.postgres("shop", "CREATE TABLE orders (id bigint PRIMARY KEY, region text, cents bigint, placed bigint)")
+	w.createTeams()
 	for _, command := range definitions {
 		w.nodes[0].run("%s", command)
 	}

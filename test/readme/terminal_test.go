@@ -57,6 +57,9 @@ func newTerminal(t *testing.T, s *harness.Server, page string) *terminal {
 		s = harness.Start(t) // a move starts with an empty server
 		r.route(oldListeners, oldBroker(t))
 	}
+	if strings.Contains(page, "access-key create") {
+		s = harness.Start(t) // once a key exists, the other pages' unsigned requests would fail
+	}
 	r.route(listeners, s)
 
 	binary, err := filepath.Abs(harness.Binary(t))
