@@ -258,9 +258,9 @@ func (b *Broker) AutoCreateTopics() bool { return b.opts.AutoCreate }
 func (b *Broker) DefaultPartitions() int32 { return b.opts.DefaultPartitions }
 
 // Authorize returns nil if the principal may perform action a on r, otherwise an error that
-// wraps access.ErrDenied. The protocols call it for every operation. Users are checked against
-// their permissions, anonymous clients against Options.Policy. It takes no lock and allocates
-// nothing when it allows.
+// wraps access.ErrDenied. Every entry point calls it for every operation. Users are checked against
+// their rights and tags, anonymous clients against Options.Policy. It takes no lock, and allocates
+// nothing when it allows a protocol's request.
 func (b *Broker) Authorize(who access.Principal, a access.Action, r access.Resource) error {
 	if who.Name == "" {
 		return b.opts.Policy.Authorize(who, a, r)

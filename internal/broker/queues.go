@@ -9,6 +9,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
@@ -38,6 +39,9 @@ type QueueSpec struct {
 	// NeedsKafkaName, such a queue is created without a Kafka name.
 	NeedsKafkaName bool
 }
+
+// Needs returns the rights that declaring the queue needs.
+func (s *QueueSpec) Needs() []access.Right { return metadata.QueueNeeds(s.Tenant, s.Name, &s.Settings) }
 
 // DeclareQueue creates a queue, or a stream if the arguments say so. An existing one must be
 // equivalent (otherwise a *NotEquivalentError, which wraps ErrNotEquivalent). A topic is

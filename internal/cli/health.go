@@ -116,6 +116,7 @@ func (a *App) checkCommand() *cobra.Command {
 		}),
 		a.check("connectors", "Succeed if no connector has failed or has a problem", nil),
 		a.check("federation", "Succeed if no federation link is refused, as when its author lacks a right", nil),
+		a.check("permissions", "Succeed if no denial on a topic makes SNS refuse other users", nil),
 		a.check("lag [GROUP]", "Succeed if no record has waited long for a group", func(f *pflag.FlagSet) {
 			f.Duration("max-lag", apitypes.DefaultMaxLag, "how long a record may wait")
 		}),

@@ -160,6 +160,7 @@ func (a *App) permissionRule(verb, short, path, permission string) *cobra.Comman
 			if err := c.ask(cmd.Context(), "POST", "/v1/"+path, rules, nil); err != nil {
 				return err
 			}
+			a.warnOfRules(cmd.Context(), &c, rules)
 			_, err := fmt.Fprintf(a.Out, "%s: %s\n", verb, plural(len(rules), "rule"))
 			if permission == "deny" {
 				a.warnOfPaths(cmd.Context(), &c, rules)
@@ -178,6 +179,16 @@ func (a *App) permissionRule(verb, short, path, permission string) *cobra.Comman
 	cmd.MarkFlagsMutuallyExclusive("prefix", "regex")
 	f.StringVar(&host, "from", "*", "the IP address that the user must connect from")
 	return a.adminFlags(cmd, &c)
+}
+
+// warnOfRules prints the server's warnings about rules that it has stored. Earlier releases have none.
+func (a *App) warnOfRules(ctx context.Context, c *adminClient, rules []apitypes.Rule) {
+	var warnings []string
+	if c.ask(ctx, "POST", "/v1/rules/warnings", rules, &warnings) == nil {
+		for _, text := range warnings {
+			fmt.Fprintln(a.Err, "warning:", text)
+		}
+	}
 }
 
 // removeRules removes rules and reports how many of them existed. A principal may be written as

@@ -2,7 +2,6 @@ package ops
 
 import (
 	"github.com/polylog-mq/polylog/internal/broker/queues"
-	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
@@ -15,23 +14,16 @@ import (
 //   - A policymaker may change policies. The caller checks what a policy can affect.
 func (o *Operator) AsAMQPClient(vhost string) *Operator {
 	client := *o
-	client.Tenant, client.amqpClient = vhost, true
+	client.Tenant, client.Who.Via = vhost, access.ViaManagement
 	return &client
 }
 
-// authorizeAMQP checks the permission that the principal's AMQP connections need.
-func (o *Operator) authorizeAMQP(a access.Action, r access.Resource) error {
-	who := o.Who
-	who.Tenant = shard.TenantKey(o.Tenant)
-	if err := o.broker.Authorize(who, a, r); err != nil {
-		return fromAMQP(amqp.AccessRefused(who.Name, r, err))
-	}
-	return nil
-}
+// viaManagement reports whether the Operator comes from AsAMQPClient.
+func (o *Operator) viaManagement() bool { return o.Who.Via == access.ViaManagement }
 
 // checkLock refuses an AMQP client's access to another connection's exclusive queue.
 func (o *Operator) checkLock(q *queues.Queue) error {
-	if !o.amqpClient {
+	if !o.viaManagement() {
 		return nil
 	}
 	return q.CheckLock(nil)

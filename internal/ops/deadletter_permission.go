@@ -1,7 +1,6 @@
 package ops
 
 import (
-	"cmp"
 	"encoding/json"
 	"strings"
 
@@ -10,18 +9,10 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
-// Dead-lettering reads from a queue and writes to its target, so the user who sets a target
-// needs both permissions.
-
 // authorizeDeadLettering requires what AMQP requires to declare a queue with the settings s. A
 // target that is a queue is reached through the default exchange.
 func (o *Operator) authorizeDeadLettering(queue string, s *queues.QueueSettings) error {
-	for _, right := range metadata.DeadLetterNeeds(o.Tenant, queue, s) {
-		if err := o.authorizeResource(right.Action, right.Resource); err != nil {
-			return err
-		}
-	}
-	return nil
+	return o.require(metadata.DeadLetterNeeds(o.Tenant, queue, s))
 }
 
 // authorizeRedrivePolicy requires what SQS requires to set the attributes of a queue, if they
@@ -39,5 +30,5 @@ func (o *Operator) authorizeRedrivePolicy(queue string, attributes map[string]st
 	if err != nil || len(arn) != 6 {
 		return Errorf(Invalid, "%s must be a JSON object whose deadLetterTargetArn is the ARN of a queue", redrivePolicyName)
 	}
-	return cmp.Or(o.Authorize(access.Consume, access.Topic, queue), o.Authorize(access.Produce, access.Topic, arn[5]))
+	return o.require(access.Route(o.right(access.Consume, access.Topic, queue).Resource, o.right(access.Produce, access.Topic, arn[5])))
 }

@@ -64,13 +64,8 @@ func (o *Operator) DeclareExchange(ctx context.Context, name string, n *apitypes
 	if spec.Arguments, err = fieldTable(n.Table, n.Arguments); err != nil {
 		return x, false, err
 	}
-	var denied error
-	err = amqp.CheckExchange(o.broker, spec, func(a access.Action, on access.Type, name string) error {
-		denied = o.Authorize(a, on, name)
-		return denied
-	})
-	if err != nil {
-		return x, false, cmp.Or(denied, fromAMQP(err))
+	if err := cmp.Or(o.require(spec.Needs()), fromAMQP(amqp.CheckExchange(o.broker, spec))); err != nil {
+		return x, false, err
 	}
 	if created, err = NewDefiner(o.broker, o.userClient(ctx)).DeclareExchange(ctx, spec); err != nil {
 		return x, false, err
@@ -82,10 +77,10 @@ func (o *Operator) DeclareExchange(ctx context.Context, name string, n *apitypes
 // userClient returns a client whose definitions obey the principal's denials. None apply to an administrator, except in
 // RabbitMQ's API.
 func (o *Operator) userClient(ctx context.Context) shard.Client {
-	if !o.amqpClient && o.RequireAdministrator() == nil {
+	if !o.viaManagement() && o.RequireAdministrator() == nil {
 		return shard.ClientOf(ctx)
 	}
-	return metadata.ClientFor(o.Who, shard.ClientOf(ctx))
+	return metadata.ClientFor(o.principal(), shard.ClientOf(ctx))
 }
 
 // DeleteExchange deletes an exchange with its bindings.
@@ -154,13 +149,13 @@ func (o *Operator) changeBinding(ctx context.Context, b *apitypes.Binding, chang
 		return Errorf(Invalid, "destinationType is %s or %s", toQueue, toExchange)
 	}
 	arguments, err := fieldTable(b.Table, b.Arguments)
-	if err = cmp.Or(o.Authorize(access.Produce, destination, b.Destination), o.Authorize(access.Consume, access.Exchange, b.Source), err); err != nil {
-		return err
-	}
 	x := &metadata.Binding{
 		Tenant: o.Tenant, Source: b.Source, Destination: b.Destination, ToExchange: destination == access.Exchange, Key: b.Key, Arguments: arguments,
 	}
-	if o.amqpClient || o.RequireAdministrator() != nil {
+	if err = cmp.Or(o.require(x.Needs()), err); err != nil {
+		return err
+	}
+	if o.viaManagement() || o.RequireAdministrator() != nil {
 		if err := amqp.CheckBinding(o.broker, &o.Who, x); err != nil {
 			return fromAMQP(err)
 		}

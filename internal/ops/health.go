@@ -92,6 +92,7 @@ var checks = []struct {
 	{"mirrors", checkMirrors},
 	{"connectors", checkConnectors},
 	{"federation", checkFederation},
+	{"permissions", checkPermissions},
 	{"lag", checkLag},
 	{"dead-letters", checkDeadLetters},
 }

@@ -18,8 +18,6 @@ type Operator struct {
 
 	node   Node
 	broker *broker.Broker
-	// amqpClient is set by AsAMQPClient.
-	amqpClient bool
 }
 
 // NewOperator returns an Operator for a node that is serving. An empty tenant means the default

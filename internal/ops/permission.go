@@ -1,7 +1,10 @@
 package ops
 
 import (
-	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"cmp"
+
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
@@ -15,26 +18,29 @@ func (o *Operator) RequireAdministrator() error {
 
 // Authorize returns a Denied error unless the principal may perform an action on an object of the
 // tenant. Administrators may do everything, and users with the tag monitoring may describe
-// everything. Other users need the same permission as their clients do.
+// everything, except through AsAMQPClient. Other users need the same permission as their clients do.
 func (o *Operator) Authorize(a access.Action, on access.Type, name string) error {
-	return o.authorizeResource(a, access.Resource{Tenant: o.Tenant, Type: on, Name: name})
+	return o.authorizeRight(o.right(a, on, name))
 }
 
-// authorizeResource is Authorize for any resource of the tenant.
-func (o *Operator) authorizeResource(a access.Action, r access.Resource) error {
-	if o.amqpClient {
-		return o.authorizeAMQP(a, r)
-	}
-	if o.RequireAdministrator() == nil {
-		return nil
-	}
-	if u := o.broker.Metadata.User(o.Who.Name); a == access.Describe && u != nil && u.HasTag("monitoring") {
-		return nil
-	}
-	if r.Naming != access.OwnName {
-		return o.broker.Authorize(o.Who, a, r)
-	}
-	return o.authorizeAsClient(a, r.Type, r.Name)
+func (o *Operator) right(a access.Action, on access.Type, name string) access.Right {
+	return access.Right{Action: a, Resource: access.Resource{Tenant: o.Tenant, Type: on, Name: name}}
+}
+
+// principal returns Who with the Operator's entry point. Who itself lacks access.ViaOperator, since it is also handed
+// to SQL, jobs and the registry, where tags grant nothing.
+func (o *Operator) principal() access.Principal {
+	who := o.Who
+	who.Via = cmp.Or(who.Via, access.ViaOperator)
+	return who
+}
+
+// authorizeRight is Authorize for any resource of the tenant.
+func (o *Operator) authorizeRight(r access.Right) error { return o.decide(o.principal(), r) }
+
+// require checks what a definition needs.
+func (o *Operator) require(needs []access.Right) error {
+	return access.Require(needs, o.authorizeRight)
 }
 
 // MaySeeSettings reports whether a description may include the settings of a topic or group. As in
@@ -57,17 +63,24 @@ func (o *Operator) authorizeAlter(name string, partitions, settings bool) (err e
 
 // authorizeAsClient checks the permission that the principal's clients need. Tags grant nothing.
 func (o *Operator) authorizeAsClient(a access.Action, on access.Type, name string) error {
-	r := access.Resource{Tenant: o.Tenant, Type: on, Name: name}
-	if o.Tenant == metadata.DefaultTenant {
-		r.Tenant = ""
+	return o.decide(o.Who, o.right(a, on, name))
+}
+
+// decide asks the broker about each object that a right's name can stand for.
+func (o *Operator) decide(who access.Principal, right access.Right) (err error) {
+	a, r := right.Action, right.Resource
+	who.Tenant = shard.TenantKey(o.Tenant)
+	if o.viaManagement() { // it knows no Kafka names, and words its refusals as AMQP does
+		if err := o.broker.Authorize(who, a, r); err != nil {
+			return fromAMQP(amqp.AccessRefused(who.Name, r, err))
+		}
+		return nil
 	}
-	who := o.Who
-	who.Tenant = r.Tenant
+	r.Tenant = who.Tenant
 	// Operations look a topic up by its own name or by its Kafka name. One name can therefore
 	// refer to two different objects.
-	byKafka := r.Tenant == "" && on == access.Topic && o.broker.Metadata.Topic(name) != nil
-	var err error
-	if !byKafka || o.broker.Metadata.TopicOf(o.Tenant, name) != nil {
+	byKafka := r.Tenant == "" && r.Type == access.Topic && r.Naming == access.OwnName && o.broker.Metadata.Topic(r.Name) != nil
+	if !byKafka || o.broker.Metadata.TopicOf(o.Tenant, r.Name) != nil {
 		err = o.broker.Authorize(who, a, r)
 	}
 	if r.Naming = access.KafkaName; byKafka && err == nil {

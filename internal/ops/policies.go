@@ -31,7 +31,7 @@ func (o *Operator) Policies(ctx context.Context, operator bool) ([]apitypes.Poli
 // authorizePolicies returns a Denied error unless the principal may change policies of this kind.
 func (o *Operator) authorizePolicies(operator bool) error {
 	u := o.broker.Metadata.User(o.Who.Name)
-	if o.amqpClient && u != nil && (u.HasTag(access.AdministratorTag) || !operator && u.HasTag(access.PolicymakerTag)) {
+	if o.viaManagement() && u != nil && (u.HasTag(access.AdministratorTag) || !operator && u.HasTag(access.PolicymakerTag)) {
 		return nil
 	}
 	return o.RequireAdministrator()

@@ -199,7 +199,7 @@ func (o *Operator) declareAMQP(ctx context.Context, name string, n *apitypes.New
 	if err := o.applySettings(&spec.Settings, n.Settings); err != nil {
 		return nil, false, err
 	}
-	if err := o.authorizeDeadLettering(name, &spec.Settings); err != nil {
+	if err := o.require(spec.Needs()); err != nil {
 		return nil, false, err
 	}
 	q, created, err := d.DeclareQueue(ctx, spec)

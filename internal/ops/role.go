@@ -33,7 +33,7 @@ func RoleOf(b *broker.Broker, who access.Principal) Role {
 	switch u := users.User(who.Name); {
 	case u == nil || !users.IsCurrent(who):
 		return NoRole
-	case u.HasTag("monitoring"):
+	case u.HasTag(access.MonitoringTag):
 		return Monitoring
 	case u.HasTag("management"), u.HasTag(access.PolicymakerTag):
 		return Management

@@ -78,11 +78,8 @@ func SNSTopicSpec(tenant, name string, n apitypes.NewSNSTopic) *metadata.SNSTopi
 // CreateSNSTopic creates an SNS topic. If an equivalent one exists, created is false; one that
 // differs is a Conflict.
 func (o *Operator) CreateSNSTopic(ctx context.Context, name string, n apitypes.NewSNSTopic) (created bool, err error) {
-	if err = o.Authorize(access.Create, access.Exchange, name); err == nil && o.RequireAdministrator() != nil {
-		// The exchange does not exist yet, so only the naming shows that denials on topics apply.
-		err = o.broker.Authorize(o.Who, access.Create, access.Resource{Tenant: o.Tenant, Type: access.Exchange, Name: name, Naming: access.SNSName})
-	}
-	if err != nil {
+	topic := access.Resource{Tenant: o.Tenant, Type: access.Exchange, Name: name, Naming: access.SNSName}
+	if err := o.authorizeRight(access.Right{Action: access.Create, Resource: topic}); err != nil {
 		return false, err
 	}
 	return NewDefiner(o.broker, o.userClient(ctx)).CreateSNSTopic(ctx, SNSTopicSpec(o.Tenant, name, n))

@@ -34,7 +34,7 @@ func audited(log *audit.Log, h http.Handler) http.Handler {
 // harmless matches the paths of POST requests that change no definitions: they only publish or
 // read messages, compare definitions, check denials, serve a mirror, verify the bucket, lay out a form, or log in or out.
 var harmless = regexp.MustCompile(`^/(produce|login|logout|connector-form|(api|v1/management)/(exchanges/.*/publish|compare-definitions(/[^/]*)?)|api/queues/.*/get|v1/queues/.*/peek|v1/queues/[^/]*/messages|v1/topics/[^/]*/records|` +
-	`v1/webhooks/[^/]*|v1/rules/check|v1/mirror/(topics|ends|records|state|offsets|items|summary)|v1/(tier|backup)/verify|verify-(tier|backup))$`)
+	`v1/webhooks/[^/]*|v1/rules/(check|warnings)|v1/mirror/(topics|ends|records|state|offsets|items|summary)|v1/(tier|backup)/verify|verify-(tier|backup))$`)
 
 // changes reports whether a request may change definitions.
 func changes(r *http.Request) bool {

@@ -18,19 +18,13 @@ import (
 // authors names the users who have defined the parts of a link; "" for a part without an author.
 type authors struct{ policy, set, upstream string }
 
-// use is an action that a link performs on a queue or exchange.
-type use struct {
-	action access.Action
-	access.Resource
-}
-
 // refusal returns why a link with the given upstream URIs must not run, or "".
 func (all authors) refusal(m *metadata.Metadata, k *key, uris []*client.URI) string {
 	if x := m.Exchange(k.vhost, k.name); k.queue == nil && x != nil && x.FIFO {
 		return "a FIFO topic takes messages only through SNS: leave it out of the policy"
 	}
 	for _, uri := range uris {
-		if m.IsRestrictedLink(uri.Vhost, lineBreaks.Replace(k.remote)) { // any user may have declared the local object
+		if m.Frozen().RestrictsLink(uri.Vhost, lineBreaks.Replace(k.remote)) { // any user may have declared the local object
 			return "the remote name belongs to another link, of an SNS topic with a denial"
 		}
 	}
@@ -62,7 +56,7 @@ type author struct {
 
 // authorize checks both ends of a link. The upstream server itself checks a login that the author has supplied.
 func (a *author) authorize(k *key, uris []*client.URI, ownUpstream bool) error {
-	if local := k.resource(k.vhost, k.name); a.denied(use{access.Produce, local}) {
+	if local := k.resource(k.vhost, k.name); a.denied(access.Produce, local) {
 		return access.Refusal(a.who, access.Produce, local)
 	}
 	for _, uri := range uris {
@@ -70,36 +64,38 @@ func (a *author) authorize(k *key, uris []*client.URI, ownUpstream bool) error {
 		if ownUpstream && !asServer {
 			continue
 		}
-		for _, u := range k.remoteUses(a.meta, uri.Vhost) {
-			if !asServer && u.Type == access.Exchange {
-				u.Resource = metadata.PossibleSNSTopic(u.Tenant, u.Name) // it may be a topic at another server
-			}
-			if topic := metadata.LinkedExchange(u.Name); topic != "" && a.denied(use{u.action, metadata.PossibleSNSTopic(u.Tenant, topic)}) {
-				return access.Refusal(a.who, u.action, u.Resource)
-			}
-			if a.denied(u) || asServer && a.lacksPermission(u) {
-				return access.Refusal(a.who, u.action, u.Resource)
-			}
+		if err := access.Require(k.remoteNeeds(a.meta, uri.Vhost), func(r access.Right) error { return a.authorizeRemote(r, asServer) }); err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
-// denied reports whether a denial forbids a use. A former author's rules may be gone, so those of all users count.
-func (a *author) denied(u use) bool {
-	switch {
-	case !a.former:
-		return a.meta.Denies(a.who, u.action, u.Resource)
-	case u.Type == access.Exchange && u.Naming != access.SNSName:
-		return a.meta.IsRestrictedSNSTopic(u.Tenant, u.Name)
+// authorizeRemote checks one right at the upstream. Permissions count only where the link acts as this server.
+func (a *author) authorizeRemote(right access.Right, asServer bool) error {
+	action, r, frozen := right.Action, right.Resource, a.meta.Frozen()
+	if !asServer && r.Type == access.Exchange && r.Name != "" {
+		r = frozen.PossibleSNSTopic(r.Tenant, r.Name) // it may be a topic at another server
 	}
-	return a.meta.HasDenial(u.Tenant, u.Name)
+	topic := route.LinkedExchange(r.Name)
+	if topic != "" && a.denied(action, frozen.PossibleSNSTopic(r.Tenant, topic)) || a.denied(action, r) || asServer && a.lacksPermission(action, r) {
+		return access.Refusal(a.who, action, r)
+	}
+	return nil
 }
 
-// lacksPermission reports whether the author could not perform a use as a client of this server.
-func (a *author) lacksPermission(u use) bool {
-	return a.former || a.meta.AuthorizeUser(a.who, u.action, u.Resource) != nil ||
-		u.Type == access.Exchange && a.meta.AccessSnapshot().LimitsKeys(a.who.Name, u.Tenant, u.Name)
+// denied reports whether a denial forbids an action. A former author's rules may be gone, so those of all users count.
+func (a *author) denied(action access.Action, r access.Resource) bool {
+	if a.former {
+		return a.meta.Frozen().DeniesSomeUser(r)
+	}
+	return a.meta.Denies(a.who, action, r)
+}
+
+// lacksPermission reports whether the author could not perform an action as a client of this server.
+func (a *author) lacksPermission(action access.Action, r access.Resource) bool {
+	return a.former || a.meta.AuthorizeUser(a.who, action, r) != nil ||
+		r.Type == access.Exchange && a.meta.AccessSnapshot().LimitsKeys(a.who.Name, r.Tenant, r.Name)
 }
 
 // resource returns an object of the link's kind.
@@ -113,13 +109,13 @@ func (k *key) resource(vhost, name string) access.Resource {
 // lineBreaks removes what AMQP removes from names.
 var lineBreaks = strings.NewReplacer("\r", "", "\n", "")
 
-// remoteUses returns what a link does in a vhost of its upstream. It declares a missing queue or exchange there with
+// remoteNeeds returns what a link does in a vhost of its upstream. It declares a missing queue or exchange there with
 // the arguments of the local one, which can route to a further exchange.
-func (k *key) remoteUses(m *metadata.Metadata, vhost string) []use {
+func (k *key) remoteNeeds(m *metadata.Metadata, vhost string) []access.Right {
 	remote := k.resource(vhost, lineBreaks.Replace(k.remote))
-	uses := []use{{access.Consume, remote}}
+	needs := []access.Right{{Action: access.Consume, Resource: remote}}
 	if k.queue != nil && m.TopicOf(vhost, remote.Name) == nil || k.queue == nil && m.Exchange(vhost, remote.Name) == nil {
-		uses = append(uses, use{access.Create, remote})
+		needs = append(needs, access.Right{Action: access.Create, Resource: remote})
 	}
 	var arguments route.Table
 	if k.queue != nil {
@@ -127,10 +123,5 @@ func (k *key) remoteUses(m *metadata.Metadata, vhost string) []use {
 	} else if x := m.Exchange(k.vhost, k.name); x != nil {
 		arguments = x.Arguments
 	}
-	for _, name := range [...]string{"x-dead-letter-exchange", "alternate-exchange"} {
-		if _, ok := arguments.Lookup(name); ok {
-			uses = append(uses, use{access.Produce, access.Resource{Tenant: remote.Tenant, Type: access.Exchange, Name: arguments.Text(name)}})
-		}
-	}
-	return uses
+	return append(needs, metadata.ArgumentNeeds(remote, arguments)...)
 }

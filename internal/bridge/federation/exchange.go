@@ -76,7 +76,7 @@ func (x *exchangeEnd) prepare(ctx context.Context, s *link.Session) (link.Publis
 
 // queue returns the name of the upstream queue, following RabbitMQ's naming.
 func (x *exchangeEnd) queue(up link.End) string {
-	name := metadata.LinkName(x.key.remote, x.key.cluster)
+	name := route.LinkName(x.key.remote, x.key.cluster)
 	switch {
 	case up.URI.Vhost != x.key.vhost:
 		name += ":" + x.key.vhost + ":" + x.key.name

@@ -38,10 +38,7 @@ type Kind interface {
 }
 
 // Right is an action on a resource.
-type Right struct {
-	Action   access.Action
-	Resource access.Resource
-}
+type Right = access.Right
 
 // Task is one task of a job, from its claim to its close. The runtime calls one method at a time,
 // but from changing goroutines. The task may use its Env only during those calls and Kind.Open.

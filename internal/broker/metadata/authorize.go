@@ -16,20 +16,23 @@ import (
 // all of its names, so that the answer does not depend on the protocol. No function in this
 // file takes a lock.
 
-// AuthorizeUser returns nil if the user's rights allow action a on the object that r names,
-// otherwise an error wrapping access.ErrDenied. If no object has the name, the name itself is
-// checked, together with the deny rules for its futureNames. Reading a topic with diverged
-// records also needs the right to read its original.
+// AuthorizeUser returns nil if the user's rights, or its tags at the principal's entry point, allow
+// action a on the object that r names, otherwise an error wrapping access.ErrDenied. If no object has
+// the name, the name itself is checked, together with the deny rules for its futureNames. Reading a
+// topic with diverged records also needs the right to read its original.
 func (x *Metadata) AuthorizeUser(who access.Principal, a access.Action, r access.Resource) error {
 	r.Tenant = shard.TenantKey(r.Tenant)
+	if g := x.users.Load().Granted(who, a, r.Type); g == access.DespiteDenials || g == access.UnlessDenied && !x.Denies(who, a, r) {
+		return nil
+	}
 	if throughDefaultExchange(r) {
 		return x.authorizeDefaultExchange(who, r)
 	}
 	t := x.resolve(r)
-	if x.deniesSNSTopic(who, a, r) {
+	if x.frozen.DeniesSNSTopic(who, a, r) {
 		return access.Refusal(who, a, r)
 	}
-	err := cmp.Or(x.authorizeNames(who, a, r, t), x.indirectDenial(who, a, r, t))
+	err := cmp.Or(x.authorizeNames(who, a, r, t), x.frozen.IndirectRefusal(who, a, r, t))
 	for _, original := range x.guards(a, t) {
 		if err == nil {
 			err = x.authorizeNames(who, a, original, x.resolve(original))
@@ -86,7 +89,8 @@ func (x *Metadata) Denies(who access.Principal, a access.Action, r access.Resour
 	}
 	denies := func(r access.Resource) bool { return x.deniesNames(who, a, r) }
 	t := x.resolve(r)
-	return denies(r) || x.deniesSNSTopic(who, a, r) || x.indirectDenial(who, a, r, t) != nil || slices.ContainsFunc(x.guards(a, t), denies)
+	return denies(r) || x.frozen.DeniesSNSTopic(who, a, r) || x.frozen.IndirectRefusal(who, a, r, t) != nil ||
+		slices.ContainsFunc(x.guards(a, t), denies)
 }
 
 // deniesNames is Denies for one object.

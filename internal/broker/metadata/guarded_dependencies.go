@@ -120,7 +120,7 @@ func (m *machine) exchangesUsedBy(cmd Command) (all []exchangeUse) {
 		return nil
 	}
 	for i, u := range all {
-		if linked := LinkedExchange(u.exchange); linked != "" {
+		if linked := route.LinkedExchange(u.exchange); linked != "" {
 			all[i] = use(linked, access.Consume, access.Produce)
 		}
 	}
@@ -129,7 +129,7 @@ func (m *machine) exchangesUsedBy(cmd Command) (all []exchangeUse) {
 
 // appendLinkQueue appends a queue if it belongs to a federation link, since it then stands for the linked exchange.
 func appendLinkQueue(all []exchangeUse, queue string) []exchangeUse {
-	if LinkedExchange(queue) == "" {
+	if route.LinkedExchange(queue) == "" {
 		return all
 	}
 	return append(all, use(queue))
@@ -154,7 +154,7 @@ func (m *machine) exchangesOfPolicy(p *Policy) []exchangeUse {
 	}
 	actions := PolicyActions()
 	for _, x := range m.routes.Snapshot().Exchanges(p.Tenant) {
-		if pattern.Match(x.Name) && LinkedExchange(x.Name) == "" {
+		if pattern.Match(x.Name) && route.LinkedExchange(x.Name) == "" {
 			all = append(all, exchangeUse{x.Name, actions})
 		}
 	}
@@ -175,22 +175,22 @@ func deadLetterExchange(settings []byte) string {
 func (m *machine) referrers(name string) (all []Referrer) {
 	byPolicy := false
 	for _, p := range m.routes.Policies("", false) {
-		if p.RoutesThrough(name) || LinkedExchange(p.Target(true)) == name || LinkedExchange(p.Target(false)) == name {
+		if p.RoutesThrough(name) || route.LinkedExchange(p.Target(true)) == name || route.LinkedExchange(p.Target(false)) == name {
 			all, byPolicy = append(all, PolicyReferrer(p.Name, p.Pattern, p.ApplyTo, p.Definition.Text)), true
 		}
 	}
 	for _, x := range m.routes.Snapshot().Exchanges("") {
-		if alternate := x.Arguments.Text("alternate-exchange"); topicBehind(alternate) == name || LinkedExchange(x.Name) == name {
+		if alternate := x.Arguments.Text("alternate-exchange"); route.ExchangeBehind(alternate) == name || route.LinkedExchange(x.Name) == name {
 			all = append(all, Referrer{ByExchange, x.Name, alternate})
 		}
 	}
-	targets := func(settings []byte) bool { return topicBehind(deadLetterExchange(settings)) == name }
+	targets := func(settings []byte) bool { return route.ExchangeBehind(deadLetterExchange(settings)) == name }
 	for t := m.catalog.Next(0); t != nil; t = m.catalog.Next(t.ID) {
 		if t.Tenant != "" {
 			continue
 		}
 		deadLetters := t.Lease != nil && (targets(definitionOf(t).Settings) || !byPolicy && targets(t.Lease))
-		if deadLetters || LinkedExchange(t.Name) == name {
+		if deadLetters || route.LinkedExchange(t.Name) == name {
 			all = append(all, Referrer{ByQueue, t.Name, name})
 		}
 	}

@@ -29,9 +29,9 @@ func (h Hooks) Open(q Queues, g Groups) error {
 	return nil
 }
 
-// IsRestrictedLink is Metadata.IsRestrictedLink.
+// IsRestrictedLink is frozen.Protections.RestrictsLink.
 func (h Hooks) IsRestrictedLink(tenant, name string) bool {
-	return h.meta.IsRestrictedLink(tenant, name)
+	return h.meta.frozen.RestrictsLink(tenant, name)
 }
 
 // Group returns the Raft group.

@@ -3,6 +3,7 @@ package metadata
 import (
 	"sync/atomic"
 
+	"github.com/polylog-mq/polylog/internal/broker/metadata/frozen"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/access"
@@ -48,6 +49,7 @@ type Metadata struct {
 	queues  Queues
 	groups  Groups
 	machine *machine
+	frozen  *frozen.Protections
 	deleted deletions
 	claims  claims
 	users   atomic.Pointer[access.Snapshot]
@@ -67,8 +69,6 @@ type Metadata struct {
 	partitionGuard atomic.Pointer[PartitionGuard]
 	// copyGuard is nil until GuardCopies is called.
 	copyGuard atomic.Pointer[CopyGuard]
-	// restrictedSubscribers belongs to SubscribesToRestricted.
-	restrictedSubscribers atomic.Pointer[restrictedSubscribers]
 	// flushing is set once FlushUnguarded has proposed its command, and flushed once that is applied.
 	flushing, flushed atomic.Bool
 	// queuesCreated and queuesDeleted count the creations and deletions that this node has
@@ -86,6 +86,7 @@ type Metadata struct {
 func New(o Options) (*Metadata, Hooks) {
 	o.Node.RegisterQuery(func() shard.Query { return new(tieredQuery) })
 	b := &Metadata{node: o.Node, opts: o}
+	b.frozen = b.newFrozen()
 	b.machine, o.Node.NeedsTombstones = newMachine(b), b.needsTombstones
 	return b, Hooks{b}
 }

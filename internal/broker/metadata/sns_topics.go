@@ -124,7 +124,7 @@ func (s *SNSTopicSpec) declaration() (*route.DeclareExchange, error) {
 	if all[tagsAttribute], err = encodeTags(s.Tags); err != nil {
 		return nil, err
 	}
-	all[route.Region] = cmp.Or(s.Region, sqsmessage.DefaultRegion) // always set, for deniesSNSTopic
+	all[route.Region] = cmp.Or(s.Region, sqsmessage.DefaultRegion) // always set, so that denials on topics cover it
 	return &route.DeclareExchange{
 		Tenant: shard.TenantKey(s.Tenant), Name: s.Name, Type: route.Fanout.String(), Durable: true, Arguments: route.Table(nil).WithSNSAttributes(all),
 	}, nil

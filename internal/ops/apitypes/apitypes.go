@@ -43,6 +43,7 @@
 //	DELETE          /v1/tokens/{id}
 //	GET POST        /v1/rules                  ?all=true, []Rule; []Rule
 //	POST            /v1/rules/remove           []Rule
+//	POST            /v1/rules/warnings         []Rule, []string
 //	GET             /v1/settings               []ChangedSetting
 //	PUT             /v1/settings/{name}        Setting
 //

@@ -47,7 +47,7 @@ type sharedDocument struct {
 	Exchanges []Exchange `json:"exchanges"`
 	// QueueRoutes is the result of Metadata.QueueRoutes.
 	QueueRoutes map[string]string `json:"queue_routes"`
-	// RestrictedTopics is the result of Metadata.RestrictedSNSTopics.
+	// RestrictedTopics is the result of frozen.Protections.RestrictedTopics.
 	RestrictedTopics []string `json:"restricted_topics"`
 
 	// entries holds the entries of all lists, in the order in which they can be created.
@@ -96,7 +96,7 @@ func SharedDefinitions(n ops.Node, asking string) []byte {
 		}
 	}
 	document := map[string]any{"cluster": hex.EncodeToString(id[:]), "queue_routes": n.Broker().Metadata.QueueRoutes()}
-	document["restricted_topics"] = n.Broker().Metadata.RestrictedSNSTopics()
+	document["restricted_topics"] = n.Broker().Metadata.Frozen().RestrictedTopics()
 	for part, list := range lists {
 		document[part] = list
 	}

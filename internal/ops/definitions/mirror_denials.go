@@ -73,5 +73,5 @@ func (d *sharedDocument) withoutDisplacedTopics(b *broker.Broker, wanted []share
 func (d *sharedDocument) restricts(b *broker.Broker, x *Exchange) bool {
 	attributes, _ := splitSNS(x.Arguments)
 	_, atSource := slices.BinarySearch(d.RestrictedTopics, x.Name)
-	return len(attributes) > 0 && x.Vhost == metadata.DefaultTenant && (atSource || b.Metadata.HasDenial(x.Vhost, x.Name))
+	return len(attributes) > 0 && x.Vhost == metadata.DefaultTenant && (atSource || b.Metadata.Frozen().WouldRestrict(x.Vhost, x.Name))
 }

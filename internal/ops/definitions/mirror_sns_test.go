@@ -62,7 +62,7 @@ func TestMirrorChecksRoutesToADeniedSNSTopic(t *testing.T) {
 	if err := definitions.FollowCopied(standby.node, earlier, document); err != nil {
 		t.Fatal(err)
 	}
-	if m := standby.node.Broker().Metadata; !m.IsRestrictedSNSTopic("/", "t") || m.CountBindings(m.Exchange("/", "t")) != 0 {
+	if m := standby.node.Broker().Metadata; !m.Frozen().Restricts("/", "t") || m.CountBindings(m.Exchange("/", "t")) != 0 {
 		t.Error("the topic is missing, or has kept the plain exchange's binding")
 	}
 }

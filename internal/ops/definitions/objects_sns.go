@@ -84,7 +84,7 @@ func (x *Exchange) referrer() metadata.Referrer {
 // out, since a denied user may own an exchange of that name.
 func (im *importing) topicResult(vhost, name string, err error) error {
 	m := im.broker.Metadata
-	if errors.Is(err, broker.ErrInvalidArgument) || err != nil && m.HasDenial(vhost, name) && !m.IsRestrictedSNSTopic(vhost, name) {
+	if errors.Is(err, broker.ErrInvalidArgument) || err != nil && m.Frozen().Exposes(vhost, name) {
 		im.refusedTopics.Store(objectID{vhost, name}, true)
 		return err
 	}

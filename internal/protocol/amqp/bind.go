@@ -1,11 +1,11 @@
 package amqp
 
 import (
+	"cmp"
 	"errors"
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
-	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/route"
@@ -36,17 +36,15 @@ func exchangeUnbind(ch *channel, m *wire.ExchangeUnbind) error {
 }
 
 func (ch *channel) exchangeBinding(destination, source string, key []byte, args wire.Table) (*metadata.Binding, error) {
-	if err := ch.allows(access.Produce, access.Exchange, destination); err != nil {
-		return nil, err
-	}
-	if err := ch.allows(access.Consume, access.Exchange, source); err != nil {
-		return nil, err
-	}
 	x := &metadata.Binding{
 		Tenant: ch.tenant, Source: source, Destination: destination, ToExchange: true, Key: string(key),
 		Arguments: append(route.Table(nil), args...),
 	}
-	return x, CheckBinding(ch.server.opts.Broker, &ch.principal, x)
+	return x, ch.allowsBinding(x)
+}
+
+func (ch *channel) allowsBinding(x *metadata.Binding) error {
+	return cmp.Or(access.Require(x.Needs(), ch.allowsRight), CheckBinding(ch.server.opts.Broker, &ch.principal, x))
 }
 
 // CheckBinding refuses a binding of the default exchange, and a routing key that the user's topic
@@ -88,28 +86,18 @@ func (ch *channel) queueBinding(queue []byte, exchange string, key []byte, args 
 	if len(queue) == 0 && len(key) == 0 {
 		key = []byte(name) // AMQP 0-9-1: if queue and key are both empty, the key is the queue's name
 	}
-	if err := ch.allows(access.Produce, access.Topic, name); err != nil {
-		return nil, err
-	}
-	if err := ch.allows(access.Consume, access.Exchange, exchange); err != nil {
-		return nil, err
-	}
 	x := &metadata.Binding{
 		Tenant: ch.tenant, Source: exchange, Destination: name, Key: string(key),
 		Arguments: append(route.Table(nil), args...),
 	}
-	return x, CheckBinding(ch.server.opts.Broker, &ch.principal, x)
+	return x, ch.allowsBinding(x)
 }
 
 // bind adds a binding.
 func (ch *channel) bind(x *metadata.Binding) error {
-	var client shard.Client = ch.session
-	if x.ToExchange && metadata.LinkedExchange(x.Destination) != "" && (ch.isInternal() || ch.principal.Name == access.GuestName) {
-		client = metadata.AnyUser{Client: client} // any user may have declared the downstream exchange
-	}
 	var err error
 	ch.await(func(done func()) {
-		ch.server.opts.Broker.Metadata.Bind(client, x, ch.owner.Number(), func(e error) { err = e; done() })
+		ch.server.opts.Broker.Metadata.Bind(ch.session, x, ch.owner.Number(), func(e error) { err = e; done() })
 	})
 	return ch.bindingDone("bind", x, err)
 }

@@ -1,6 +1,7 @@
 package amqp
 
 import (
+	"cmp"
 	"errors"
 	"strings"
 
@@ -17,14 +18,10 @@ import (
 // x-downstream-name, x-downstream-vhost; others are kept and mean nothing, as in RabbitMQ.
 func exchangeDeclare(ch *channel, m *wire.ExchangeDeclare) error {
 	name := cleanName(m.Exchange)
-	needs := access.Create
 	if m.Passive {
-		needs = access.Describe
-	}
-	if err := ch.allows(needs, access.Exchange, name); err != nil {
-		return err
-	}
-	if m.Passive {
+		if err := ch.allows(access.Describe, access.Exchange, name); err != nil {
+			return err
+		}
 		if err := notDefault(name); err != nil {
 			return err
 		}
@@ -39,7 +36,7 @@ func exchangeDeclare(ch *channel, m *wire.ExchangeDeclare) error {
 		Durable: m.Durable, AutoDelete: m.AutoDelete, Internal: m.Internal,
 		Arguments: append(route.Table(nil), m.Arguments...),
 	}
-	if err := CheckExchange(ch.server.opts.Broker, spec, ch.allows); err != nil {
+	if err := cmp.Or(access.Require(spec.Needs(), ch.allowsRight), CheckExchange(ch.server.opts.Broker, spec)); err != nil {
 		return err
 	}
 	var created bool
@@ -65,9 +62,8 @@ func (ch *channel) exchangeDeclared(noWait bool) error {
 	return nil
 }
 
-// CheckExchange checks the name and the alternate exchange of a declaration. It calls allows for
-// each permission that the alternate exchange requires.
-func CheckExchange(b *broker.Broker, x *metadata.ExchangeSpec, allows func(access.Action, access.Type, string) error) error {
+// CheckExchange checks the name and the alternate exchange of a declaration. It checks no permissions.
+func CheckExchange(b *broker.Broker, x *metadata.ExchangeSpec) error {
 	if err := notDefault(x.Name); err != nil {
 		return err
 	}
@@ -75,18 +71,11 @@ func CheckExchange(b *broker.Broker, x *metadata.ExchangeSpec, allows func(acces
 		return refuse(codeAccessRefused, "exchange name '%s' contains reserved prefix 'amq.*'", x.Name)
 	}
 	v, ok := wire.Table(x.Arguments).Get("alternate-exchange")
-	if !ok {
-		return nil
-	}
-	alternate, ok := v.Str()
-	if !ok {
+	if _, isText := v.Str(); ok && !isText {
 		return refuse(codePreconditionFailed, "invalid type '%s' for arg 'alternate-exchange' in exchange '%s' in vhost '%s'",
 			typeName(v.Tag), x.Name, x.Tenant)
 	}
-	if err := allows(access.Consume, access.Exchange, x.Name); err != nil {
-		return err
-	}
-	return allows(access.Produce, access.Exchange, string(alternate))
+	return nil
 }
 
 // reservedPrefix is the prefix of names reserved for the server.

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/polylog-mq/polylog/internal/broker"
-	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 	"github.com/polylog-mq/polylog/internal/state/access"
@@ -32,7 +31,7 @@ func queueDeclare(ch *channel, m *wire.QueueDeclare) error {
 	if err != nil {
 		return err
 	}
-	if err := ch.allowsDeclare(name, &spec.Settings); err != nil {
+	if err := access.Require(spec.Needs(), ch.allowsRight); err != nil {
 		return err
 	}
 	if m.Exclusive {
@@ -136,18 +135,5 @@ func (ch *channel) queueDeclared(name string, noWait bool) error {
 		consumers = max(consumers, q.Stats().Consumers)
 	}
 	ch.reply(&wire.QueueDeclareOk{Queue: []byte(name), MessageCount: uint32(readyIn(queues...)), ConsumerCount: uint32(consumers)})
-	return nil
-}
-
-// allowsDeclare checks the permissions for declaring a queue.
-func (ch *channel) allowsDeclare(name string, s *queues.QueueSettings) error {
-	if err := ch.allows(access.Create, access.Topic, name); err != nil {
-		return err
-	}
-	for _, right := range metadata.DeadLetterNeeds(ch.tenant, name, s) {
-		if err := ch.allowsRight(right); err != nil {
-			return err
-		}
-	}
 	return nil
 }

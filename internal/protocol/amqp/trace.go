@@ -8,6 +8,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/record"
 )
 
 // Tracing (RabbitMQ's firehose) copies a vhost's messages to the exchange amq.rabbitmq.trace:
@@ -58,14 +59,15 @@ func (s *Server) Traced(vhost string) bool {
 }
 
 // untraced reports whether an exchange's messages are left out: they are copies, or a denied user could read their copies.
-func (ch *channel) untraced(exchange []byte) bool {
-	return string(exchange) == traceExchange || ch.server.opts.Broker.Metadata.IsRestrictedSNSTopic(ch.tenant, string(exchange))
+// queue is the queue that delivers the message, or 0 for a publish.
+func (ch *channel) untraced(exchange []byte, queue record.TopicID) bool {
+	return string(exchange) == traceExchange || ch.server.opts.Broker.Metadata.Frozen().Conceals(ch.tenant, string(exchange), queue)
 }
 
 // tracePublish traces the channel's message, which goes to these queues.
 func (ch *channel) tracePublish(queues []*queues.Queue, body []byte) {
 	c := &ch.content
-	if !ch.server.Traced(ch.tenant) || ch.untraced(c.exchange) {
+	if !ch.server.Traced(ch.tenant) || ch.untraced(c.exchange, 0) {
 		return
 	}
 	var routed wire.Array
@@ -79,11 +81,8 @@ func (ch *channel) tracePublish(queues []*queues.Queue, body []byte) {
 
 // traceDelivery traces a delivery. Any goroutine may call it; the reader publishes the copy.
 func (ch *channel) traceDelivery(q *queues.Queue, m *message, again bool) {
-	if !ch.server.Traced(ch.tenant) || q == nil || ch.untraced(m.exchange) {
+	if !ch.server.Traced(ch.tenant) || q == nil || ch.untraced(m.exchange, q.Topic().ID) {
 		return
-	}
-	if len(m.exchange) == 0 && ch.server.opts.Broker.Metadata.SubscribesToRestricted(q.Topic().ID) {
-		return // a message of SNS does not name its topic as the exchange
 	}
 	var p wire.Properties
 	if p.Parse(m.properties) != nil {

@@ -131,26 +131,12 @@ func (s *Server) authorize(c *call, a access.Action, t access.Type, name string)
 // authorizeAs is like authorize, for a check that may outlive its call.
 func (s *Server) authorizeAs(who access.Principal, a access.Action, t access.Type, name string) error {
 	r := access.Resource{Tenant: who.Tenant, Type: t, Name: name, Naming: access.KafkaName}
+	who.Via = access.ViaKafka
 	err := s.opts.Access.Authorize(who, a, r)
 	if err != nil && s.opts.AllowWithoutRules && s.opts.Broker.Metadata.AllowsWithoutRules(who, r) {
 		return nil
 	}
-	if err != nil && s.administers(who, a, r) {
-		return nil
-	}
 	return err
-}
-
-// administers reports whether the tag administrator allows an action. The tag lets a user create
-// any topic, so it also covers the rest of managing topics and groups, unless a rule denies that.
-// It never covers reading or writing records.
-func (s *Server) administers(who access.Principal, a access.Action, r access.Resource) bool {
-	if r.Type != access.Topic && r.Type != access.Group || a == access.Produce || a == access.Consume || a == access.Replay {
-		return false
-	}
-	definitions := s.opts.Broker.Metadata
-	u := definitions.User(who.Name)
-	return u != nil && u.HasTag(access.AdministratorTag) && definitions.AccessSnapshot().IsCurrent(who) && !definitions.Denies(who, a, r)
 }
 
 // splitAddress splits host:port; an address without a port has port 0.

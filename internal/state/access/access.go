@@ -120,6 +120,8 @@ type Principal struct {
 	// AccessKey is the id of the key that signed the request, "" for none. The principal loses
 	// every right when that key is deleted.
 	AccessKey string
+	// Via is the entry point of the request, which decides what the user's tags grant.
+	Via EntryPoint
 }
 
 // String returns the name, or "anonymous".

@@ -17,3 +17,16 @@ func PublishTo(tenant, exchange string, key *string) Right {
 	}
 	return Right{Produce, Resource{Tenant: tenant, Type: Topic, Name: *key, Naming: RoutingKey}}
 }
+
+// Route returns the rights that creating a route needs: to read its source, and the given right on its target.
+func Route(source Resource, target Right) []Right { return []Right{{Consume, source}, target} }
+
+// Require returns authorize's error for the first of the rights that it refuses, or nil.
+func Require(needs []Right, authorize func(Right) error) error {
+	for _, right := range needs {
+		if err := authorize(right); err != nil {
+			return err
+		}
+	}
+	return nil
+}

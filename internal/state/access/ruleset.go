@@ -203,7 +203,8 @@ func (s *Snapshot) evaluateRules(who Principal, a Action, r Resource) (allowed, 
 // the default tenant. Permissions do not count. Its cost grows with the number of principals.
 func (s *Snapshot) HasRuleFor(t Type, name string) bool { return s.hasRule(t, name, false) }
 
-// HasDenialFor is HasRuleFor for deny rules alone.
+// HasDenialFor is HasRuleFor for deny rules alone. Only package frozen may call it, since no new
+// result may depend on another user's denial (ADR 73).
 func (s *Snapshot) HasDenialFor(t Type, name string) bool { return s.hasRule(t, name, true) }
 
 func (s *Snapshot) hasRule(t Type, name string, onlyDenials bool) bool {

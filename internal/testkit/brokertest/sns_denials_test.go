@@ -55,10 +55,10 @@ var routesOfFreeName = map[string]definer{
 		n.Metadata.DeclareExchange(client, s, func(_ bool, err error) { done(err) })
 	},
 	"queue of a link": func(n *Node, client shard.Client, done func(error)) {
-		s := &broker.QueueSpec{Name: metadata.LinkName("t", "x"), Durable: true, Settings: queues.DefaultQueueSettings()}
+		s := &broker.QueueSpec{Name: route.LinkName("t", "x"), Durable: true, Settings: queues.DefaultQueueSettings()}
 		n.DeclareQueue(client, s, func(_ *queues.Queue, _ bool, err error) { done(err) })
 	},
-	"policy to a link":       policyDefiner("^q$", "dead-letter-exchange", metadata.LinkName("t", "x A")),
+	"policy to a link":       policyDefiner("^q$", "dead-letter-exchange", route.LinkName("t", "x A")),
 	"dead letters by policy": policyDefiner("^q$", "dead-letter-exchange", "t"),
 	"alternate by policy":    policyDefiner("^amq", "alternate-exchange", "t"),
 	"policy for the topic":   policyDefiner("^t", "alternate-exchange", "amq.fanout"),

@@ -133,3 +133,38 @@ func TestExchangeRulesAreExportedAndHiddenFromKafka(t *testing.T) {
 		t.Errorf("the imported rules are %v", got)
 	}
 }
+
+func TestTagsGrantByEntryPoint(t *testing.T) {
+	n := start(t)
+	for _, tag := range []string{access.AdministratorTag, access.MonitoringTag} {
+		n.define("PUT /v1/users/"+tag, `{"password":%q,"tags":[%q]}`, password, tag)
+		n.await(func(done func(error)) {
+			n.Broker().Metadata.PutRules(nil, []access.Rule{topicRule(tag, "denied", true)}, done)
+		})
+	}
+	var granted []string
+	for _, user := range []string{access.AdministratorTag, access.MonitoringTag, powerless} {
+		for via, entry := range []string{access.ViaClient: "client", access.ViaKafka: "kafka", access.ViaOperator: "operator", access.ViaManagement: "management"} {
+			for _, name := range []string{topic, "denied"} {
+				for _, a := range []access.Action{access.Describe, access.Delete, access.Consume} {
+					if n.Broker().Authorize(access.Principal{Name: user, Via: access.EntryPoint(via)}, a, access.Resource{Type: access.Topic, Name: name}) == nil {
+						granted = append(granted, fmt.Sprint(user, " ", entry, " ", a, " ", name))
+					}
+				}
+			}
+		}
+	}
+	const want = `administrator kafka describe orders
+administrator kafka delete orders
+administrator operator describe orders
+administrator operator delete orders
+administrator operator consume orders
+administrator operator describe denied
+administrator operator delete denied
+administrator operator consume denied
+monitoring operator describe orders
+monitoring operator describe denied`
+	if got := strings.Join(granted, "\n"); got != want {
+		t.Errorf("tags grant:\n%s", got)
+	}
+}

@@ -9,6 +9,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/record/schema"
 	"github.com/polylog-mq/polylog/internal/state/access"
+	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
 const (
@@ -95,7 +96,7 @@ func TestALaterDenialStopsAnImportedLink(t *testing.T) {
 func TestLinksThatNobodyMayRun(t *testing.T) {
 	n := startWithDeniedNames(t)
 	n.define("PUT /v1/sns-topics/f.fifo", `{}`)
-	n.wantHTTP(true, root, putUpstream, upstreamOf("amqp://", metadata.LinkName("denied", "west")))
+	n.wantHTTP(true, root, putUpstream, upstreamOf("amqp://", route.LinkName("denied", "west")))
 	n.wantHTTP(true, root, putPolicy, federate("(own|f.fifo)", "all"))
 	n.awaitLinks(2, "belongs to another link")
 	n.awaitLinks(1, "a FIFO topic")
@@ -119,7 +120,7 @@ func TestADenialCoversTheObjectsOfALink(t *testing.T) {
 	n := startWithDeniedNames(t)
 	n.wantHTTP(true, "ann", putPolicy, `{"pattern":"^federation","definition":{"max-length":7,"alternate-exchange":"amq.fanout"}}`)
 	for topic, open := range map[string]bool{"own": true, "denied": false} {
-		name := metadata.LinkName(topic, "west")
+		name := route.LinkName(topic, "west")
 		path := url.PathEscape(name)
 		n.wantHTTP(true, root, "PUT /api/queues/%2F/"+path, `{"durable":true}`)
 		n.wantHTTP(true, root, "PUT /api/exchanges/%2F/"+path+"%20A", `{"type":"x-federation-upstream","arguments":{"x-max-hops":1}}`)
@@ -146,7 +147,7 @@ func TestADenialCoversTheObjectsOfALink(t *testing.T) {
 }
 
 func TestALinksQueueFollowsTheDenialsOfPolicyAuthors(t *testing.T) {
-	n, name := startWithDeniedNames(t), metadata.LinkName("denied", "west")
+	n, name := startWithDeniedNames(t), route.LinkName("denied", "west")
 	n.addPolicymaker("bob", ".*")
 	n.wantHTTP(true, root, "PUT /api/queues/%2F/"+url.PathEscape(name), `{"durable":true}`)
 	n.wantHTTP(true, root, "PUT /api/policies/%2F/cap", `{"pattern":"^federation","definition":{"max-length":9}}`)

@@ -9,6 +9,7 @@ func ruleRoutes() []endpoint {
 		withResult("GET /v1/rules", "List ACLs", listRules, flagParam("all", "Include the ACLs that are derived from permissions.")),
 		withBody("POST /v1/rules", "Add ACLs", putRules),
 		withBody("POST /v1/rules/remove", "Delete ACLs", removeRules),
+		withBodyAndResult("POST /v1/rules/warnings", "Explain how stored ACLs for topics affect exchanges and SNS topics of the same names", ruleWarnings),
 	}
 }
 
@@ -23,3 +24,5 @@ func listRules(c *call) ([]apitypes.Rule, error) {
 func putRules(c *call, list []apitypes.Rule) error { return c.ops.AddRules(c.Context(), list) }
 
 func removeRules(c *call, list []apitypes.Rule) error { return c.ops.RemoveRules(c.Context(), list) }
+
+func ruleWarnings(c *call, list []apitypes.Rule) ([]string, error) { return c.ops.RuleWarnings(list) }

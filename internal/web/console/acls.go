@@ -83,7 +83,7 @@ func putACL(q *request) (*view, error) {
 		if err := q.ops.AddRules(q.Context(), []apitypes.Rule{r}); err != nil {
 			return nil, err
 		}
-		return q.done("acls", nil, "The ACL for %s was added.", r.Principal)
+		return q.doneWithACL(r, "added")
 	}
 	old, err := decodeField[apitypes.Rule](q, "old")
 	if err == nil {
@@ -92,7 +92,13 @@ func putACL(q *request) (*view, error) {
 	if err != nil {
 		return nil, err
 	}
-	return q.done("acls", nil, "The ACL for %s was changed.", r.Principal)
+	return q.doneWithACL(r, "changed")
+}
+
+// doneWithACL reports a stored ACL, with its warnings.
+func (q *request) doneWithACL(r apitypes.Rule, did string) (*view, error) {
+	warnings, _ := q.ops.RuleWarnings([]apitypes.Rule{r}) // it fails only if the ACL has taken the user's own rights
+	return q.done("acls", nil, "%s", strings.Join(append([]string{"The ACL for " + r.Principal + " was " + did + "."}, warnings...), " "))
 }
 
 func deleteACL(q *request) (*view, error) {

@@ -1,4 +1,4 @@
-package rabbitapi
+package policymaker
 
 import (
 	"cmp"
@@ -13,6 +13,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/client"
 	"github.com/polylog-mq/polylog/internal/state/access"
+	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
 // As in RabbitMQ, a vhost's policymakers share its shovels and upstreams. This file makes the exceptions for a
@@ -22,35 +23,30 @@ import (
 const hiddenPassword = "polylog-hidden" //nolint:gosec // a placeholder
 
 // hasDenial reports whether the user is no administrator and has a denial on a topic or exchange, from any address.
-func (q *request) hasDenial() bool {
-	return !q.admin && q.broker.Metadata.UserHasDenial(q.user)
+func (u *User) hasDenial() bool {
+	return !u.Administrator && u.Broker.Metadata.UserHasDenial(u.Who.Name)
 }
 
-// authorOf returns the author to store with a parameter that the user sets. An author raises a single node's feature
+// AuthorOf returns the author to store with a parameter that the user sets. An author raises a single node's feature
 // level, so a shovel gets one only where it matters.
-func (q *request) authorOf(component string) string {
-	if q.admin || component == shovel.Component && !q.hasDenial() {
+func (u *User) AuthorOf(component string) string {
+	if u.Administrator || component == shovel.Component && !u.hasDenial() {
 		return ""
 	}
-	return q.user
+	return u.Who.Name
 }
 
-// hidePasswords replaces the passwords that the user may not read, and returns the list.
-func (q *request) hidePasswords(all ...parameterInfo) []parameterInfo {
-	if !q.hasDenial() {
-		return all
+// VisibleValue returns a parameter's value without the passwords that the user may not read.
+func (u *User) VisibleValue(p *metadata.Parameter) []byte {
+	if !u.hasDenial() || p.Author == u.Who.Name {
+		return p.Value
 	}
-	for i := range all {
-		if p := &all[i]; p.Author != q.user {
-			p.Value = p.mapPasswords(func(string) string { return hiddenPassword })
-		}
-	}
-	return all
+	return mapPasswords(p, func(string) string { return hiddenPassword })
 }
 
-// checkHidden refuses a value that was read with hidden passwords, since storing it would break the link.
-func (p *parameterInfo) checkHidden() (err error) {
-	p.mapPasswords(func(password string) string {
+// CheckHidden refuses a value that was read with hidden passwords, since storing it would break the link.
+func CheckHidden(p *metadata.Parameter) (err error) {
+	mapPasswords(p, func(password string) string {
 		if password == hiddenPassword {
 			err = fmt.Errorf("'%s' stands for a password that you may not read: put a login of your own into the URI", hiddenPassword)
 		}
@@ -61,7 +57,7 @@ func (p *parameterInfo) checkHidden() (err error) {
 
 // mapPasswords returns a copy of a shovel's or an upstream's value with each password replaced by f's result. Other
 // values are returned as they are.
-func (p *parameterInfo) mapPasswords(f func(string) string) json.RawMessage {
+func mapPasswords(p *metadata.Parameter, f func(string) string) []byte {
 	fields, err := link.ReadFields(p.Value)
 	if err != nil || p.Component != shovel.Component && p.Component != federation.Upstream {
 		return p.Value
@@ -76,7 +72,8 @@ func (p *parameterInfo) mapPasswords(f func(string) string) json.RawMessage {
 			}
 		}
 	}
-	return json.RawMessage(text(fields))
+	value, _ := json.Marshal(fields) // they were decoded from JSON
+	return value
 }
 
 // mapURIPasswords replaces the passwords of a URI's login and of its TLS key.
@@ -97,41 +94,37 @@ func mapURIPasswords(uri string, f func(string) string) string {
 	return uri
 }
 
-// authorizeExisting returns why the user may not replace, delete or restart the parameter of that name, if there is one.
-func (q *request) authorizeExisting(component, vhost, name string) error {
-	if !q.hasDenial() {
+// AuthorizeExisting checks that the user may replace, delete or restart a stored parameter.
+func (u *User) AuthorizeExisting(p *metadata.Parameter) error {
+	if !u.hasDenial() || p.Author == u.Who.Name {
 		return nil
 	}
-	p := findParameter(q.broker, component, vhost, name)
-	if p == nil || p.Author == q.user {
-		return nil
-	}
-	who := metadata.AuthorPrincipal(q.user) // a forwarded request has no address
-	for _, r := range p.objects() {
-		if slices.ContainsFunc(metadata.PolicyActions(), func(a access.Action) bool { return q.broker.Metadata.Denies(who, a, r) }) {
-			return fmt.Errorf("%s '%s' uses '%s', on which user '%s' has a denial: ask an administrator", component, name, r.Name, q.user)
+	who := metadata.AuthorPrincipal(u.Who.Name) // a forwarded request has no address
+	for _, r := range u.objects(p) {
+		if slices.ContainsFunc(metadata.PolicyActions(), func(a access.Action) bool { return u.Broker.Metadata.Denies(who, a, r) }) {
+			return fmt.Errorf("%s '%s' uses '%s', on which user '%s' has a denial: ask an administrator", p.Component, p.Name, r.Name, u.Who.Name)
 		}
 	}
 	return nil
 }
 
 // objects returns the queues and exchanges that a shovel, upstream or set names, as if all its URIs led to this server.
-func (p *parameterInfo) objects() (all []access.Resource) {
+func (u *User) objects(p *metadata.Parameter) (all []access.Resource) {
 	add := func(uris []*client.URI, queue, exchange string) {
-		for _, u := range uris {
-			all = append(all, access.Resource{Tenant: u.Vhost, Type: access.Topic, Name: queue}, metadata.PossibleSNSTopic(u.Vhost, exchange))
+		for _, uri := range uris {
+			all = append(all, access.Resource{Tenant: uri.Vhost, Type: access.Topic, Name: queue}, u.Broker.Metadata.Frozen().PossibleSNSTopic(uri.Vhost, exchange))
 		}
 	}
 	addUpstream := func(fields link.Fields) {
 		var uris []*client.URI
-		if link.URIs(&uris, fields["uri"], p.Vhost) != nil { // a set has none, and its upstreams can lead anywhere
+		if link.URIs(&uris, fields["uri"], route.TenantName(p.Tenant)) != nil { // a set has none, and its upstreams can lead anywhere
 			uris = []*client.URI{{Vhost: metadata.DefaultTenant}}
 		}
 		queue, _ := fields["queue"].(string)
 		exchange, _ := fields["exchange"].(string)
 		add(uris, queue, exchange)
 	}
-	for _, fields := range p.upstreamSettings() {
+	for _, fields := range upstreamSettings(p) {
 		addUpstream(fields)
 	}
 	if c, err := shovel.Parse(p.Name, p.Value); p.Component == shovel.Component && err == nil {
@@ -143,14 +136,4 @@ func (p *parameterInfo) objects() (all []access.Resource) {
 		add(to.URIs, *cmp.Or(to.Queue, none), *cmp.Or(to.Exchange, none))
 	}
 	return slices.DeleteFunc(all, func(r access.Resource) bool { return r.Name == "" })
-}
-
-// upstreamSettings returns the fields of an upstream, or of each member of a set. Other parameters have none.
-func (p *parameterInfo) upstreamSettings() (all []link.Fields) {
-	if p.Component == federation.UpstreamSet {
-		all, _ = federation.Members(p.Name, p.Value) // the value has been validated
-	} else if fields, err := link.ReadFields(p.Value); err == nil && p.Component == federation.Upstream {
-		all = append(all, fields)
-	}
-	return all
 }

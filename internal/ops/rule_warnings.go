@@ -1,0 +1,86 @@
+package ops
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/metadata/frozen"
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/state/access"
+	"github.com/polylog-mq/polylog/internal/state/route"
+)
+
+// RuleWarnings explains what stored rules for topics do, or fail to do, to the exchanges and SNS topics of the same
+// names. Each warning is a sentence that ends with a command. It changes nothing.
+func (o *Operator) RuleWarnings(list []apitypes.Rule) ([]string, error) {
+	if err := o.RequireAdministrator(); err != nil {
+		return nil, err
+	}
+	rules, err := readRules(list)
+	if err != nil {
+		return nil, err
+	}
+	rules = slices.DeleteFunc(rules, func(r access.Rule) bool { return r.Type != access.Topic || r.PrincipalType != "" })
+	warnings := []string{}
+	for _, x := range o.broker.Metadata.Frozen().Obstructions() {
+		if i := slices.IndexFunc(rules, func(r access.Rule) bool { return r.Deny && r.Covers(x.Topic) }); i >= 0 {
+			warnings = append(warnings, describeObstruction(&x, rules[i]))
+		}
+	}
+	for _, r := range rules {
+		if !r.Deny && (r.Operation == access.OpWrite || r.Operation == access.OpAll) && r.Name != access.Any {
+			warnings = append(warnings, o.missingPublishes(r)...)
+		}
+	}
+	return warnings[:min(len(warnings), maxFindings)], nil // one prefix can cover any number of exchanges
+}
+
+// missingPublishes describes the exchanges whose names an allow rule for topics covers, and to which its user cannot publish.
+func (o *Operator) missingPublishes(r access.Rule) (warnings []string) {
+	meta, who := o.broker.Metadata, access.Principal{Name: r.Principal, Host: access.CanonicalHost(r.Host)}
+	for x := range meta.Exchanges(metadata.DefaultTenant) {
+		exchange := access.Resource{Type: access.Exchange, Name: x.Name}
+		if route.Reserved(x.Name) || !r.Covers(x.Name) || meta.Denies(who, access.Produce, exchange) || meta.AuthorizeUser(who, access.Produce, exchange) == nil {
+			continue
+		}
+		what := "exchange"
+		if meta.SNSTopic(metadata.DefaultTenant, x.Name) != nil {
+			what = "SNS topic"
+		}
+		warnings = append(warnings, fmt.Sprintf("A rule for topics grants no publish to the %s %q. To allow that: polylog permission allow %q write --exchange %[2]q",
+			what, x.Name, r.Principal))
+	}
+	return warnings
+}
+
+// describeObstruction says what one of an obstruction's denials does to other users, and how to end that.
+func describeObstruction(x *frozen.Obstruction, r access.Rule) string {
+	return fmt.Sprintf("The rule %q makes SNS refuse every user's publishes to %q, which is a plain exchange. If the exchange is meant, "+
+		"replace the rule: polylog permission deny %q %s --exchange %[2]q. If the topic is meant, review the exchange's bindings, then: "+
+		"polylog sns alter %[2]q --tag reviewed=yes", r, x.Topic, r.Principal, exchangeOperation(r.Operation))
+}
+
+// exchangeOperation returns the operation of an exchange that is closest to one of a topic.
+func exchangeOperation(o access.Operation) access.Operation {
+	switch o {
+	case access.OpAlterConfigs:
+		return access.OpAlter
+	case access.OpDescribeConfigs:
+		return access.OpDescribe
+	default:
+		return o
+	}
+}
+
+// checkPermissions warns while a denial on a topic makes SNS refuse other users.
+func checkPermissions(_ context.Context, c *checkup) (status, message string) {
+	var found []finding
+	for _, x := range c.node.Broker().Metadata.Frozen().Obstructions() {
+		if len(x.Denials) > 0 { // the rule may have been deleted meanwhile
+			found = append(found, finding{text: describeObstruction(&x, x.Denials[0])})
+		}
+	}
+	return summarize(found, "no denial stops other users")
+}
