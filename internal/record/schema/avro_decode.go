@@ -2,7 +2,6 @@ package schema
 
 import (
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"math"
 	"math/big"
@@ -10,20 +9,15 @@ import (
 	"strconv"
 )
 
-var errTruncated = errors.New("the value ends too early")
-
 // avroDecoder walks a binary value. It allocates only for its output, never for a length that
 // the value claims.
 type avroDecoder struct {
-	in []byte
+	AvroReader
 	// out receives JSON if printing is set.
 	out      []byte
 	printing bool
-	steps    budget
 	// trial encodes printed unions again, to see which branch their bare value selects.
 	trial avroEncoder
-	// err is the first error. Once it is set, all reads return zeros.
-	err error
 }
 
 func (t *avroType) decode(payload []byte) ([]byte, error) { return t.walk(payload, true) }
@@ -34,54 +28,24 @@ func (t *avroType) validate(payload []byte) error {
 }
 
 func (t *avroType) walk(payload []byte, printing bool) ([]byte, error) {
-	d := avroDecoder{in: payload, printing: printing, steps: valueBudget(len(payload))}
-	d.trial.steps = d.steps
+	steps := valueBudget(len(payload))
+	d := avroDecoder{AvroReader: NewAvroReader(payload, int(steps), errTooComplex), printing: printing}
+	d.trial.steps = steps
 	d.value(t, 0)
-	if d.err != nil {
-		return nil, d.err
+	if d.Err != nil {
+		return nil, d.Err
 	}
-	if len(d.in) > 0 {
-		return nil, fmt.Errorf("%d of its %d bytes are left over", len(d.in), len(payload))
+	if len(d.Rest) > 0 {
+		return nil, fmt.Errorf("%d of its %d bytes are left over", len(d.Rest), len(payload))
 	}
 	return d.out, nil
 }
 
-func (d *avroDecoder) fail(err error) {
-	if d.err == nil {
-		d.err, d.in, d.printing = err, nil, false
-	}
-}
-
-func (d *avroDecoder) long() int64 {
-	v, n := binary.Varint(d.in)
-	if n <= 0 {
-		d.fail(errTruncated)
-		return 0
-	}
-	d.in = d.in[n:]
-	return v
-}
-
-func (d *avroDecoder) take(n int64) (taken []byte) {
-	if n < 0 || n > int64(len(d.in)) {
-		d.fail(errTruncated)
-		return nil
-	}
-	taken, d.in = d.in[:n], d.in[n:]
-	return taken
-}
-
-// index reads the index of a symbol or branch of t, and reports whether it is valid.
-func (d *avroDecoder) index(t *avroType) (int64, bool) {
-	i := d.long()
-	if i < 0 || i >= int64(len(t.positions)) {
-		d.fail(fmt.Errorf("the %s has no index %d", t, i))
-	}
-	return i, d.err == nil
-}
+// prints reports whether the value that was just read is valid and is to be printed.
+func (d *avroDecoder) prints() bool { return d.printing && d.Err == nil }
 
 func (d *avroDecoder) print(text string) {
-	if d.printing {
+	if d.prints() {
 		d.out = append(d.out, text...)
 	}
 }
@@ -89,23 +53,22 @@ func (d *avroDecoder) print(text string) {
 func (d *avroDecoder) value(t *avroType, depth int) {
 	switch {
 	case depth > maxDepth:
-		d.fail(errTooDeep)
-	case !d.steps.spend(1):
-		d.fail(errTooComplex)
+		d.Fail(errTooDeep)
+	case !d.Step(1):
 	case len(d.out) > maxDecoded:
-		d.fail(errTooLong)
+		d.Fail(errTooLong)
 	case t.kind == avroUnion:
-		if i, ok := d.index(t); ok {
+		if i, ok := d.Index(len(t.branches)); ok {
 			start := len(d.out)
-			if d.value(t.branches[i], depth); d.printing && !d.selects(t, i, d.out[start:]) {
+			if d.value(t.branches[i], depth); d.prints() && !d.selects(t, int64(i), d.out[start:]) {
 				key := append(appendQuoted([]byte{'{'}, t.branches[i].String()), ':')
 				d.out = append(slices.Insert(d.out, start, key...), '}')
 			}
 		}
 	case t.kind == avroRecord:
 		d.print("{")
-		for i := 0; i < len(t.fields) && d.err == nil; i++ {
-			if d.printing {
+		for i := 0; i < len(t.fields) && d.Err == nil; i++ {
+			if d.prints() {
 				d.out = appendKey(d.out, t.fields[i].name)
 			}
 			d.value(t.fields[i].typ, depth+1)
@@ -142,60 +105,54 @@ func (d *avroDecoder) selects(t *avroType, branch int64, text []byte) bool {
 }
 
 func (d *avroDecoder) blocks(t *avroType, depth int) {
-	for count := d.long(); count != 0; count = d.long() {
-		if count < 0 { // the size of the block follows
-			count = -max(count, -math.MaxInt64)
-			d.long()
-		}
-		for ; count > 0 && d.err == nil; count-- {
-			if t.kind == avroMap {
-				if key := d.take(d.long()); d.printing {
-					d.out = appendKey(d.out, string(key))
-				}
-			} else if d.printing {
-				d.out = appendComma(d.out)
+	for left := int64(0); d.Next(&left); {
+		if t.kind == avroMap {
+			if key := d.Bytes(); d.prints() {
+				d.out = appendKey(d.out, string(key))
 			}
-			d.value(t.element, depth+1)
+		} else if d.prints() {
+			d.out = appendComma(d.out)
 		}
+		d.value(t.element, depth+1)
 	}
 }
 
 func (d *avroDecoder) scalar(t *avroType) {
 	switch t.kind {
 	case avroBoolean:
-		if b := d.take(1); d.err == nil && b[0] > 1 {
-			d.fail(fmt.Errorf("%d is not a boolean", b[0]))
-		} else if d.printing {
-			d.out = strconv.AppendBool(d.out, b[0] == 1)
+		if v := d.Bool(); d.prints() {
+			d.out = strconv.AppendBool(d.out, v)
 		}
-	case avroInt, avroLong:
-		if v := d.long(); t.kind == avroInt && v != int64(int32(v)) {
-			d.fail(fmt.Errorf("%d is too large for an int", v))
-		} else if d.printing {
+	case avroInt:
+		if v := d.Int(); d.prints() {
+			d.out = strconv.AppendInt(d.out, v, 10)
+		}
+	case avroLong:
+		if v := d.Long(); d.prints() {
 			d.out = strconv.AppendInt(d.out, v, 10)
 		}
 	case avroFloat:
-		if b := d.take(4); d.printing {
-			d.out = appendFloat(d.out, float64(math.Float32frombits(binary.LittleEndian.Uint32(b))), 32)
+		if v := d.Float(); d.prints() {
+			d.out = appendFloat(d.out, float64(v), 32)
 		}
 	case avroDouble:
-		if b := d.take(8); d.printing {
-			d.out = appendFloat(d.out, math.Float64frombits(binary.LittleEndian.Uint64(b)), 64)
+		if v := d.Double(); d.prints() {
+			d.out = appendFloat(d.out, v, 64)
 		}
 	case avroString:
-		if b := d.take(d.long()); d.printing {
+		if b := d.Bytes(); d.prints() {
 			d.out = appendQuoted(d.out, string(b))
 		}
 	case avroBytes:
-		if b := d.take(d.long()); d.printing {
+		if b := d.Bytes(); d.prints() {
 			d.out = t.appendBytes(d.out, b)
 		}
 	case avroFixed:
-		if b := d.take(int64(t.size)); d.printing {
+		if b := d.Fixed(t.size); d.prints() {
 			d.out = t.appendBytes(d.out, b)
 		}
 	case avroEnum:
-		if i, _ := d.index(t); d.printing {
+		if i, _ := d.Index(len(t.symbols)); d.prints() {
 			d.out = appendQuoted(d.out, t.symbols[i])
 		}
 	default:

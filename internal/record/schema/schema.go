@@ -22,12 +22,12 @@ type Definition struct {
 	Message string `json:"message,omitempty"`
 }
 
-// Schema decodes values. It may be used from any goroutine.
+// Schema decodes and encodes values. It may be used from any goroutine.
 type Schema struct {
 	Definition
 	// Format is "Avro" or "Protobuf".
-	Format string
-	decode func([]byte) ([]byte, error)
+	Format         string
+	decode, encode func([]byte) ([]byte, error)
 }
 
 // Parse compiles a Definition that is given as JSON of at most maxLen bytes.
@@ -43,10 +43,10 @@ func Parse(value []byte, maxLen int) (*Schema, error) {
 	switch text := strings.TrimPrefix(s.Text, "\uFEFF"); s.Type {
 	case "avro":
 		s.Format = "Avro"
-		s.decode, err = avroValueDecoder(text)
+		err = s.useAvro(text)
 	case "protobuf":
 		s.Format = "Protobuf"
-		s.decode, err = protobufValueDecoder(text, s.Message)
+		err = s.useProtobuf(text)
 	default:
 		return nil, fmt.Errorf("the type of a schema is avro or protobuf, not %q", s.Type)
 	}
@@ -64,18 +64,27 @@ func (s *Schema) JSON(value []byte) ([]byte, error) {
 	return s.decode(value)
 }
 
+// Encode converts JSON to a bare value: it has no id, since no registry knows the schema.
+func (s *Schema) Encode(text []byte) ([]byte, error) {
+	if len(text) > MaxValue {
+		return nil, errTooLarge
+	}
+	return s.encode(text)
+}
+
 // Avro's single-object encoding starts with this marker and a fingerprint of the schema.
 const (
 	singleObjectMarker     = "\xc3\x01"
 	singleObjectHeaderSize = 10
 )
 
-func avroValueDecoder(text string) (func([]byte) ([]byte, error), error) {
+func (s *Schema) useAvro(text string) error {
 	c, err := Compile(Source{Format: Avro, Text: text}, Options{Lenient: true})
 	if err != nil {
-		return nil, err
+		return err
 	}
-	return func(value []byte) ([]byte, error) {
+	s.encode = c.Encode
+	s.decode = func(value []byte) ([]byte, error) {
 		// An unframed value can start like a header, so accept a header only if the rest
 		// decodes.
 		_, rest, framed := CutID(value)
@@ -87,32 +96,41 @@ func avroValueDecoder(text string) (func([]byte) ([]byte, error), error) {
 			return c.Decode(value)
 		}
 		return text, err
-	}, nil
+	}
+	return nil
 }
 
-func protobufValueDecoder(text, message string) (func([]byte) ([]byte, error), error) {
-	s, _, err := linkProto(document{text: text}, nil)
+func (s *Schema) useProtobuf(text string) error {
+	p, _, err := linkProto(document{text: text}, nil)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	usual, err := s.findMessage(message)
+	usual, err := p.findMessage(s.Message)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	return func(value []byte) (text []byte, err error) {
+	s.encode = func(text []byte) ([]byte, error) {
+		payload, err := p.encode(s.Message, text)
+		if err != nil {
+			return nil, err
+		}
+		return payload[len(messageIndexes(usual)):], nil
+	}
+	s.decode = func(value []byte) (text []byte, err error) {
 		kind := usual
 		if _, payload, framed := CutID(value); framed { // unambiguous: no Protobuf field starts with a zero byte
-			if kind, value, err = s.cutIndexes(payload); err != nil {
+			if kind, value, err = p.cutIndexes(payload); err != nil {
 				return nil, err
 			}
 		}
-		m, err := s.unmarshal(kind, value)
+		m, err := p.unmarshal(kind, value)
 		if err != nil {
 			return nil, err
 		}
 		if len(value) > 0 && len(m.GetUnknown()) == len(value) {
 			return nil, fmt.Errorf("it has no field of %s", kind.FullName())
 		}
-		return s.toJSON(m)
-	}, nil
+		return p.toJSON(m)
+	}
+	return nil
 }

@@ -1,7 +1,6 @@
 package format
 
 import (
-	"encoding/binary"
 	"errors"
 	"math"
 	"slices"
@@ -11,124 +10,63 @@ import (
 	"github.com/polylog-mq/polylog/internal/sql/types"
 )
 
-var (
-	errAvro       = errors.New("the bytes are not a value of their Avro schema")
-	errNotARecord = errors.New("the value is not an Avro record: to read it into a single column, set WRAP_SINGLE_VALUE=false")
-)
+var errNotARecord = errors.New("the value is not an Avro record: to read it into a single column, set WRAP_SINGLE_VALUE=false")
 
-// avroInput is the unread part of a payload. After the first error it yields zeros.
+// avroInput is the unread part of a payload.
 type avroInput struct {
-	data    []byte
+	schema.AvroReader
 	reading *reading
-	err     error
-	// steps is the number of values that may still be visited. It bounds the work for values that
-	// take no bytes.
-	steps int
 }
 
 func newAvroInput(data []byte, a *reading) avroInput {
-	return avroInput{data: data, reading: a, steps: maxEmptyValues + 8*len(data)}
-}
-
-func (in *avroInput) fail(err error) {
-	if in.err == nil && err != nil {
-		in.data, in.err = nil, err
-	}
+	return avroInput{schema.NewAvroReader(data, maxEmptyValues+8*len(data), errTooLarge), a}
 }
 
 // check returns v, and records err.
 func (in *avroInput) check(v types.Value, err error) types.Value {
-	in.fail(err)
+	in.Fail(err)
 	return v
 }
 
-// step counts a value, and reports whether reading goes on.
-func (in *avroInput) step() bool {
-	if in.steps--; in.steps < 0 {
-		in.fail(errTooLarge)
-	}
-	return in.err == nil
-}
-
-func (in *avroInput) long() int64 {
-	n, size := binary.Varint(in.data)
-	if size <= 0 {
-		in.fail(errAvro)
-		return 0
-	}
-	in.data = in.data[size:]
-	return n
-}
-
-// index reads a number from 0 to count-1, or returns -1.
-func (in *avroInput) index(count int) int {
-	if i := in.long(); in.err == nil && i >= 0 && i < int64(count) {
-		return int(i)
-	}
-	in.fail(errAvro)
-	return -1
-}
-
-func (in *avroInput) take(size int64) (b []byte) {
-	if size < 0 || size > int64(len(in.data)) {
-		in.fail(errAvro)
-		return nil
-	}
-	b, in.data = in.data[:size:size], in.data[size:]
-	return b
-}
-
-// fixed reads a little-endian number of size bytes.
-func (in *avroInput) fixed(size int64) uint64 {
-	var b [8]byte
-	copy(b[:], in.take(size))
-	return binary.LittleEndian.Uint64(b[:])
-}
-
-// next reports whether an array or map has another item. left counts the items of the current block.
-func (in *avroInput) next(left *int64) bool {
-	if *left == 0 {
-		if *left = in.long(); *left < 0 {
-			*left = -*left
-			in.long() // the block's size in bytes
-		}
-	}
-	*left--
-	return *left != -1 && in.step()
-}
+// next reports whether an array or map has another item, and counts it.
+func (in *avroInput) next(left *int64) bool { return in.Next(left) && in.Step(1) }
 
 func (in *avroInput) skip(s *schema.Shape, depth int) {
 	if depth > maxDepth {
-		in.fail(errTooDeep)
+		in.Fail(errTooDeep)
 	}
-	if !in.step() {
+	if !in.Step(1) {
 		return
 	}
 	switch s.Kind {
-	case "int", "long", "enum":
-		in.long()
+	case "int":
+		in.Int()
+	case "long":
+		in.Long()
+	case "enum":
+		in.Index(len(s.Symbols))
 	case "string", "bytes":
-		in.take(in.long())
+		in.Bytes()
 	case "union":
-		if i := in.index(len(s.Branches)); i >= 0 {
+		if i, ok := in.Index(len(s.Branches)); ok {
 			in.skip(s.Branches[i], depth)
 		}
 	case "boolean":
-		in.take(1)
+		in.Bool()
 	case "float":
-		in.take(4)
+		in.Float()
 	case "double":
-		in.take(8)
+		in.Double()
 	case "fixed":
-		in.take(int64(s.Size))
+		in.Fixed(s.Size)
 	case "record":
-		for i := 0; i < len(s.Fields) && in.err == nil; i++ {
+		for i := 0; i < len(s.Fields) && in.Err == nil; i++ {
 			in.skip(s.Fields[i].Shape, depth+1)
 		}
 	case "array", "map":
 		for left := int64(0); in.next(&left); {
 			if s.Kind == "map" {
-				in.take(in.long())
+				in.Bytes()
 			}
 			in.skip(s.Element, depth+1)
 		}
@@ -172,7 +110,7 @@ func avroRowReader(s *schema.Shape, columns []types.Field, wanted []bool, unwrap
 		case branch.Kind == "record":
 			readers[i] = c.record(branch, columns, wanted, e)
 		default:
-			readers[i] = func(in *avroInput, _ []types.Value) { in.fail(errNotARecord) }
+			readers[i] = func(in *avroInput, _ []types.Value) { in.Fail(errNotARecord) }
 		}
 	}
 	in := new(avroInput)
@@ -180,12 +118,12 @@ func avroRowReader(s *schema.Shape, columns []types.Field, wanted []bool, unwrap
 		*in = newAvroInput(data, a)
 		i := 0
 		if s.Kind == "union" && !unwrapped {
-			if i = in.index(len(branches)); i < 0 {
-				return false, in.err
+			if i, _ = in.Index(len(branches)); in.Err != nil {
+				return false, in.Err
 			}
 		}
 		readers[i](in, row)
-		return branches[i].Kind == "null", in.err
+		return branches[i].Kind == "null", in.Err
 	}
 }
 
@@ -212,11 +150,11 @@ func (c avroCompiler) record(s *schema.Shape, columns []types.Field, wanted []bo
 		for i := range defaults {
 			row[defaults[i].column] = in.check(defaults[i].value, defaults[i].err)
 		}
-		for i := 0; i < len(reads) && in.step(); i++ {
+		for i := 0; i < len(reads) && in.Step(1); i++ {
 			if r := &reads[i]; r.read == nil {
 				in.skip(r.shape, 1)
-			} else if row[r.column] = r.read(in); in.err != nil {
-				in.err = inColumn(columns[r.column].Name, in.err)
+			} else if row[r.column] = r.read(in); in.Err != nil {
+				in.Err = inColumn(columns[r.column].Name, in.Err)
 			} else if in.reading.unnamed {
 				in.reading.nameLoss(columns[r.column].Name)
 			}
@@ -234,10 +172,10 @@ type fieldRead struct {
 // peeking returns a reader that leaves its value in the input, for another column.
 func (read avroReader) peeking() avroReader {
 	return func(in *avroInput) types.Value {
-		data := in.data
+		data := in.Rest
 		v := read(in)
-		if in.err == nil {
-			in.data = data
+		if in.Err == nil {
+			in.Rest = data
 		}
 		return v
 	}
@@ -273,7 +211,7 @@ func (c avroCompiler) compile(s *schema.Shape, t *types.Type, e *Evolution) avro
 		return func(in *avroInput) types.Value {
 			b.reset()
 			for left := int64(0); in.next(&left); {
-				in.fail(b.addItem(t.Kind, read(in)))
+				in.Fail(b.addItem(t.Kind, read(in)))
 			}
 			return b.finish(in.reading.Arena)
 		}
@@ -282,8 +220,8 @@ func (c avroCompiler) compile(s *schema.Shape, t *types.Type, e *Evolution) avro
 		return func(in *avroInput) types.Value {
 			b.reset()
 			for left := int64(0); in.next(&left); {
-				key := stringValue(in.take(in.long()), in.reading)
-				in.fail(b.addEntry(key, read(in)))
+				key := stringValue(in.Bytes(), in.reading)
+				in.Fail(b.addEntry(key, read(in)))
 			}
 			return b.finish(in.reading.Arena)
 		}
@@ -311,7 +249,7 @@ func (c avroCompiler) union(s *schema.Shape, t *types.Type, e *Evolution) avroRe
 		}
 	}
 	return func(in *avroInput) types.Value {
-		if i := in.index(len(readers)); i >= 0 {
+		if i, ok := in.Index(len(readers)); ok {
 			return readers[i](in)
 		}
 		return types.NullValue
@@ -359,27 +297,27 @@ func avroScalarReader(s *schema.Shape, t *types.Type) avroReader {
 	var read avroReader
 	switch s.Kind {
 	case "boolean":
-		read = func(in *avroInput) types.Value { return types.BoolValue(in.fixed(1) != 0) }
-	case "int", "long":
-		read = func(in *avroInput) types.Value { return types.Value{Int: in.long()} }
+		read = func(in *avroInput) types.Value { return types.BoolValue(in.Bool()) }
+	case "int":
+		read = func(in *avroInput) types.Value { return types.Value{Int: in.Int()} }
+	case "long":
+		read = func(in *avroInput) types.Value { return types.Value{Int: in.Long()} }
 		if units := unitsPerMs(s, t); units > 1 {
-			read = func(in *avroInput) types.Value { return types.Value{Int: floorDiv(in.long(), units)} }
+			read = func(in *avroInput) types.Value { return types.Value{Int: floorDiv(in.Long(), units)} }
 		}
 	case "float":
-		read = func(in *avroInput) types.Value {
-			return types.DoubleValue(float64(math.Float32frombits(uint32(in.fixed(4)))))
-		}
+		read = func(in *avroInput) types.Value { return types.DoubleValue(float64(in.Float())) }
 	case "double":
-		read = func(in *avroInput) types.Value { return types.Value{Int: int64(in.fixed(8))} }
+		read = func(in *avroInput) types.Value { return types.Value{Int: int64(math.Float64bits(in.Double()))} }
 	case "string":
-		read = func(in *avroInput) types.Value { return stringValue(in.take(in.long()), in.reading) }
+		read = func(in *avroInput) types.Value { return stringValue(in.Bytes(), in.reading) }
 	case "bytes":
-		read = func(in *avroInput) types.Value { return types.Value{Bytes: in.take(in.long())} }
+		read = func(in *avroInput) types.Value { return types.Value{Bytes: in.Bytes()} }
 	case "fixed":
-		read = func(in *avroInput) types.Value { return types.Value{Bytes: in.take(int64(s.Size))} }
+		read = func(in *avroInput) types.Value { return types.Value{Bytes: in.Fixed(s.Size)} }
 	case "enum":
 		read = func(in *avroInput) (v types.Value) {
-			if i := in.index(len(s.Symbols)); i >= 0 {
+			if i, ok := in.Index(len(s.Symbols)); ok {
 				v.Bytes = in.reading.Keep(append(in.reading.Begin(), s.Symbols[i]...))
 			}
 			return v

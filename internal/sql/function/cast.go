@@ -23,14 +23,6 @@ func Cast(from, to *types.Type) (*Scalar, error) {
 	return &Scalar{Result: to, strict: true, convert: []conversion{convert}, row: first}, nil
 }
 
-// Coerce is Cast for conversions that need no CAST: those for which CommonType(from, to) is to.
-func Coerce(from, to *types.Type) (*Scalar, error) {
-	if !to.Equal(CommonType(from, to)) {
-		return nil, fmt.Errorf("%s does not convert to %s by itself; use CAST", from, to)
-	}
-	return Cast(from, to)
-}
-
 func first(_ *Context, a []types.Value) (types.Value, error) { return a[0], nil }
 
 func convertAll(c *Context, conversions []conversion, args []types.Value) (err error) {

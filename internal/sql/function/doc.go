@@ -7,7 +7,7 @@
 //	             ── ResolveTable ──────▶ Scalar     returns an ARRAY: one element per output row
 //	             ── ResolveAggregate ──▶ Aggregate  Add, Merge, Value over a state of bytes
 //	             ── ResolveOverTable ──▶ Aggregate  Add, Retract, Value; a function of the present rows
-//	from, to ────── Cast, Coerce ──────▶ Scalar
+//	from, to ────── Cast ──────────────▶ Scalar
 //
 // Operators are resolved like functions, by their symbol. A resolved function converts its own
 // arguments, so the caller passes values of the types that it named. It keeps scratch memory and
