@@ -116,6 +116,7 @@ func (o *Operator) Bindings(ctx context.Context, source string) ([]apitypes.Bind
 			continue
 		}
 		b := apitypes.Binding{Source: x.Source, Destination: x.Destination, DestinationType: toQueue, Key: x.Key, Arguments: decodeArguments(x.Arguments)}
+		b.Table = x.Arguments // Unbind needs the exact types, which Arguments has lost
 		if x.ToExchange {
 			b.DestinationType = toExchange
 		}

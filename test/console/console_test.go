@@ -23,6 +23,9 @@ func TestConsole(t *testing.T) {
 	t.Run("a group that is behind is moved", func(t *testing.T) { b.t = t; move(t, s, b) })
 	t.Run("a topic is made, followed, written to and decoded", func(t *testing.T) { b.t = t; follow(t, s, b) })
 	t.Run("a queue is subscribed to an SNS topic", func(t *testing.T) { b.t = t; subscribe(t, s, b) })
+	t.Run("the finder opens its matches", func(t *testing.T) { b.t = t; finder(t, s, b) })
+	t.Run("a message is published through a binding with arguments", func(t *testing.T) { b.t = t; route(t, s, b) })
+	t.Run("a schema is registered, and encodes what is written", func(t *testing.T) { b.t = t; evolve(t, s, b) })
 	t.Run("a login may do what it may", func(t *testing.T) { b.t = t; login(t, s, b) })
 	b.t = t
 	b.quiet()
@@ -220,6 +223,10 @@ func follow(t *testing.T, s *harness.Server, b *browser) {
 	b.press("#schema .primary")
 	b.see(`{"user":42,"page":"/mugs"}`)
 	b.shoot("avro")
+	b.press(".bar [data-ask=again]")
+	b.fill("#again [name=value]", `{"page": "/cups", "user": 43}`)
+	b.press("#again .primary")
+	b.see(`{"user":43,"page":"/cups"}`) // in the schema's order, so it was encoded
 }
 
 // login logs in under a non-local host name, as a user who may read some queues.

@@ -54,7 +54,7 @@ var sparesRecords = map[string]string{
 		POST+/delete-offsets POST+/split-shard POST+/merge-shards POST+/invite-node POST+/drain-node POST+/retire-node POST+/finish-upgrade
 		POST+/control-sql-query POST+/verify-tier POST+/back-up POST+/verify-backup POST+/keep-node POST+/move-shard POST+/reset-clock
 		POST+/connector-form POST+/test-connector POST+/pause-connector POST+/stop-connector POST+/reset-connector POST+/delete-connector
-		POST+/alter-sns-topic POST+/subscribe POST+/alter-subscription POST+/unsubscribe POST+/pause-mirror POST+/promote-mirror POST+/fail-over-mirror`,
+		POST+/register-schema POST+/alter-sns-topic POST+/subscribe POST+/alter-subscription POST+/unsubscribe POST+/pause-mirror POST+/promote-mirror POST+/fail-over-mirror`,
 	"http": `POST+/v1/operations/{name}/pause POST+/v1/operations/{name}/stop POST+/v1/quotas POST+/v1/quotas/remove
 		PUT+/v1/streams/{name}/consumers DELETE+/v1/streams/{name}/consumers POST+/v1/streams/{name}/split POST+/v1/streams/{name}/merge
 		POST+/v1/tier/verify POST+/v1/backup/cuts POST+/v1/backup/verify POST+/v1/clock/reset

@@ -135,6 +135,9 @@ var writeWays = []writeWay{
 	{"console", []string{"console POST /produce"}, allObjects, true, false, func(n *node, target string, r record.Record) bool {
 		return n.acknowledged(n.askConsole("/produce", "name", target, "key", string(r.Key), "value", string(r.Value)), "303 ", "needs a partition key")
 	}},
+	{"console, to an exchange", []string{"console POST /publish"}, allObjects, false, false, func(n *node, target string, r record.Record) bool {
+		return n.acknowledged(n.askConsole("/publish", "name", "", "key", target, "value", string(r.Value)), "303 ")
+	}},
 	{"redrive", []string{"http POST /v1/queues/{name}/redrive"}, allObjects, true, true, func(n *node, target string, r record.Record) bool {
 		source := n.sourceQueue(target, "", r)
 		answer := n.askHTTP("POST /v1/queues/"+source+"/redrive", fmt.Sprintf(`{"to":%q}`, target))

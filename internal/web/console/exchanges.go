@@ -2,10 +2,12 @@ package console
 
 import (
 	"cmp"
+	"encoding/json"
 	"slices"
 	"strings"
 
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
@@ -38,13 +40,14 @@ type box struct {
 
 // boundLine is a binding in a drawing.
 type boundLine struct {
-	Path      string
-	Y         int
-	Key       string
-	To, Href  string
-	Kind      string
-	Source    string
-	Arguments bool
+	Path     string
+	Y        int
+	Key      string
+	To, Href string
+	Kind     string
+	Source   string
+	// Arguments is a JSON object, or "" if there are none.
+	Arguments string
 	// boundLine.Subscription is set if the arguments are SNS's, and Filtered if they have a filter policy.
 	Subscription, Filtered bool
 }
@@ -136,7 +139,7 @@ func (q *request) drawBinding(b *apitypes.Binding, from, to int) boundLine {
 	half := (drawnFrom + drawnTo) / 2
 	l := boundLine{
 		Path: "M" + count2(drawnFrom, from) + "C" + count2(half, from) + " " + count2(half, to) + " " + count2(drawnTo, to),
-		Y:    to, Key: b.Key, To: b.Destination, Href: q.link("queue", "name", b.Destination), Kind: "queue", Source: b.Source, Arguments: len(b.Arguments) > 0,
+		Y:    to, Key: b.Key, To: b.Destination, Href: q.link("queue", "name", b.Destination), Kind: "queue", Source: b.Source, Arguments: argumentsText(b.Arguments),
 	}
 	for name := range b.Arguments {
 		attribute, ok := strings.CutPrefix(name, "x-sns-")
@@ -155,10 +158,11 @@ func count2(x, y int) string {
 // exchangePage is one exchange.
 type exchangePage struct {
 	*exchangeRow
-	Drawing  *drawing
-	Own      bool // a built-in exchange, which cannot be deleted
-	MayAlter bool
-	SNS      *snsPart
+	Drawing    *drawing
+	Own        bool // a built-in exchange, which cannot be deleted
+	MayAlter   bool
+	MayPublish bool
+	SNS        *snsPart
 }
 
 func exchangeView(q *request) (*view, error) {
@@ -173,6 +177,7 @@ func exchangeView(q *request) (*view, error) {
 		p.In, p.Out = c.In, c.Out
 	}
 	var err error
+	p.MayPublish = !x.Internal && q.may(access.Produce, access.Exchange, name) == nil
 	p.SNS = q.snsPartOf(name)
 	p.Drawing, err = q.drawBindings(name)
 	return &view{page: "exchange", Title: name, Data: p}, err
@@ -200,25 +205,78 @@ func deleteExchange(q *request) (*view, error) {
 	return q.done("exchanges", nil, "The exchange %s was deleted.", name)
 }
 
+// argumentsText returns arguments as a JSON object with sorted names, or "" if there are none.
+func argumentsText(arguments apitypes.Arguments) string {
+	if len(arguments) == 0 {
+		return ""
+	}
+	return jsonText(arguments)
+}
+
+// jsonText formats a value that came from JSON or a field table, for people to read.
+func jsonText(v any) string {
+	var text strings.Builder
+	e := json.NewEncoder(&text)
+	e.SetEscapeHTML(false) // the templates escape
+	_ = e.Encode(v)        // such values cannot fail
+	return strings.TrimSpace(text.String())
+}
+
+// arguments parses a form field that is empty or a JSON object.
+func (q *request) arguments(field string) (arguments apitypes.Arguments, _ error) {
+	if text := strings.TrimSpace(q.FormValue(field)); text != "" {
+		if err := json.Unmarshal([]byte(text), &arguments); err != nil {
+			return nil, wrong(`the %s must be a JSON object, such as {"kind": "paid"}`, field)
+		}
+	}
+	return arguments, nil
+}
+
 // bind adds or removes a binding.
 func bind(q *request) (*view, error) {
 	name, to := q.FormValue("name"), strings.TrimSpace(q.FormValue("queue"))
-	b := &apitypes.Binding{Source: name, Destination: to, DestinationType: q.FormValue("kind"), Key: q.FormValue("key")}
+	arguments, err := q.arguments("arguments")
+	if err != nil {
+		return nil, err
+	}
+	b := &apitypes.Binding{Source: name, Destination: to, DestinationType: q.FormValue("kind"), Key: q.FormValue("key"), Arguments: arguments}
 	change, did := q.ops.Bind, "is now bound"
 	if q.FormValue("do") == "unbind" {
-		change, did = q.ops.Unbind, "is no longer bound"
+		change, did = q.ops.Unbind, "was not bound"
 		existing, err := q.ops.Bindings(q.Context(), name)
 		if err != nil {
 			return nil, err
 		}
-		if !slices.ContainsFunc(existing, func(x apitypes.Binding) bool {
-			return x.Destination == to && x.Key == b.Key && len(x.Arguments) == 0 && (x.DestinationType == "exchange") == (b.DestinationType == "exchange")
-		}) {
-			did = "was not bound"
+		if i := slices.IndexFunc(existing, func(x apitypes.Binding) bool {
+			return x.Destination == to && x.Key == b.Key && (x.DestinationType == "exchange") == (b.DestinationType == "exchange") &&
+				argumentsText(x.Arguments) == strings.TrimSpace(q.FormValue("arguments"))
+		}); i >= 0 {
+			b, did = &existing[i], "is no longer bound"
 		}
 	}
 	if err := change(q.Context(), b); err != nil {
 		return nil, err
 	}
 	return q.done("exchange", []string{"name", name}, "The routing key %q %s to %s.", b.Key, did, to)
+}
+
+// publish sends a message through an exchange.
+func publish(q *request) (*view, error) {
+	name := q.FormValue("name")
+	m := &ops.Publishing{RoutingKey: q.FormValue("key"), ContentType: strings.TrimSpace(q.FormValue("content-type"))}
+	var err error
+	if m.Headers, err = q.arguments("headers"); err != nil {
+		return nil, err
+	}
+	if m.Body, err = q.typedValue(); err != nil {
+		return nil, err
+	}
+	routed, err := q.ops.Publish(q.Context(), name, m)
+	switch {
+	case err != nil:
+		return nil, err
+	case !routed:
+		return nil, ops.Errorf(ops.Conflict, "no binding of %s matches the message, so no queue got it", name)
+	}
+	return q.done("exchange", []string{"name", name}, "1 message was published to %s, and routed.", name)
 }

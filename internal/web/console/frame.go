@@ -120,7 +120,7 @@ var functions = template.FuncMap{
 	"odd":     func(n int) bool { return n%2 == 1 },
 	"column":  newHeading,
 	"blank": func() map[string]string {
-		return map[string]string{"key": "", "value": "", "headers": "", "as": "text"}
+		return map[string]string{"key": "", "value": "", "headers": "", "as": "", "schema": ""}
 	},
 	"again":      (*message).again,
 	"permission": permissionFields,

@@ -65,6 +65,7 @@ type messagesPage struct {
 	Shell                  string
 	MayWrite, MaySetSchema bool
 	Schema                 schema.Definition
+	Encodes                topicSchemas
 }
 
 func messages(q *request) (*view, error) {
@@ -93,6 +94,7 @@ func messages(q *request) (*view, error) {
 	if s := q.c.schemaOf(q.vhost, name); s != nil {
 		p.Schema = s.Definition
 	}
+	p.Encodes = q.schemasOf(name, q.b.Registry.Tenant(q.vhost).Local())
 	p.describe(q, parts)
 	if q.live {
 		return &view{page: "messages", Title: name, Data: p}, nil

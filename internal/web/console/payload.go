@@ -29,6 +29,8 @@ type message struct {
 	// Size is the value's size in bytes. Null is set if the value is null.
 	Size int
 	Null bool
+	// keyDecoded is set if the key is shown as the JSON of a registered schema.
+	keyDecoded bool
 	// InFlight is set if a consumer holds the message.
 	InFlight bool
 	// As is the display format: JSON, text, hex or a schema's format. Cut is set if the value
@@ -234,6 +236,8 @@ func (m *message) again() map[string]string {
 		f["as"] = "null"
 	case m.Binary():
 		f["as"], f["value"] = "hex", m.hex
+	case m.keyDecoded: // "text" would not encode the key again
+		f["as"] = ""
 	}
 	for _, h := range m.Headers {
 		f["headers"] += h.Name + ": " + strings.ReplaceAll(h.Value, "\n", " ") + "\n"

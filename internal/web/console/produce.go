@@ -25,22 +25,12 @@ func produce(q *request) (*view, error) {
 	if key := q.FormValue("key"); key != "" {
 		rec.Key = []byte(key)
 	}
-	value := strings.ReplaceAll(q.FormValue("value"), "\r\n", "\n")
-	switch q.FormValue("as") {
-	case "null":
-	case "hex":
-		b, err := hex.DecodeString(strings.Join(strings.Fields(value), ""))
-		if err != nil {
-			return nil, wrong("the value is not hexadecimal: %w", err)
-		}
-		rec.Value = b
-	case "schema":
-		rec.Value = []byte(value)
-		if err := q.encodeRecord(name, &rec); err != nil {
-			return nil, err
-		}
-	default:
-		rec.Value = []byte(value)
+	var err error
+	if rec.Value, err = q.typedValue(); err != nil {
+		return nil, err
+	}
+	if err := q.encodeRecord(name, &rec); err != nil {
+		return nil, err
 	}
 	for line := range strings.Lines(q.FormValue("headers")) {
 		if line = strings.TrimRight(line, "\r\n"); strings.TrimSpace(line) == "" {
@@ -68,6 +58,22 @@ func produce(q *request) (*view, error) {
 		return q.done(back, []string{"name", name}, "%s skipped the message as a duplicate: it received the same content in the last 5 minutes.", name)
 	}
 	return q.done(back, []string{"name", name}, "1 message was written to %s.", name)
+}
+
+// typedValue returns the bytes of the form's value, in the format that the parameter "as" names.
+func (q *request) typedValue() ([]byte, error) {
+	value := strings.ReplaceAll(q.FormValue("value"), "\r\n", "\n")
+	switch q.FormValue("as") {
+	case "null":
+		return nil, nil
+	case "hex":
+		b, err := hex.DecodeString(strings.Join(strings.Fields(value), ""))
+		if err != nil {
+			return nil, wrong("the value is not hexadecimal: %w", err)
+		}
+		return b, nil
+	}
+	return []byte(value), nil
 }
 
 // Kinesis reports whether the row is a Kinesis stream.

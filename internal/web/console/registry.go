@@ -88,6 +88,8 @@ type subjectPage struct {
 	Lines []linediff.Line
 	// Topic is the topic or queue that the subject is named after, if that exists.
 	Topic string
+	// Next is nil if the user may not register a version.
+	Next *schemaForm
 }
 
 func subjectView(q *request) (*view, error) {
@@ -115,6 +117,11 @@ func subjectView(q *request) (*view, error) {
 	}, "-version", func(r versionRow) string { return fmt.Sprint(r.Number) })
 	if topic := strings.TrimSuffix(strings.TrimSuffix(p.Name, "-value"), "-key"); q.mayRead(topic) == nil && q.b.Metadata.TopicOf(q.vhost, topic) != nil {
 		p.Topic = topic
+	}
+	if q.mayRegister(name) == nil {
+		if p.Next, err = schemaFormOf(p.Shown.Schema); err != nil {
+			return nil, err
+		}
 	}
 	return &view{page: "subject", Title: p.Name, Data: p}, nil
 }
@@ -172,28 +179,73 @@ func registryError(err error) error {
 	return err
 }
 
-// encodeRecord replaces a record's JSON value by its framed form. The parameter "schema" is an
-// id or a subject, by default TOPIC-value. If the subject TOPIC-key exists, a key is encoded too.
+// topicSchemas says which schemas the records of a topic or queue have.
+type topicSchemas struct {
+	topic *shard.Topic
+	// name is the topic's name in the names of subjects.
+	name string
+	// Key and Value are the subjects TOPIC-key and TOPIC-value, or "" if they have no version.
+	Key, Value string
+	// Attached is the schema for values without an id, or nil.
+	Attached *schema.Schema
+}
+
+func (q *request) schemasOf(topic string, snapshot *subject.Registry) topicSchemas {
+	s := topicSchemas{topic: q.b.Metadata.TopicOf(q.vhost, topic), name: topic, Attached: q.c.schemaOf(q.vhost, topic)}
+	if s.topic != nil && s.topic.Spelled != nil {
+		s.name = s.topic.Spelled.Name
+	}
+	live := func(name string) string {
+		if snapshot.Subject(q.b.Registry.Tenant(q.vhost).Resolve(subject.Name{Context: registry.ContextOf(s.topic), Subject: name})).Live() {
+			return name
+		}
+		return ""
+	}
+	s.Key, s.Value = live(s.name+"-key"), live(s.name+"-value")
+	return s
+}
+
+// encodeRecord replaces a record's JSON key and value by their encoded forms, as the parameter "as" asks:
+//
+//	text        neither is encoded
+//	hex, null   the key is encoded if the topic has a schema for keys
+//	""          so is the value, if the topic has a schema for values
+//	schema      the value is encoded by the parameter "schema": an id or a subject, by default TOPIC-value
 func (q *request) encodeRecord(topic string, rec *record.Record) error {
-	tenant, err := q.registry()
+	as := q.FormValue("as")
+	if as == "text" {
+		return nil
+	}
+	tenant := q.b.Registry.Tenant(q.vhost)
+	snapshot, err := tenant.Current()
 	if err != nil {
 		return err
 	}
-	t := q.b.Metadata.TopicOf(q.vhost, topic)
-	if t != nil && t.Spelled != nil {
-		topic = t.Spelled.Name
-	}
-	if rec.Key != nil && tenant.Local().Subject(subject.Name{Context: registry.ContextOf(t), Subject: topic + "-key"}).Live() {
-		if rec.Key, err = encode(tenant, t, "key", topic+"-key", rec.Key); err != nil {
+	s := q.schemasOf(topic, snapshot)
+	if rec.Key != nil && s.Key != "" {
+		if rec.Key, err = q.encode(s.topic, "key", s.Key, rec.Key); err != nil {
 			return err
 		}
 	}
-	rec.Value, err = encode(tenant, t, "value", cmp.Or(strings.TrimSpace(q.FormValue("schema")), topic+"-value"), rec.Value)
+	switch chosen := cmp.Or(strings.TrimSpace(q.FormValue("schema")), s.Value); {
+	case as == "schema", as == "" && chosen != "":
+		rec.Value, err = q.encode(s.topic, "value", cmp.Or(chosen, s.name+"-value"), rec.Value)
+	case as == "" && s.Attached != nil:
+		encoded, err := s.Attached.Encode(rec.Value)
+		if err != nil {
+			return wrong("the value does not match the %s schema of %s: %w", s.Attached.Format, topic, err)
+		}
+		rec.Value = append([]byte{}, encoded...) // an empty encoding is no tombstone
+	}
 	return err
 }
 
 // encode frames a JSON text with the schema that has the given id, or is a subject's latest.
-func encode(tenant registry.Tenant, t *shard.Topic, part, idOrSubject string, text []byte) (framed []byte, err error) {
+func (q *request) encode(t *shard.Topic, part, idOrSubject string, text []byte) (framed []byte, err error) {
+	tenant, err := q.registry()
+	if err != nil {
+		return nil, err
+	}
 	var v registry.Version
 	if id, notNumber := strconv.ParseInt(idOrSubject, 10, 32); notNumber == nil {
 		v.Schema, err = tenant.SchemaOfRecord(t, schema.Ref{ID: int32(id)})

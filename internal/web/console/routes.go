@@ -33,6 +33,7 @@ var (
 
 	seeExchange        = need{action: access.Describe, on: access.Exchange}
 	readExchange       = need{action: access.Consume, on: access.Exchange}
+	writeExchange      = need{action: access.Produce, on: access.Exchange}
 	alterExchange      = need{action: access.Alter, on: access.Exchange}
 	createExchange     = need{action: access.Create, on: access.Exchange}
 	deleteExchangeNeed = need{action: access.Delete, on: access.Exchange}
@@ -113,6 +114,7 @@ var routes = []pageRoute{
 
 	{pattern: "GET /schemas", need: user, handle: subjectsView, live: true},
 	{pattern: "GET /subject", need: user, handle: subjectView},
+	{pattern: "POST /register-schema", need: user, handle: registerSchema},
 
 	{pattern: "GET /sql", need: user, handle: sqlEditor},
 	{pattern: "POST /sql", need: user, handle: runSQL, stream: streamSQL},
@@ -139,6 +141,7 @@ var routes = []pageRoute{
 	{pattern: "POST /new-exchange", need: createExchange, handle: newExchange},
 	{pattern: "POST /delete-exchange", need: deleteExchangeNeed, handle: deleteExchange},
 	{pattern: "POST /bind", need: readExchange, handle: bind},
+	{pattern: "POST /publish", need: writeExchange, handle: publish},
 	{pattern: "POST /alter-sns-topic", need: alterExchange, handle: alterSNSTopic},
 	{pattern: "POST /subscribe", need: readExchange, handle: subscribe},
 	{pattern: "POST /alter-subscription", need: readExchange, handle: alterSubscription},

@@ -124,7 +124,7 @@ func (d decoder) parseFilter(text string) (inspect.Filter, error) {
 // value cannot be decoded. It returns m.
 func (d decoder) apply(m *message, rec *record.Record) *message {
 	if key, decoded := d.key(rec); decoded {
-		m.Key = shown(key, maxPreview)
+		m.Key, m.key, m.keyDecoded = shown(key, maxPreview), string(key), true
 	}
 	v := d.value(rec)
 	if m.Schema = v.registered; m.Schema != nil {

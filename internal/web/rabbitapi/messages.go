@@ -118,38 +118,13 @@ func (a *api) publish(q *request) {
 	routed := true
 	m := &wire.BasicPublish{Exchange: []byte(exchangeName(name)), RoutingKey: []byte(*body.Key), Mandatory: true}
 	ok := a.as(q, q.r.PathValue("vhost"), func(c localClient) (err error) {
-		routed, err = c.publish(m, &p, payload)
+		if routed, err = c.Publish(m, &p, payload); errors.Is(err, client.ErrNacked) { // a queue is full
+			return nil
+		}
 		return err
 	})
 	if ok {
 		q.answer(map[string]bool{"routed": routed})
-	}
-}
-
-// publish publishes a message and waits until it is confirmed. It reports
-// whether any queue got it.
-func (c localClient) publish(m *wire.BasicPublish, p *wire.Properties, body []byte) (routed bool, err error) {
-	if err := c.Call(&wire.ConfirmSelect{}, &wire.ConfirmSelectOk{}); err != nil {
-		return false, err
-	}
-	b := m.Append(nil, client.Channel)
-	b = wire.AppendContentHeader(b, client.Channel, uint64(len(body)), p)
-	c.Write(wire.AppendBody(b, client.Channel, body, c.FrameMax()))
-	for routed = true; ; {
-		id, _, err := c.Next()
-		switch {
-		case err != nil:
-			return false, err
-		case id == wire.IDBasicReturn:
-			routed = false
-			if _, err := c.Content(); err != nil {
-				return false, err
-			}
-		case id == wire.IDBasicNack:
-			return false, nil // a queue is full
-		case id == wire.IDBasicAck:
-			return routed, nil
-		}
 	}
 }
 

@@ -86,7 +86,7 @@ input.setAttribute("aria-label", input.placeholder);
 const found = make("ul", { id: "found", role: "listbox" });
 const palette = make("dialog", { className: "palette" }, input, found, make("p", { textContent: "↑ ↓ choose, ↵ opens, Esc closes. In lists: j and k move, o opens." }));
 document.body.append(palette);
-let chosen = 0, asked = 0;
+let chosen = 0, asked = 0, finding;
 async function find() {
   const mine = ++asked, vhost = new URLSearchParams(location.search).get("vhost") ?? "";
   const answer = await fetch(`find?${new URLSearchParams({ find: input.value, vhost })}`, { headers: { Accept: "application/json" } });
@@ -107,15 +107,15 @@ function choose(by) {
 function openPalette() {
   palette.showModal();
   input.select();
-  find();
+  finding = find();
 }
-input.oninput = find;
+input.oninput = () => { finding = find(); };
 input.onkeydown = (e) => {
   const by = { ArrowDown: 1, ArrowUp: -1 }[e.key];
   if (by) { e.preventDefault(); choose(by); }
-  if (e.key === "Enter") $$("li a", found)[chosen]?.click();
+  if (e.key === "Enter") finding.then(() => $$("li a", found)[chosen]?.click()); // the list may still be that of an earlier text
 };
-palette.onclick = (e) => e.target === palette && palette.close();
+palette.onclick = (e) => { if (e.target === palette) palette.close(); }; // a handler that returns false would cancel the links
 $$(".find").forEach((b) => { b.onclick = openPalette; });
 
 addEventListener("keydown", (e) => {
