@@ -70,6 +70,7 @@ func (s *Server) startProtocols() error {
 	}
 	ops.ServeConnections(s)
 	ops.ServeOperations(s)
+	ops.ServeLinks(s)
 	return nil
 }
 

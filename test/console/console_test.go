@@ -26,6 +26,8 @@ func TestConsole(t *testing.T) {
 	t.Run("the finder opens its matches", func(t *testing.T) { b.t = t; finder(t, s, b) })
 	t.Run("a message is published through a binding with arguments", func(t *testing.T) { b.t = t; route(t, s, b) })
 	t.Run("a schema is registered, and encodes what is written", func(t *testing.T) { b.t = t; evolve(t, s, b) })
+	t.Run("a shovel and an upstream are set without showing a password", func(t *testing.T) { b.t = t; links(t, s, b) })
+	t.Run("definitions are planned, imported and exported", func(t *testing.T) { b.t = t; transfer(t, s, b) })
 	t.Run("a login may do what it may", func(t *testing.T) { b.t = t; login(t, s, b) })
 	b.t = t
 	b.quiet()

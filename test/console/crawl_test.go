@@ -47,6 +47,7 @@ var notCrawled = map[string]string{
 	"POST /verify-backup":    "package opstest: it needs a bucket",
 	"POST /resume-restored":  "package opstest: it needs a bucket",
 	"POST /delete-consumer":  "package opstest",
+	"POST /import":           "TestConsole: only a plan leads to it",
 	"POST /job":              "package web/console: it needs a redrive that is still running",
 }
 

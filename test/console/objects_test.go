@@ -145,6 +145,8 @@ func createDefinitions(t *testing.T, s *harness.Server) {
 		{"POST", "tokens", fmt.Sprintf(`{"user":%q,"note":%[1]q}`, longName+awkward)},
 		{"POST", "registry/subjects/" + longName + "-value/versions", `{"schema":"\"int\""}`},
 		{"POST", "registry/subjects/" + longName + "-value/versions", `{"schema":"\"long\""}`},
+		{"PUT", "management/parameters/shovel/%2F/" + name, fmt.Sprintf(`{"value":{"src-uri":"amqp://","src-queue":%q,"src-predeclared":true,"dest-uri":"amqp://"}}`, longName+awkward)},
+		{"PUT", "management/parameters/federation-upstream/%2F/" + name, fmt.Sprintf(`{"value":{"uri":"amqp:///%s"}}`, name)},
 		{"POST", "access-keys", fmt.Sprintf(`{"user":%q}`, longName+awkward)},
 	} {
 		r, err := http.NewRequestWithContext(t.Context(), request[0], s.HTTP()+"/v1/"+request[1], strings.NewReader(request[2]))

@@ -1,6 +1,8 @@
 package console
 
 import (
+	"net/http"
+	"net/url"
 	"strings"
 	"testing"
 
@@ -99,5 +101,87 @@ func evolve(t *testing.T, s *harness.Server, b *browser) {
 	b.see("1 message was written")
 	if got, errs, _ := s.CLI("", "consume", "sold", "--exit", "--decode"); strings.TrimSpace(got) != `{"id":7,"note":"none"}` {
 		t.Errorf("the topic has %q %s", got, errs)
+	}
+}
+
+// links sets a shovel that logs in, changes it without its password, and federates an exchange.
+func links(t *testing.T, s *harness.Server, b *browser) {
+	const noPassword = `!document.documentElement.outerHTML.includes("guest:guest")`
+	command(t, s, "", "queue", "create", "outbox")
+	command(t, s, "one\n", "produce", "outbox")
+	b.to("shovels", "No shovels yet")
+	b.press(`[data-ask="set"]`)
+	b.fill(`#set [name="name"]`, markup)
+	b.fill(`#set [name="src-uri"]`, strings.TrimSuffix(s.AMQP(), "/"))
+	b.fill(`#set [name="dest-uri"]`, "amqp://")
+	b.fill(`#set [name="dest-queue"]`, "inbox")
+	b.fill(`#set [name="more"]`, `{"reconnect-delay": 0.5}`)
+	b.press("#set .primary")
+	b.see("Must specify 'src-exchange' or 'src-queue'")
+	b.fill(`#set [name="src-queue"]`, "outbox")
+	b.press("#set .primary")
+	b.see("The shovel " + markup + " was set")
+	b.reach("messages?name=inbox", "one")
+	b.reach("shovels", "running")
+	b.until(noPassword)
+	b.shoot("shovels")
+
+	b.press(`#rows [data-ask="set"]`)
+	b.until(`document.querySelector('#set [name="more"]').value === '{"reconnect-delay":0.5}'`)
+	b.fill(`#set [name="dest-queue"]`, "elsewhere")
+	b.shoot("shovel-form")
+	b.press("#set .primary")
+	b.see("was set")
+	b.reach("queues", "elsewhere") // the changed shovel has logged in and declared it
+	b.to("shovels", "outbox")
+	b.press(`#rows [data-ask="delete"]`)
+	b.press("#delete .primary")
+	b.see("No shovels yet")
+
+	b.to("upstreams", "No upstreams yet")
+	b.press(`[data-ask="set"]`)
+	b.fill(`#set [name="name"]`, "hq")
+	b.fill(`#set [name="uri"]`, s.AMQP()+"%2F")
+	b.fill(`#set [name="exchange"]`, "amq.direct")
+	b.press("#set .primary")
+	b.see("The upstream hq was set")
+	post(t, b.base+"put-policy", url.Values{"name": {"hq"}, "pattern": {"^amq.fanout$"}, "apply-to": {"exchanges"}, "definition": {`{"federation-upstream":"hq"}`}}.Encode())
+	b.reach("upstreams", "running")
+	b.see("exchange amq.fanout")
+	b.until(noPassword)
+	b.shoot("upstreams")
+	b.press(`#rows [data-ask="delete"]`)
+	b.press("#delete .primary")
+	b.see("No upstreams yet")
+}
+
+// transfer imports a file after its plan, and finds its queue in an export.
+func transfer(t *testing.T, s *harness.Server, b *browser) {
+	exported := func() bool {
+		r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, s.HTTP()+"/export", http.NoBody)
+		check(t, err)
+		status, _, file := send(t, r)
+		if status != http.StatusOK {
+			t.Fatalf("the export has the status %d", status)
+		}
+		return strings.Contains(file, "imported ")
+	}
+	file := `{"queues": [{"name": "imported ` + markup + `", "vhost": "/", "durable": true}, {"name": "lost", "vhost": "/", "arguments": 5}]}`
+	b.to("definitions", "Export everything")
+	b.until(`(() => { const chosen = new DataTransfer(), input = document.querySelector("#file"); chosen.items.add(new File([` + quote(file) + `], "d.json"));
+		input.files = chosen.files; input.dispatchEvent(new Event("change")); return input.form.definitions.value; })()`)
+	b.shoot("definitions")
+	b.press("#import .primary")
+	b.see("1 to create, 0 unchanged, 1 refused")
+	b.see("imported " + markup)
+	b.shoot("plan")
+	if exported() {
+		t.Error("the plan has created the queue")
+	}
+	b.press(`[action="import"] .primary`)
+	b.see("1 definition imported, 1 refused")
+	b.shoot("import")
+	if !exported() {
+		t.Error("the export lacks the imported queue")
 	}
 }

@@ -54,7 +54,8 @@ var sparesRecords = map[string]string{
 		POST+/delete-offsets POST+/split-shard POST+/merge-shards POST+/invite-node POST+/drain-node POST+/retire-node POST+/finish-upgrade
 		POST+/control-sql-query POST+/verify-tier POST+/back-up POST+/verify-backup POST+/keep-node POST+/move-shard POST+/reset-clock
 		POST+/connector-form POST+/test-connector POST+/pause-connector POST+/stop-connector POST+/reset-connector POST+/delete-connector
-		POST+/register-schema POST+/alter-sns-topic POST+/subscribe POST+/alter-subscription POST+/unsubscribe POST+/pause-mirror POST+/promote-mirror POST+/fail-over-mirror`,
+		POST+/register-schema POST+/plan-import POST+/import POST+/delete-shovel POST+/delete-upstream
+		POST+/alter-sns-topic POST+/subscribe POST+/alter-subscription POST+/unsubscribe POST+/pause-mirror POST+/promote-mirror POST+/fail-over-mirror`,
 	"http": `POST+/v1/operations/{name}/pause POST+/v1/operations/{name}/stop POST+/v1/quotas POST+/v1/quotas/remove
 		PUT+/v1/streams/{name}/consumers DELETE+/v1/streams/{name}/consumers POST+/v1/streams/{name}/split POST+/v1/streams/{name}/merge
 		POST+/v1/tier/verify POST+/v1/backup/cuts POST+/v1/backup/verify POST+/v1/clock/reset
@@ -93,6 +94,8 @@ var testedElsewhere = map[string]string{
 	"http POST /v1/queues/{name}/schedule/now":           "releases a message that was checked when it was scheduled",
 	"console POST /sql":                                  "executes statements as sql POST /ksql does",
 	"console POST /deliver":                              "as /v1/queues/{name}/schedule",
+	"console POST /put-shovel":                           "as PUT /api/parameters",
+	"console POST /put-upstream":                         "as PUT /api/parameters",
 	"console POST /put-policy":                           "as /v1/policies",
 	"console POST /delete-policy":                        "as /v1/policies",
 	"console POST /delete-vhost":                         "as /v1/tenants",

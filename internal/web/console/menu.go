@@ -58,12 +58,15 @@ func (q *request) navigation(page string) (all []link) {
 		add(true, "connectors", "Connectors", failedConnectors(connectors))
 	}
 	add(q.sees, "mirrors", "Mirrors", "")
+	add(q.all, "shovels", "Shovels", "")
+	add(q.all, "upstreams", "Upstreams", "")
 
 	heading = "Operate"
 	add(q.all, "cluster", "Cluster", "")
 	add(true, "node", "This node", "")
 	add(true, "connections", "Connections", "")
 	add(q.all, "storage", "Object storage", "")
+	add(q.all, "definitions", "Export and import", "")
 
 	heading = "Control access"
 	add(q.all, "users", "Users", "")

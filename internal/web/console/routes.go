@@ -176,6 +176,18 @@ var routes = []pageRoute{
 	{pattern: "POST /protect-vhost", need: administrator, handle: protectVhost},
 	{pattern: "POST /delete-vhost", need: administrator, handle: deleteVhost},
 
+	{pattern: "GET /shovels", need: administrator, handle: shovels.view, live: true},
+	{pattern: "POST /put-shovel", need: administrator, handle: shovels.put},
+	{pattern: "POST /delete-shovel", need: administrator, handle: shovels.remove},
+	{pattern: "GET /upstreams", need: administrator, handle: upstreams.view, live: true},
+	{pattern: "POST /put-upstream", need: administrator, handle: upstreams.put},
+	{pattern: "POST /delete-upstream", need: administrator, handle: upstreams.remove},
+
+	{pattern: "GET /definitions", need: administrator, handle: definitionsView},
+	{pattern: "GET /export", need: administrator, handle: exportDefinitions},
+	{pattern: "POST /plan-import", need: administrator, handle: planImport},
+	{pattern: "POST /import", need: administrator, handle: applyImport},
+
 	{pattern: "GET /mirrors", need: monitoring, handle: mirrorsView, live: true},
 	{pattern: "GET /mirror", need: monitoring, handle: mirrorView, live: true},
 	{pattern: "POST /new-mirror", need: administrator, handle: newMirror},

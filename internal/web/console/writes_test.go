@@ -1,10 +1,13 @@
 package console_test
 
 import (
+	"errors"
 	"net/http"
 	"net/url"
 	"strings"
 	"testing"
+
+	"github.com/polylog-mq/polylog/internal/broker"
 )
 
 func TestRegisteringNeedsWrite(t *testing.T) {
@@ -33,4 +36,22 @@ func TestWriteEncodesKeysAndAttachedSchemas(t *testing.T) {
 			t.Errorf("no %s in\n%s", want, lines)
 		}
 	}
+}
+
+// The message passes through AMQP as the user, whose limits on routing keys therefore apply.
+func TestPublishingHasTheUsersRights(t *testing.T) {
+	w := start(t)
+	w.queue("jobs", "")
+	w.do("bind", url.Values{"name": {"amq.topic"}, "queue": {"jobs"}, "key": {"#"}})
+	w.logIn("ann", "/", "^$")
+	meta := w.s.Broker().Metadata
+	if err := errors.Join(
+		broker.AwaitContext(t.Context(), func(done func(error)) { meta.SetPermission(nil, "ann", "/", "^$", ".*", ".*", done) }),
+		broker.AwaitContext(t.Context(), func(done func(error)) { meta.SetTopicPermission(nil, "ann", "/", "amq.topic", "^own$", ".*", done) }),
+	); err != nil {
+		t.Fatal(err)
+	}
+	w.refused(http.MethodPost, "publish", url.Values{"name": {"amq.topic"}, "key": {"other"}}, http.StatusForbidden, "ann")
+	w.do("publish", url.Values{"name": {"amq.topic"}, "key": {"own"}, "value": {"by ann"}})
+	w.see("messages?name=jobs", "by ann", "1 message.")
 }
