@@ -66,9 +66,9 @@ func judgeClock(s *membership.ClockStatus, level uint32) (status, message string
 			"if it is %s now, run 'polylog clock reset'; otherwise correct the clock", apitypes.ClockSpan(slices.Max(slices.Collect(maps.Values(s.Ahead)))), now))
 	case s.Disputed:
 		found = append(found, "no majority of the nodes agrees on the time, which continues from their last agreement: correct the clocks")
-	case s.Step > 0:
-		found = append(found, fmt.Sprintf("time has stepped forward by %s, as after a stop, and retention waits for another %s, except for message TTLs and SQS retention of up to a day: unless it is %s now, correct the clock before then",
-			apitypes.ClockSpan(s.Step), apitypes.ClockSpan(s.HoldLeft), now))
+	}
+	if s.HoldLeft > 0 && status != critical { // otherwise nothing expires anyway
+		found = append(found, describeHold(s, now))
 		if level < member.Level3 {
 			found = append(found, "until 'polylog cluster finish-upgrade', short TTLs may wait too")
 		}
@@ -84,4 +84,13 @@ func judgeClock(s *membership.ClockStatus, level uint32) (status, message string
 		return ok, "log time follows the clock"
 	}
 	return status, strings.Join(found, "; ")
+}
+
+func describeHold(s *membership.ClockStatus, now string) string {
+	cause := "or was in doubt before a restart or election"
+	if s.Step > 0 {
+		cause = "by " + apitypes.ClockSpan(s.Step) + ", as after a stop"
+	}
+	return fmt.Sprintf("time has stepped forward %s, and retention waits for another %s, except for message TTLs and SQS retention of up to a day: "+
+		"unless it is %s now, correct the clock before then", cause, apitypes.ClockSpan(s.HoldLeft), now)
 }

@@ -32,6 +32,7 @@ type Group struct {
 	copied  atomic.Int64 // see Copied
 	// latestTime is the log time of the last applied entry, or of the leader's latest reading.
 	latestTime atomic.Int64
+	stepHold   atomic.Pointer[stepHold] // nil if there is none
 
 	// Only the group's loop uses the remaining fields.
 	self    MemberID

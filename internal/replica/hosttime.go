@@ -39,10 +39,13 @@ type hostTime struct {
 	// one compares the clock with stored, the newest log time in the checkpoints.
 	origin time.Time
 	stored record.LogTime
-	// jump is the sum of the clock's recent forward jumps, and step the step that has caused the
-	// present hold, if it is known. Each is valid until its monotonic time.
+	// jump is the sum of the clock's recent forward jumps, and step the net effect of the large jumps
+	// that have caused the node's own hold. Each is valid until its monotonic time.
 	jump, jumpUntil time.Duration
 	step, holdUntil time.Duration
+	// logged is set once the present hold is in the log, with the size loggedStep.
+	logged     bool
+	loggedStep time.Duration
 }
 
 // SetTimeSource must be called before the first step. A host without a source trusts its clock, and
@@ -64,20 +67,24 @@ func (h *Host) ReviewTime() {
 	if h.trust() != TimeUnknown {
 		h.recentJump()
 	}
-	h.eachLeader((*Group).reviewTime)
+	h.logHold()
+	h.eachGroup(func(g *Group) {
+		if g.isReady {
+			g.reviewTime()
+		}
+		g.publishHold()
+	})
 }
 
 // ResetTime begins to rewind the groups that this node leads and that GroupsAhead lists. It does
 // nothing unless the time is trusted and MayRewind is true. Any goroutine may call it.
-func (h *Host) ResetTime() { h.eachLeader((*Group).resetTime) }
+func (h *Host) ResetTime() { h.eachGroup((*Group).resetTime) }
 
-func (h *Host) eachLeader(visit func(*Group)) {
+func (h *Host) eachGroup(visit func(*Group)) {
 	for _, l := range h.loops {
 		l.call(nil, func() {
 			for _, g := range l.groups {
-				if g.isReady {
-					visit(g)
-				}
+				visit(g)
 			}
 		})
 	}
@@ -99,8 +106,8 @@ func (h *Host) recentJump() time.Duration {
 	jump := wall.Sub(t.origin.Add(mono))
 	if t.origin.IsZero() {
 		jump = wall.Sub(time.UnixMilli(int64(t.stored)))
-	} else if jump > bigStep {
-		t.hold(mono)
+	} else if jump.Abs() > bigStep {
+		t.noteJump(jump, mono)
 	}
 	if t.origin = wall.Add(-mono); mono >= t.jumpUntil {
 		t.jump = 0
@@ -111,39 +118,54 @@ func (h *Host) recentJump() time.Duration {
 	return t.jump
 }
 
-func (t *hostTime) hold(mono time.Duration) {
+// noteJump starts the node's own hold at a large forward jump, and ends it when the clock is back.
+func (t *hostTime) noteJump(jump, mono time.Duration) {
 	if mono >= t.holdUntil {
 		t.step = 0
 	}
-	t.holdUntil = mono + holdTime
+	if t.step += jump; jump > 0 {
+		t.step, t.holdUntil = max(t.step, jump), mono+holdTime // the sum may overflow
+	} else if t.step <= bigStep {
+		t.holdUntil = 0
+	}
 }
 
-// noteHold records that a group has begun a hold. step is 0 if an earlier leader has stepped.
-func (h *Host) noteHold(step time.Duration) {
+// logHold warns when a hold begins, and when its step grows.
+func (h *Host) logHold() {
+	step, left := h.Stepped()
 	t := &h.time
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.hold(h.clock.Mono()); step > t.step+bigStep { // once for all groups
-		t.step = step
-		h.logger.Warn("log time stepped forward; retention waits for a while", "step", step, "hold", holdTime)
+	if left > 0 && (!t.logged || step-t.loggedStep > bigStep) {
+		attributes := []any{"hold", left.Round(time.Second), "now", h.clock.Now().UTC().Format(time.RFC3339)}
+		if step > 0 {
+			attributes = append(attributes, "step", step)
+		}
+		h.logger.Warn("time has stepped forward, and retention waits for a while: if the time is wrong, correct the clock before then", attributes...)
 	}
+	t.logged, t.loggedStep = left > 0, step
 }
 
-func (h *Host) noteRelease() {
-	h.time.mu.Lock()
-	defer h.time.mu.Unlock()
-	h.time.holdUntil = 0
-}
-
-// Stepped returns for how much longer retention waits after a large step, or 0, and the size of that
-// step if this process has taken it. Any goroutine may call it.
+// Stepped returns for how much longer retention waits after a large step, on this node or in any of
+// its groups, or 0. The size of the step is 0 if it is unknown. Any goroutine may call it.
 func (h *Host) Stepped() (step, left time.Duration) {
-	h.time.mu.Lock()
-	defer h.time.mu.Unlock()
-	if left = h.time.holdUntil - h.clock.Mono(); left <= 0 {
-		return 0, 0
+	mono := h.clock.Mono()
+	add := func(by, until time.Duration) {
+		if until > mono {
+			step, left = max(step, by), max(left, until-mono)
+		}
 	}
-	return h.time.step, left
+	h.time.mu.Lock()
+	add(h.time.step, h.time.holdUntil)
+	h.time.mu.Unlock()
+	h.groupsMu.RLock()
+	defer h.groupsMu.RUnlock()
+	for _, g := range h.groupsMu.byID {
+		if s := g.stepHold.Load(); s != nil {
+			add(s.step, s.until)
+		}
+	}
+	return step, left
 }
 
 // TimeInDoubt reports whether deletions that go by the clock and not through a log must wait. The

@@ -77,13 +77,13 @@ func (g *Group) startTime() {
 	}
 	if g.last.stepped || g.last.hold && !h.mayRewind() {
 		t.clock.Hold()
-		h.noteHold(0)
 	}
 	if step > slewRange {
 		g.stepped(record.LogTime(wall.UnixMilli()), step)
 	}
 	g.tickDue = g.tickDue || t.offset != 0 // a restored state learns the offset from an entry
 	g.logTime()
+	g.publishHold()
 }
 
 // logTime reads the leader's clocks, and follows a jump of wall time as far as that is safe.
@@ -94,6 +94,7 @@ func (g *Group) logTime() (now record.LogTime, mono time.Duration) {
 	now, step := t.clock.Now(wall, mono)
 	if step > 0 {
 		g.stepped(now, step)
+		g.publishHold()
 	}
 	if now >= t.undo.until {
 		t.undo = undo{}
@@ -101,8 +102,9 @@ func (g *Group) logTime() (now record.LogTime, mono time.Duration) {
 	if to := record.LogTime(wall.UnixMilli()); t.clock.ahead && trusted && t.undo.permits(to) && h.mayRewind() {
 		g.rewind(now, to)
 		if now = to; int64(to-t.undo.to) <= bigStep.Milliseconds() {
-			g.releaseHold()
+			t.clock.Release()
 		}
+		g.publishHold()
 	}
 	switch {
 	case t.clock.ahead || !trusted || h.pausedAfterRestore():
@@ -135,9 +137,6 @@ func (g *Group) stepped(now record.LogTime, step time.Duration) {
 	} else if step > aheadTolerance {
 		*u = undo{max(now-by, 0), now + undoWindow}
 	}
-	if step > bigStep {
-		g.host.noteHold(step)
-	}
 }
 
 // rewind sets log time back. The next entry carries that out.
@@ -150,21 +149,45 @@ func (g *Group) rewind(now, to record.LogTime) {
 	g.host.logger.Info("log time is set back to the clock", "group", uint32(g.id), "by", time.Duration(by)*time.Millisecond)
 }
 
-func (g *Group) releaseHold() {
-	g.time.clock.Release()
-	g.host.noteRelease()
+// stepHold describes a group's hold after a large step.
+type stepHold struct {
+	step  time.Duration // 0 if unknown
+	until time.Duration // monotonic time
+	term  record.Term
+}
+
+// publishHold lets Host.Stepped see the group's hold. A follower goes by the last entry, and counts
+// from when it has first seen the hold in this term, because each new leader starts it again.
+func (g *Group) publishHold() {
+	h, t, last := g.host, &g.time, &g.last
+	switch old := g.stepHold.Load(); {
+	case g.isReady && t.started && t.clock.Holding():
+		g.stepHold.Store(&stepHold{t.undo.step(), t.clock.heldTil, g.appliedTerm})
+	case g.isReady && t.started, !last.stepped && (!last.hold || h.mayRewind() || h.pausedAfterRestore()):
+		g.stepHold.Store(nil)
+	case old == nil || old.term != g.appliedTerm || last.undo.step()-old.step > bigStep:
+		g.stepHold.Store(&stepHold{last.undo.step(), h.clock.Mono() + holdTime, g.appliedTerm})
+	case last.undo.step() != old.step:
+		g.stepHold.Store(&stepHold{last.undo.step(), old.until, old.term})
+	}
+}
+
+// step returns the sum of the steps that can still be taken back.
+func (u undo) step() time.Duration {
+	return time.Duration(max(u.until-undoWindow-u.to, 0)) * time.Millisecond
 }
 
 // resetTime rewinds a leader's log time if it is ahead, whatever has caused that.
 func (g *Group) resetTime() {
-	if !g.time.started || g.host.trust() != TimeTrusted || !g.host.mayRewind() {
+	if !g.isReady || !g.time.started || g.host.trust() != TimeTrusted || !g.host.mayRewind() {
 		return
 	}
 	now, _ := g.logTime()
 	if to := record.LogTime(g.host.clock.Now().UnixMilli()); g.time.clock.ahead && 0 < to && to < now {
 		g.time.undo = undo{}
 		g.rewind(now, to)
-		g.releaseHold()
+		g.time.clock.Release()
+		g.publishHold()
 		g.loop.touch(g)
 	}
 }

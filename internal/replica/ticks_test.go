@@ -119,7 +119,19 @@ func TestLogTimeNeverGoesBackAndBigStepsHold(t *testing.T) {
 	if to.machine().holds <= held {
 		t.Fatal("the new leader does not hold")
 	}
+	wantReported := func(want bool) {
+		t.Helper()
+		for _, o := range c.nodes {
+			o.host.ReviewTime()
+			c.run(time.Second)
+			if _, left := o.host.Stepped(); left > 0 != want {
+				t.Fatalf("node %d reports a hold of %s", o.id, left)
+			}
+		}
+	}
+	wantReported(true) // also by the node that has never led
 	c.run(11 * time.Minute)
+	wantReported(false)
 	held = to.machine().holds
 	c.must(c.leader().propose(40, 5, 10))
 	if to.machine().holds != held {
