@@ -14,7 +14,7 @@ import (
 // also holds after a start without the restore settings.
 const inspectFile = "INSPECT"
 
-// refuseSuperseded refuses to restore a timeline that the cluster has left, unless the operator has named
+// refuseSuperseded refuses to restore a timeline that the cluster has left or abandoned, unless the operator has named
 // the newest successor. A plain yes could stay in the settings and cover the next loss too.
 func (s *Server) refuseSuperseded(ctx context.Context, r *backup.Restore) error {
 	c := &s.opts.Config.Restore

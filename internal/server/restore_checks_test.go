@@ -63,6 +63,33 @@ func TestASupersededTimelineNeedsConfirmation(t *testing.T) {
 	}
 }
 
+func TestAnAbandonedTimelineNeedsConfirmation(t *testing.T) {
+	t.Parallel()
+	for _, mode := range []string{config.RestoreTakeOver, config.RestoreCopy} {
+		for _, resumed := range []bool{false, true} {
+			t.Run(fmt.Sprint(mode, resumed), func(t *testing.T) {
+				t.Parallel()
+				c := settings()
+				c.Tier.URL = "file://" + t.TempDir()
+				c.Restore = config.Restore{From: c.Tier.URL, Mode: mode, Timeline: backUpAndLose(t, c, false)}
+				abandoned := backUpAndLose(t, c, resumed)
+				c.Restore.IgnoreTimeline = abandoned
+				live := backUpAndLose(t, c, true)
+				c.Restore.Timeline = abandoned
+				s, err := Start(t.Context(), Options{Config: c, FS: vfs.NewMem()})
+				if err == nil {
+					s.Stop()
+				}
+				if r, ok := errors.AsType[*Refusal](err); !ok || !strings.Contains(r.Way, "--restore-ignore-timeline "+live) {
+					t.Fatalf("got %v, want a refusal that names %s", err, live)
+				}
+				c.Restore.Timeline, c.Restore.IgnoreTimeline = live, ""
+				start(t, vfs.NewMem(), c).Stop()
+			})
+		}
+	}
+}
+
 func TestAnEmptyFolderReportsTheLostClustersBackup(t *testing.T) {
 	t.Parallel()
 	c, folder := settings(), t.TempDir()

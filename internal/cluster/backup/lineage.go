@@ -3,6 +3,7 @@ package backup
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -34,42 +35,82 @@ func (c Cut) String() string {
 	return fmt.Sprintf("timeline %016x (up to %s)", c.Timeline, timeText(c.Time))
 }
 
-// newestCuts returns the last cut of each timeline that has one, newest first.
-func newestCuts(ctx context.Context, in bucket.Bucket) (newest []Cut, err error) {
-	err = eachTimeline(ctx, in, func(t timeline, cuts []listedCut) error {
-		if len(cuts) > 0 {
-			newest = append(newest, t.describe(cuts[len(cuts)-1]))
+// lineage is what a bucket records about the descent of its timelines.
+type lineage struct {
+	// ancestors maps a timeline to those that it continues or has taken over. The value is the number
+	// of the marker by which it has taken the ancestor over, or 0. A drill has no ancestors.
+	ancestors map[uint64]map[uint64]uint64
+	// newest has the last cut of each timeline that has one, newest first.
+	newest []Cut
+}
+
+func readLineage(ctx context.Context, in bucket.Bucket) (*lineage, error) {
+	l := &lineage{ancestors: map[uint64]map[uint64]uint64{}}
+	link := func(id, ancestor, marker uint64) {
+		if id == ancestor {
+			return
 		}
-		return nil
+		if l.ancestors[id] == nil {
+			l.ancestors[id] = map[uint64]uint64{}
+		}
+		l.ancestors[id][ancestor] = max(l.ancestors[id][ancestor], marker)
+	}
+	err := eachTimeline(ctx, in, func(t timeline, cuts []listedCut) error {
+		if len(cuts) > 0 {
+			l.newest = append(l.newest, t.describe(cuts[len(cuts)-1]))
+		}
+		// Every marker counts, because the last may be that of a restore that never finished.
+		if err := t.list(ctx, t.ownerFolder(), 2, func(_ bucket.Info, n []uint64) { link(n[1], t.id, n[0]) }); err != nil {
+			return err
+		}
+		return t.list(ctx, t.fromFolder(), 1, func(_ bucket.Info, n []uint64) { link(t.id, n[0], 0) })
 	})
-	slices.SortStableFunc(newest, func(a, b Cut) int { return b.Time.Compare(a.Time) })
-	return newest, err
+	slices.SortStableFunc(l.newest, func(a, b Cut) int { return b.Time.Compare(a.Time) })
+	return l, err
+}
+
+// supersedes reports whether the cluster has left one timeline for another: for a descendant, or for
+// another branch from a common ancestor. later says that the other has the later cut. The order of
+// take-overs counts for more than that, because an abandoned cluster may have kept running.
+func (l *lineage) supersedes(other, id uint64, later bool) bool {
+	theirs, own := l.ancestors[other], l.ancestors[id]
+	if marker, descends := theirs[id]; descends {
+		return marker > 0 || later
+	}
+	if _, ascends := own[other]; ascends {
+		return false
+	}
+	related := false
+	for _, ancestor := range slices.Sorted(maps.Keys(own)) {
+		marker, shared := theirs[ancestor]
+		if marker > 0 && own[ancestor] > 0 && marker != own[ancestor] {
+			return marker > own[ancestor]
+		}
+		related = related || shared
+	}
+	return related && later
 }
 
 // LaterTimelines returns the last cuts of the timelines whose changes the restore would lack, newest
-// first. A successor has taken the restored timeline over, or continues it and has a later cut. The
-// others only have a later cut, as a drill does. Errors: those of package bucket.
+// first. The successors supersede the restored timeline. The others only have a later cut, as a drill
+// does. Errors: those of package bucket.
 func (r *Restore) LaterTimelines(ctx context.Context) (successors, others []Cut, err error) {
 	from := r.from
-	newest, err := newestCuts(ctx, from.bucket)
+	l, err := readLineage(ctx, from.bucket)
 	if err != nil {
 		return nil, nil, err
 	}
-	// Every marker counts, because the last may be that of a restore that never finished.
-	tookOver := map[uint64]bool{}
-	if err := from.list(ctx, from.ownerFolder(), 2, func(_ bucket.Info, n []uint64) { tookOver[n[1]] = true }); err != nil {
+	// A copy that was never resumed has not recorded its origin, so any restored cluster may be its sibling.
+	unknown := len(l.ancestors[from.id]) == 0
+	if err := from.list(ctx, from.markerPrefix(), 1, func(bucket.Info, []uint64) { unknown = false }); err != nil {
 		return nil, nil, err
 	}
 	later := true
-	for _, c := range newest {
-		t, continues := timeline{from.bucket, c.Timeline}, false
-		if err := t.list(ctx, t.fromFolder(), 1, func(_ bucket.Info, n []uint64) { continues = continues || n[0] == from.id }); err != nil {
-			return nil, nil, err
-		}
+	for _, c := range l.newest {
 		switch {
-		case t.id == from.id:
+		case c.Timeline == from.id:
 			later = false
-		case tookOver[t.id], later && continues:
+		case l.supersedes(c.Timeline, from.id, later), later && unknown && len(l.ancestors[c.Timeline]) > 0:
 			successors = append(successors, c)
 		case later:
 			others = append(others, c)
@@ -78,23 +119,26 @@ func (r *Restore) LaterTimelines(ctx context.Context) (successors, others []Cut,
 	return successors, others, nil
 }
 
+// markerPrefix begins the key of the marker that a cluster writes when it is created with the bucket.
+func (t timeline) markerPrefix() string { return keyOf("", t.id) + "/marker-" }
+
 // findForeign returns the last cuts of the other timelines, if another cluster was created with this
 // bucket. Only such a cluster writes a marker, so this cluster's drills alone do not count. A restored
 // cluster reports none, because its operator has chosen among the timelines.
-func (t *target) findForeign(ctx context.Context) ([]Cut, error) {
+func (t *target) findForeign(ctx context.Context, in bucket.Bucket) ([]Cut, error) {
 	if t.Paused || t.Resumed != 0 {
 		return nil, nil
 	}
 	own, created := t.timelines(), false
 	var foreign []Cut
-	err := eachTimeline(ctx, t.bucket, func(other timeline, cuts []listedCut) error {
+	err := eachTimeline(ctx, in, func(other timeline, cuts []listedCut) error {
 		if slices.Contains(own, other.id) {
 			return nil
 		}
 		if len(cuts) > 0 {
 			foreign = append(foreign, other.describe(cuts[len(cuts)-1]))
 		}
-		return other.list(ctx, keyOf("", other.id)+"/marker-", 1, func(bucket.Info, []uint64) { created = true })
+		return other.list(ctx, other.markerPrefix(), 1, func(bucket.Info, []uint64) { created = true })
 	})
 	if err != nil || !created {
 		return nil, err
@@ -127,7 +171,8 @@ func (b *Backup) lookForForeign(ctx context.Context) (found bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	cuts, err := t.findForeign(ctx)
+	// The search takes many calls, and would rarely finish on an unreliable bucket if it started over.
+	cuts, err := t.findForeign(ctx, bucket.Retry{Clock: b.o.Clock, For: OperatorRetry}.Wrap(t.bucket))
 	if err != nil {
 		return false, err
 	}

@@ -44,6 +44,8 @@ func TestVerifyAndRestoreThroughAFailingBucket(t *testing.T) {
 	})
 	n.backup.o.Clock = quick
 	n.wantWhole()
+	_, err := n.backup.lookForForeign(t.Context())
+	w.must(err)
 	n.halt()
 
 	r, err := PlanRestore(t.Context(), RestoreOptions{URL: testURL, Bucket: w.bucket, Clock: quick, Logger: quiet, TakeOver: true, Downloads: 1})
