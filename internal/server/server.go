@@ -4,6 +4,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -60,6 +61,9 @@ type Options struct {
 	// leaves the memory limit and the garbage collector alone, and refuses nothing for lack of
 	// memory.
 	Embedded bool
+	// InitialLevel is the feature level of a single node that starts on an empty folder. Default: the
+	// highest. A test can choose a lower one to get a folder as an upgrade finds it.
+	InitialLevel uint32
 }
 
 // Server is a running node, and implements ops.Node. All methods may be called from any goroutine.
@@ -216,6 +220,9 @@ func (s *Server) start(ctx context.Context) error {
 	if err := s.awaitShards(ctx); err != nil {
 		return err
 	}
+	if err := s.logFolderLevel(ctx, e); err != nil {
+		return err
+	}
 	if err := s.checkRestored(); err != nil {
 		return err
 	}
@@ -287,7 +294,8 @@ func (s *Server) open(ctx context.Context, defaultPorts []*protocol) (*entry, er
 	}
 	tiering.ReadOnly = s.inspecting
 	node := record.NodeID(1)
-	if meta, ok := st.Meta(); ok {
+	meta, known := st.Meta() // by now also known after a join or a restore
+	if known {
 		node = meta.Node
 	}
 	s.host = replica.New(replica.Options{
@@ -304,6 +312,9 @@ func (s *Server) open(ctx context.Context, defaultPorts []*protocol) (*entry, er
 		ConsumerTimeout: c.AMQP.ConsumerTimeout, Joins: e.folder.Shards, Gateway: e.folder.Gateway, Sparse: e.folder.Sparse,
 		Tiers: tiering, Cold: s.coldOptions(),
 	})
+	if err == nil && !known { // only now, because an empty folder could still join a cluster of a lower level
+		err = st.RaiseFormat(cmp.Or(s.opts.InitialLevel, member.HighestLevel))
+	}
 	if err != nil {
 		return nil, refuseData(c.Data.Dir, err)
 	}

@@ -50,6 +50,12 @@ func (n *node) or(usual string) string { return cmp.Or(n.target, usual) }
 
 func start(t *testing.T, adjust ...func(*config.Config)) *node {
 	t.Helper()
+	return startAtLevel(t, 0, adjust...)
+}
+
+// startAtLevel is start with server.Options.InitialLevel.
+func startAtLevel(t *testing.T, level uint32, adjust ...func(*config.Config)) *node {
+	t.Helper()
 	const free = "127.0.0.1:0"
 	c := config.Default()
 	c.ListenOn(free)
@@ -58,7 +64,7 @@ func start(t *testing.T, adjust ...func(*config.Config)) *node {
 	for _, f := range adjust {
 		f(&c)
 	}
-	s, err := server.Start(t.Context(), server.Options{Config: c, Logger: testlog.New(t), FS: vfs.NewMem(), Embedded: true})
+	s, err := server.Start(t.Context(), server.Options{Config: c, Logger: testlog.New(t), FS: vfs.NewMem(), Embedded: true, InitialLevel: level})
 	if err != nil {
 		t.Fatal(err)
 	}

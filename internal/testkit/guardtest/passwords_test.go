@@ -78,7 +78,7 @@ func TestPasswordsChangedThroughKafka(t *testing.T) {
 // When two credentials are set at the same time, both replace the user's old password, and
 // neither replaces the other.
 func TestSimultaneousCredentialsAreBothKept(t *testing.T) {
-	n := start(t)
+	n := startAtLevel(t, 1)
 	b := n.Broker()
 	for _, level := range []uint32{1, 2} {
 		n.await(func(done func(error)) { b.RequireLevel(level, done) })

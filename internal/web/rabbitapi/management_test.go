@@ -30,16 +30,17 @@ type managed struct {
 
 func start(t *testing.T) *managed {
 	t.Helper()
-	return startOn(t, vfs.NewMem())
+	return startOn(t, server.Options{FS: vfs.NewMem()})
 }
 
-func startOn(t *testing.T, fs vfs.FS) *managed {
+func startOn(t *testing.T, o server.Options) *managed {
 	t.Helper()
 	c := config.Default()
 	c.Data.Dir, c.Data.Shards = "data", 2
 	c.Kafka.Listen, c.AMQP.Listen, c.HTTP.Listen = "", "127.0.0.1:0", ""
 	c.AWS.Listen, c.Redis.Listen, c.Registry.Listen, c.SQL.Listen = "", "", "", ""
-	s, err := server.Start(t.Context(), server.Options{Config: c, Version: "test", FS: fs})
+	o.Config, o.Version = c, "test"
+	s, err := server.Start(t.Context(), o)
 	if err != nil {
 		t.Fatal(err)
 	}

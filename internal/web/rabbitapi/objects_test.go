@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/polylog-mq/polylog/internal/server"
 )
 
 // everyKind has objects of every kind, as an export writes them. The queue "declared" and the
@@ -204,7 +206,7 @@ func (f *oldFormat) Create(name string, category vfs.DiskWriteCategory) (vfs.Fil
 
 func TestImportLeavesNoObjectWithoutItsKafkaName(t *testing.T) {
 	fs := &oldFormat{FS: vfs.NewMem()}
-	m := startOn(t, fs)
+	m := startOn(t, server.Options{FS: fs, InitialLevel: 1})
 	fs.pinned.Store(true)
 	const definitions = `{
 		"queues":[{"name":"a:b","vhost":"/","arguments":{"x-queue-type":"stream"}},{"name":"a+b","vhost":"/","arguments":{"x-queue-type":"stream"}},
