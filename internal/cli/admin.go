@@ -263,6 +263,9 @@ func (c *adminClient) sendAs(ctx context.Context, login, method, path string, bo
 	if err != nil {
 		return nil, hinted{err, "--http takes host:port or a URL", exitUsage}
 	}
+	if body != nil {
+		r.Header.Set("Content-Type", "application/json")
+	}
 	if name, password, ok := strings.Cut(login, ":"); ok {
 		r.SetBasicAuth(name, password)
 	}

@@ -16,6 +16,8 @@ func (a *App) clusterStatus() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "status", Short: "Show the nodes and moves, and whether the cluster can survive losing a node", Args: arguments(0, 0),
 		Long: "Show the nodes and the moves of shards, and whether the cluster can survive losing a node.\n\n" +
+			"DISK is how much of the room for replicas they fill. It is lower than df's figure, because\n" +
+			"it counts reusable log files as room, and leaves out all other files.\n" +
 			"With -o wide, also show where each shard is.",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var s apitypes.Cluster

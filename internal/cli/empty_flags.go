@@ -9,9 +9,9 @@ import (
 )
 
 var (
-	// destructiveVerbs name the commands that delete, move or overwrite something.
+	// destructiveVerbs name the commands that delete, move, copy or overwrite something.
 	destructiveVerbs = []string{
-		"ack", "allow", "alter", "alter-subscription", "cancel", "claim", "clear", "close", "delete", "delete-consumer", "deny", "import", "merge", "now",
+		"ack", "allow", "alter", "alter-subscription", "cancel", "claim", "clear", "close", "copy", "delete", "delete-consumer", "deny", "import", "merge", "now",
 		"purge", "redrive", "remove", "revoke", "seek", "set", "split", "subscribe", "take-over", "trim", "unsubscribe",
 	}
 	// selectorFlags name the flags that select what such a command acts on.

@@ -18,8 +18,8 @@ import (
 )
 
 func (a *App) queueCommand() *cobra.Command {
-	return noun("queue", "Create, list, describe, alter, delete, purge, peek and redrive queues",
-		a.queueCreate(), a.queueList(), a.queueDescribe(), a.queueAlter(), a.queueDelete(), a.queuePurge(), a.queuePeek(), a.queueRedrive())
+	return noun("queue", "Create, list, describe, alter, delete, purge, peek, redrive and copy queues",
+		a.queueCreate(), a.queueList(), a.queueDescribe(), a.queueAlter(), a.queueDelete(), a.queuePurge(), a.queuePeek(), a.queueRedrive(), a.queueCopy())
 }
 
 // queueArguments are the flags of 'queue create' that map to AMQP queue arguments.

@@ -9,20 +9,43 @@ import (
 	"math"
 	"math/rand/v2"
 	"slices"
+	"strconv"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/deadletter"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/lib/amqpdata"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/access"
+	"github.com/polylog-mq/polylog/internal/state/lease"
+	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
 // IngestRecord is a record to write, and optionally its partition.
 type IngestRecord struct {
 	record.Record
 	Partition *int32
+	// Copied is set for a message that was ready in another queue. It keeps its AMQP priority and
+	// expiration, is not delayed, and is exempt from content-based deduplication.
+	Copied bool
+}
+
+// info returns the terms on which a queue takes the record, without its size.
+func (r *IngestRecord) info() (f queues.BatchInfo) {
+	if !r.Copied {
+		return f
+	}
+	f.Priority, f.Delay = deadletter.PriorityOf(&r.Record, 0), -1
+	var p amqpdata.Properties[route.Table]
+	if encoded, _ := r.Headers.Get(record.HeaderAMQPProperties); p.Parse(encoded) == nil && p.Flags&amqpdata.HasExpiration != 0 {
+		if ttl, err := strconv.ParseInt(string(p.Expiration), 10, 64); err == nil && 0 <= ttl && ttl <= lease.MaxTime {
+			f.Expires, f.TTL = true, ttl
+		}
+	}
+	return f
 }
 
 // Ingest writes records to an existing topic, queue or stream, and returns their positions once
@@ -65,7 +88,9 @@ func (o *Operator) ingest(ctx context.Context, t *shard.Topic, records []IngestR
 		if err := w.rule.checkKey(records[i].Key); err != nil {
 			return apitypes.Produced{}, fmt.Errorf("record %d: %w", i+1, err)
 		}
-		w.pending = append(w.pending, i)
+		if w.pending = append(w.pending, i); records[i].Copied {
+			w.rule.contentKey = nil
+		}
 	}
 	if idempotencyKey != "" {
 		// A deduplication key is valid only within one partition, so a retry must choose the
@@ -195,9 +220,10 @@ func (w *ingestion) pack(t *shard.Topic, l *layout) ([]*ingestBatch, error) {
 		for name, value := range r.Headers.All() {
 			size += headerOverhead + len(name) + len(value)
 		}
-		b := open[number]
-		if b == nil || w.rule.contentKey != nil || b.partition.Limited() || b.size+size > b.partition.MaxPublishBytes() {
+		b, info := open[number], r.info()
+		if b == nil || b.publish.Info != info || w.rule.contentKey != nil || b.partition.Limited() || b.size+size > b.partition.MaxPublishBytes() {
 			b = &ingestBatch{partition: t.Partitions[number], size: batchOverhead}
+			b.publish.Info = info
 			open[number], batches = b, append(batches, b)
 		}
 		b.indexes, b.size = append(b.indexes, i), b.size+size

@@ -20,9 +20,9 @@ import (
 const maxPeekBytes = 64 << 20
 
 // PeekQueue returns up to limit of a queue's oldest messages that are ready or in flight, or the
-// oldest records of a stream. It reads the log, and changes nothing. It
+// oldest records of a stream, starting at the offset from. It reads the log, and changes nothing. It
 // returns fewer messages if memory is short.
-func (o *Operator) PeekQueue(ctx context.Context, name string, limit int) ([]apitypes.Message, error) {
+func (o *Operator) PeekQueue(ctx context.Context, name string, from record.Offset, limit int) ([]apitypes.Message, error) {
 	q, err := o.queue(access.Consume, name)
 	if err != nil {
 		return nil, err
@@ -44,7 +44,7 @@ func (o *Operator) PeekQueue(ctx context.Context, name string, limit int) ([]api
 	if err != nil {
 		return nil, err
 	}
-	err = scan(ctx, q, 0, log.LastStable(), func(rec *record.Record, _ int64) (more bool) {
+	err = scan(ctx, q, from, log.LastStable(), func(rec *record.Record, _ int64) (more bool) {
 		m := describeMessage(rec, maxPriority, memory)
 		more = memory.Add(rec.MaxSize(), encodedSize(&m))
 		list, offsets, bytes = append(list, m), append(offsets, rec.Offset), bytes+len(rec.Value)

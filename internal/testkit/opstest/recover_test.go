@@ -60,7 +60,7 @@ func TestGettingOneTopicAndOneQueueBack(t *testing.T) {
 	}
 	commands := recipe(t, "operate/backup.md", "Get one topic or queue back")
 	opened := startNode(t, "", func(c *config.Config) { c.Restore = restoreSettings(t, strings.Fields(expand(commands[0]))[1:]) })
-	values["COPY_KAFKA"], values["COPY_AMQP"] = opened.Address("kafka", false), opened.Address("amqp", false)
+	values["COPY_KAFKA"], values["COPY_HTTP"] = opened.Address("kafka", false), opened.Address("http", false)
 	for range 3 { // work for the copy's sink, and enough for an upload
 		opened.api("POST", "/v1/topics/alerts/records", `[{"value":"`+strings.Repeat("x", 400<<10)+`"}]`)
 	}
@@ -80,9 +80,6 @@ func TestGettingOneTopicAndOneQueueBack(t *testing.T) {
 			t.Errorf("%s prints %q, want %q", command, got, want)
 		}
 	}
-	n.eventually("the shovel has finished", func() bool {
-		return n.Broker().Queue("", "jobs").Stats().Ready == 2 && !strings.Contains(run(n, "shovel list"), "rescue")
-	})
 	n.contains(run(n, "queue peek jobs"), "purged", "newer")
 	if entries, err := os.ReadDir(folder); err != nil || len(entries) != 2 || hooks.Load() != 0 {
 		t.Errorf("the copy has sent %d webhooks, and the bucket has %v (%v)", hooks.Load(), entries, err)

@@ -23,6 +23,9 @@ import (
 const (
 	// maxBody bounds the body of a request.
 	maxBody = 1 << 20
+	// maxCopyBody bounds the body of a request with copied messages, which other protocols have
+	// accepted at their own limits.
+	maxCopyBody = 64 << 20
 	// maxPeek bounds the messages that a peek returns.
 	maxPeek = 1000
 	// maxSchedule bounds how many scheduled messages are listed.
@@ -81,7 +84,9 @@ func guard(n ops.Node, rt endpoint) http.Handler {
 			fail(w, err)
 			return
 		}
-		r.Body = http.MaxBytesReader(w, r.Body, maxBody)
+		if !rt.limitsBody {
+			r.Body = http.MaxBytesReader(w, r.Body, maxBody)
+		}
 		body, err := rt.handle(c)
 		if c.existed {
 			w.Header().Set(apitypes.Existed, "true")

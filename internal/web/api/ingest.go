@@ -26,7 +26,9 @@ func ingestRoutes() []endpoint {
 	write := func(pattern, summary string) endpoint {
 		r := withResult(pattern, summary, ingest,
 			textParam("key", "The key of records that have none. In a FIFO queue it is the message group."),
-			numberParam("partition", "The partition of records that name none. By default, the key decides."))
+			numberParam("partition", "The partition of records that name none. By default, the key decides."),
+			flagParam("copy", "The records are copies of ready messages: they keep their AMQP priority and expiration, are neither delayed nor deduplicated by content, and may be larger."))
+		r.limitsBody = true
 		r.request, r.requestMedia = reflect.TypeFor[[]apitypes.NewRecord](), []string{"application/x-ndjson", "application/jsonl", "*/*"}
 		r.headers = []parameter{textParam("Idempotency-Key", "For five minutes, a repeated request of the same user with this key writes nothing twice.")}
 		return r.needsOnly("write permission on the topic or queue")
@@ -49,9 +51,17 @@ func ingest(c *call) (apitypes.Produced, error) {
 	if partition >= 0 {
 		defaults.Partition = new(int32(partition))
 	}
+	if defaults.Copied, err = c.flag("copy"); err != nil {
+		return apitypes.Produced{}, err
+	}
+	limit := int64(maxBody)
+	if defaults.Copied {
+		limit = maxCopyBody
+	}
+	c.Body = http.MaxBytesReader(c.w, c.Body, limit)
 	body, err := readContent(c)
-	if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
-		return apitypes.Produced{}, wrong("the body is larger than %d bytes: send fewer records at a time", maxBody)
+	if large, ok := errors.AsType[*http.MaxBytesError](err); ok {
+		return apitypes.Produced{}, wrong("the body is larger than %d bytes: send fewer records at a time", large.Limit)
 	} else if err != nil {
 		return apitypes.Produced{}, wrong("reading the body: %w", err)
 	}

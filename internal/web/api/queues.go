@@ -2,8 +2,10 @@ package api
 
 import (
 	"cmp"
+	"math"
 
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/record"
 )
 
 func queueRoutes() []endpoint {
@@ -19,7 +21,8 @@ func queueRoutes() []endpoint {
 			needs("delete on the queue"),
 		withResult("POST /v1/queues/{name}/purge", "Delete a queue's ready messages", purgeQueue,
 			flagParam("all", "Also delete the messages that are in flight, scheduled or being dead-lettered.")).needs("read on the queue"),
-		withResult("POST /v1/queues/{name}/peek", "Show a queue's oldest messages, and change nothing", peekQueue, numberParam("max", "The most messages to return. The default is 10.")).
+		withResult("POST /v1/queues/{name}/peek", "Show a queue's oldest messages, and change nothing", peekQueue,
+			numberParam("max", "The most messages to return. The default is 10."), numberParam("from", "Skip the messages before this offset.")).
 			needs("read on the queue"),
 		withBodyAndResult("POST /v1/queues/{name}/redrive", "Move messages to another queue", redriveQueue).
 			needs("read on the queue and write on the destination"),
@@ -68,11 +71,12 @@ func purgeQueue(c *call) (apitypes.Purged, error) {
 }
 
 func peekQueue(c *call) ([]apitypes.Message, error) {
-	limit, err := c.number("max", 10, 1, maxPeek)
-	if err != nil {
+	limit, errLimit := c.number("max", 10, 1, maxPeek)
+	from, errFrom := c.number("from", 0, 0, math.MaxInt64)
+	if err := cmp.Or(errLimit, errFrom); err != nil {
 		return nil, err
 	}
-	return c.ops.PeekQueue(c.Context(), c.name(), int(limit))
+	return c.ops.PeekQueue(c.Context(), c.name(), record.Offset(from), int(limit))
 }
 
 func redriveQueue(c *call, r apitypes.Redrive) (apitypes.Count, error) {

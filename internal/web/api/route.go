@@ -64,6 +64,8 @@ type endpoint struct {
 	anyUser bool
 	// beforeReady is explained at admit.
 	beforeReady bool
+	// limitsBody is set if the handler bounds the request's body itself.
+	limitsBody bool
 
 	// handle returns the response body, or nil for an empty response.
 	handle func(*call) (any, error)
