@@ -53,10 +53,12 @@ func ArgumentNeeds(object access.Resource, arguments route.Table) []access.Right
 	if object.Type == access.Topic {
 		return DeadLetterNeeds(object.Tenant, object.Name, deadLettersIn(arguments, "x-"))
 	}
-	if _, ok := arguments.Lookup("alternate-exchange"); !ok {
+	value, _ := arguments.Lookup("alternate-exchange")
+	alternate, ok := value.Text()
+	if !ok { // validation refuses any other type
 		return nil
 	}
-	return access.Route(object, access.Right{Action: access.Produce, Resource: exchangeResource(object.Tenant, arguments.Text("alternate-exchange"))})
+	return access.Route(object, access.Right{Action: access.Produce, Resource: exchangeResource(object.Tenant, alternate)})
 }
 
 // Needs returns the rights that declaring the exchange needs.
