@@ -13,7 +13,7 @@ import (
 )
 
 // RuleWarnings explains what stored rules for topics do, or fail to do, to the exchanges and SNS topics of the same
-// names. Each warning is a sentence that ends with a command. It changes nothing.
+// names, and reports denials for unknown users. Each warning is a sentence that ends with a command. It changes nothing.
 func (o *Operator) RuleWarnings(list []apitypes.Rule) ([]string, error) {
 	if err := o.RequireAdministrator(); err != nil {
 		return nil, err
@@ -22,8 +22,8 @@ func (o *Operator) RuleWarnings(list []apitypes.Rule) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
+	warnings := o.unknownDeniedUsers(rules)
 	rules = slices.DeleteFunc(rules, func(r access.Rule) bool { return r.Type != access.Topic || r.PrincipalType != "" })
-	warnings := []string{}
 	for _, x := range o.broker.Metadata.Frozen().Obstructions() {
 		if i := slices.IndexFunc(rules, func(r access.Rule) bool { return r.Deny && r.Covers(x.Topic) }); i >= 0 {
 			warnings = append(warnings, describeObstruction(&x, rules[i]))
@@ -35,6 +35,20 @@ func (o *Operator) RuleWarnings(list []apitypes.Rule) ([]string, error) {
 		}
 	}
 	return warnings[:min(len(warnings), maxFindings)], nil // one prefix can cover any number of exchanges
+}
+
+// unknownDeniedUsers describes the denials whose name may be mistyped. They are valid, because certificates and tokens
+// need no user.
+func (o *Operator) unknownDeniedUsers(rules []access.Rule) []string {
+	warnings, seen := []string{}, map[string]bool{}
+	for _, r := range rules {
+		if r.Deny && r.PrincipalType == "" && r.Principal != access.Any && !seen[r.Principal] && o.broker.Metadata.User(r.Principal) == nil {
+			seen[r.Principal] = true
+			warnings = append(warnings, fmt.Sprintf("No user is named %q, so the denial applies only to a certificate, a token or a future user of that name. "+
+				"To see the users: polylog user list", r.Principal))
+		}
+	}
+	return warnings
 }
 
 // missingPublishes describes the exchanges whose names an allow rule for topics covers, and to which its user cannot publish.

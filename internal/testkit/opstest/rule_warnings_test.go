@@ -25,6 +25,8 @@ func TestRulesForTopicsWarnOfExchanges(t *testing.T) {
 	run("allow w write --topic news", `grants no publish to the SNS topic "news". To allow that: polylog permission allow "w" write --exchange "news"`)
 	run("allow w write --topic news --exchange news", "")
 	run("allow w write --topic other", "")
+	run("deny apq read --group g", `No user is named "apq"`)
+	n.api("PUT", "/v1/users/app", `{"password":"a-long-password"}`)
 	run("deny app delete --topic news", "")
 	run("deny app delete --exchange events", "")
 	healthy(true)
