@@ -96,7 +96,7 @@ func (f *draft) DeclareQueue(s *broker.QueueSpec) error {
 		return err
 	}
 	if !q.IsStream() {
-		q.Settings = s.Settings.AppendTo(nil)
+		shard.SetDeclaredSettings(q, &s.Settings)
 	}
 	f.add(&shard.Topic{Tenant: s.Tenant, Name: s.Name, Definition: q}, 1)
 	return nil

@@ -8,7 +8,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/protocol/sqs"
-	"github.com/polylog-mq/polylog/internal/state/lease"
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
@@ -30,9 +29,6 @@ func AlteredSettings(b *broker.Broker, q *queues.Queue) map[string]string {
 		}
 		declared = spec.Settings
 	}
-	if s := q.Settings(); s != nil && s.DeliveryLimit == lease.CountOnly && own.DeliveryLimit == firstFormatLimit {
-		own.DeliveryLimit = lease.CountOnly
-	}
 	redrives := own.ReceiveLimit > 0 // the attribute RedrivePolicy holds that limit and the target
 	own.ReceiveLimit = 0
 	altered := map[string]string{}
@@ -44,10 +40,6 @@ func AlteredSettings(b *broker.Broker, q *queues.Queue) map[string]string {
 	return altered
 }
 
-// firstFormatLimit is the delivery limit that the first data format stored for a quorum queue without one. It has no
-// effect, and must not get one through an export.
-const firstFormatLimit = 20
-
 // withSettings validates settings for a queue, and returns its own settings before and after they are applied.
 func withSettings(t *shard.Topic, settings map[string]string) (before, after queues.QueueSettings, err error) {
 	switch {
@@ -57,7 +49,7 @@ func withSettings(t *shard.Topic, settings map[string]string) (before, after que
 		return before, after, errStreamSettings
 	}
 	before = queues.DefaultQueueSettings()
-	if s, err := lease.DecodeSettings(t.Definition.Settings); err == nil {
+	if s, err := shard.DeclaredSettings(t.Definition); err == nil {
 		before = *s
 	}
 	before.ReceiveLimit = 0 // it would hide the delivery limit

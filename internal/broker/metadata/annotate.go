@@ -97,7 +97,7 @@ func (m *machine) annotation(view *shard.Topic, c *QueueChange) (*topic.Annotate
 	if x := c.Settings.DeadLetterExchange; x != "" && len(declared.Settings) > 0 && x != deadLetterExchange(declared.Settings) {
 		return nil, ErrChanged // outdated settings must not restore a route, which may now lead to a denied SNS topic
 	}
-	declared.Settings = c.Settings.AppendTo(nil)
+	shard.SetDeclaredSettings(&declared, c.Settings)
 	cmd.Attributes = declared.AppendTo(nil)
 	cmd.Lease = m.withPolicies(t.Tenant, t.Name, &declared, c.Settings).AppendTo(nil)
 	return cmd, nil

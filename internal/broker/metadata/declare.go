@@ -376,7 +376,7 @@ func (m *machine) createQueue(d *declaration) {
 		}
 		cmd.Config = m.streamConfig(d.tenant, d.name, &d.queue)
 	} else {
-		d.queue.Settings = d.settings.AppendTo(nil)
+		shard.SetDeclaredSettings(&d.queue, &d.settings)
 		settings := m.withPolicies(d.tenant, d.name, &d.queue, &d.settings)
 		cmd.Config, cmd.Lease = queueConfig, settings.AppendTo(nil)
 	}

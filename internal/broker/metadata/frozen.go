@@ -44,7 +44,7 @@ func (x *Metadata) QueueRoutes() map[string]string {
 		}
 		if linked := route.LinkedExchange(t.Name); x.SNSTopic(DefaultTenant, linked) != nil {
 			topics[t.Name] = linked
-		} else if s, err := declaredSettings(t.Definition); err == nil && x.SNSTopic(DefaultTenant, s.DeadLetterExchange) != nil {
+		} else if s, err := shard.DeclaredSettings(t.Definition); err == nil && x.SNSTopic(DefaultTenant, s.DeadLetterExchange) != nil {
 			topics[t.Name] = s.DeadLetterExchange
 		}
 	}

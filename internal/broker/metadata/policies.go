@@ -128,7 +128,7 @@ func (m *machine) reconcileQueue(t *topic.Topic) {
 	if len(q.Settings) == 0 {
 		return
 	}
-	declared, err := declaredSettings(q)
+	declared, err := shard.DeclaredSettings(q)
 	if err != nil {
 		return // unknown encoding: the queue keeps its settings
 	}
@@ -137,24 +137,6 @@ func (m *machine) reconcileQueue(t *topic.Topic) {
 		cmd := &topic.AlterQueue{UUID: t.UUID, Lease: encoded}
 		m.ProposeOwn(shard.KindCatalog, cmd.AppendTo(nil), func(any, error) {})
 	}
-}
-
-// declaredSettings returns the settings that a queue was declared with. The first data format
-// stored two values that the client had not declared: a delivery limit of 20 for a quorum queue
-// without a limit, and an unset consumer timeout for a declared timeout of 0 (unlimited). The
-// queue's arguments are used to correct both.
-func declaredSettings(q *route.Queue) (*lease.Settings, error) {
-	s, err := lease.DecodeSettings(q.Settings)
-	if err != nil {
-		return nil, err
-	}
-	if _, ok := q.Arguments.Lookup("x-delivery-limit"); !ok && s.DeliveryLimit == 20 && q.Type("") == "quorum" {
-		s.DeliveryLimit = lease.CountOnly
-	}
-	if _, ok := q.Arguments.Lookup("x-consumer-timeout"); ok {
-		s.ConsumerTimeout = lease.Timeout(s.ConsumerTimeout)
-	}
-	return s, nil
 }
 
 // withPolicies returns a queue's declared settings merged with its policies.

@@ -100,7 +100,7 @@ func (q *Queue) Settings() *QueueSettings {
 // topic that was not declared as a queue it returns Settings or the defaults.
 func (q *Queue) OwnSettings() QueueSettings {
 	if d := q.Definition(); d != nil {
-		if s, err := lease.DecodeSettings(d.Settings); err == nil {
+		if s, err := shard.DeclaredSettings(d); err == nil {
 			return *s
 		}
 	}

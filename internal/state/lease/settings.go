@@ -217,8 +217,16 @@ func (s *Settings) flags() (f byte) {
 }
 
 // AppendTo appends the encoding that DecodeSettings reads (docs/format/lease.md).
-func (s *Settings) AppendTo(dst []byte) []byte {
-	version := byte(settingsVersion)
+func (s *Settings) AppendTo(dst []byte) []byte { return s.appendFrom(dst, settingsVersion) }
+
+// AppendMarked is AppendTo in a version that the first release never wrote, which IsMarked recognizes.
+func (s *Settings) AppendMarked(dst []byte) []byte { return s.appendFrom(dst, settingsVersion2) }
+
+// IsMarked reports whether valid encoded settings are in a version that the first release never wrote.
+func IsMarked(encoded []byte) bool { return encoded[0] >= settingsVersion2 }
+
+// appendFrom encodes the settings in the given version, or in a later one if their fields need it.
+func (s *Settings) appendFrom(dst []byte, version byte) []byte {
 	if s.ReceiveLimit != 0 || s.Age != 0 {
 		version = settingsVersion2
 	}
