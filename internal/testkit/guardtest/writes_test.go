@@ -133,7 +133,7 @@ var writeWays = []writeWay{
 		return n.acknowledged(n.ask(&httpProtocol, n.connect(&httpProtocol, ""), request), `"offset"`, "needs a partition key")
 	}},
 	{"console", []string{"console POST /produce"}, allObjects, true, false, func(n *node, target string, r record.Record) bool {
-		return n.acknowledged(n.askConsole("/produce", "name", target, "key", string(r.Key), "value", string(r.Value)), "303 ", "needs a partition key")
+		return n.acknowledged(n.askConsole("/produce", "name", target, "as", "text", "key", string(r.Key), "value", string(r.Value)), "303 ", "needs a partition key")
 	}},
 	{"console, to an exchange", []string{"console POST /publish"}, allObjects, false, false, func(n *node, target string, r record.Record) bool {
 		return n.acknowledged(n.askConsole("/publish", "name", "", "key", target, "value", string(r.Value)), "303 ")
