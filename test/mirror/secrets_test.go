@@ -11,7 +11,7 @@ import (
 )
 
 // password has characters that a URI would have to escape.
-const password = "correct/horse@battery" //nolint:gosec // of a test's server
+const password = "correct/horse@battery"
 
 // manage sends a request with a login, which RabbitMQ's API needs.
 func (n node) manage(user, password, method, path, body string) (status int, response string) {
@@ -88,7 +88,7 @@ func TestPasswordsAsReferences(t *testing.T) {
 			if err != nil || !d.Type().IsRegular() {
 				return err
 			}
-			content, err := os.ReadFile(path) //nolint:gosec // of the test's folders
+			content, err := os.ReadFile(path)
 			if strings.Contains(string(content), "battery") {
 				t.Errorf("%s has the password", path)
 			}
