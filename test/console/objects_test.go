@@ -138,6 +138,7 @@ func createDefinitions(t *testing.T, s *harness.Server) {
 	for _, request := range [][3]string{
 		{"PUT", "tenants/" + name, "{}"},
 		{"PUT", "users/" + name, `{"password":"secret","tags":["management"]}`},
+		{"PUT", "users/User", `{"password":"secret"}`}, // the name that the crawler types to check access
 		{"PUT", "users/" + name + "/permission?tenant=" + url.QueryEscape(longName+awkward), fmt.Sprintf(`{"read":%q}`, "^"+longName)},
 		{"PUT", "policies/" + name, fmt.Sprintf(`{"pattern":%q,"applyTo":"queues","definition":{"max-length":1000}}`, "^"+longName)},
 		{"POST", "rules", fmt.Sprintf(`[{"principal":%q,"permission":"deny","operation":"all","host":"*","resource":"topic","name":%q}]`, longName+awkward, longestTopic)},
