@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -46,7 +47,7 @@ var (
 func pick[T any](r *rand.Rand, from ...T) T { return from[r.IntN(len(from))] }
 
 func viaAMQP(frames []byte) sent {
-	return sent{via: "AMQP", protocol: &amqpProtocol, refusal: amqpRefused, bytes: func(string) []byte { return append(frames[:len(frames):len(frames)], amqpEnd...) }}
+	return sent{via: "AMQP", protocol: &amqpProtocol, refusal: amqpRefused, bytes: func(string) []byte { return slices.Concat(frames, amqpEnd) }}
 }
 
 func viaHTTP(route, format string, args ...any) sent {

@@ -24,7 +24,8 @@ type linkKind struct {
 
 var (
 	shovels = &linkKind{
-		shovel.Component, "shovels", "Shovels", "shovel", []string{"src-uri", "dest-uri"},
+		shovel.Component, "shovels", "Shovels", "shovel",
+		[]string{"src-uri", "dest-uri"},
 		[]string{"src-queue", "src-exchange", "src-exchange-key", "dest-queue", "dest-exchange", "dest-exchange-key", "ack-mode"},
 	}
 	upstreams = &linkKind{federation.Upstream, "upstreams", "Upstreams", "upstream", []string{"uri"}, []string{"exchange", "queue", "ack-mode"}}
