@@ -18,18 +18,22 @@ import (
 func TestStoredDefaultsAreNotDeclared(t *testing.T) {
 	n := Start(t, Options{})
 	quorum := route.AppendText(nil, "x-queue-type", "quorum")
-	declare := func(name string, args route.Table, limit int32) {
+	declare := func(name string, args route.Table, limit int32) { // as the first release stored it
 		t.Helper()
 		s := queues.DefaultQueueSettings()
 		s.DeliveryLimit = limit
-		if _, _, err := n.Declare(broker.QueueSpec{Name: name, Durable: true, Arguments: args, Settings: s}); err != nil {
+		q := route.Queue{Durable: true, Arguments: args, Settings: s.AppendTo(nil)}
+		stored := []metadata.NewTopic{{Name: name, Partitions: 1, Replication: -1, Queue: &s, Attributes: q.AppendTo(nil)}}
+		if err := n.Ask(func(done func(error)) {
+			n.Metadata.CreateTopics(nil, stored, false, func(r []metadata.TopicResult) { done(r[0].Err) })
+		}); err != nil {
 			t.Fatal(err)
 		}
 	}
 	declare("silent", quorum, 20)
 	declare("declared", route.AppendInteger(slices.Clip(quorum), "x-delivery-limit", 20), 20)
 	declare("classic", nil, 20)
-	declare("held for ever", route.AppendInteger(nil, "x-consumer-timeout", 0), -1)
+	declare("held-for-ever", route.AppendInteger(nil, "x-consumer-timeout", 0), -1)
 	n = n.Restart()
 	limit := func(name string, want int32) {
 		t.Helper()
@@ -40,7 +44,7 @@ func TestStoredDefaultsAreNotDeclared(t *testing.T) {
 	limit("silent", lease.CountOnly)
 	limit("declared", 20)
 	limit("classic", 20)
-	if got := n.Queue("/", "held for ever").ConsumerTimeout(); got != 0 {
+	if got := n.Queue("/", "held-for-ever").ConsumerTimeout(); got != 0 {
 		t.Errorf("a declared timeout of 0 became %s", got)
 	}
 	policy := &metadata.Policy{Name: "limit", Pattern: "", ApplyTo: route.ToAll, Definition: route.AppendInteger(nil, "delivery-limit", 50)}
