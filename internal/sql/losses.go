@@ -32,10 +32,15 @@ func (q *storedQuery) lossWarning(d *definitions, total task.Losses) string {
 		causes = append(causes, fmt.Sprintf("results are missing or wrong, because %d rows were late for a window or a join (%d records read)", late, read))
 		fixes = append(fixes, "finish loading old records, or raise GRACE PERIOD or polylog.idle.ms,")
 	}
-	if n := total.Unordered - q.spec.Accepted.Unordered; n >= minBurstRows && d.isLookedUp(q.spec.Plan.Sink.Topic) {
+	if n := total.Unordered - q.spec.Accepted.Unordered; n > 0 && d.isLookedUp(q.spec.Plan.Sink.Topic) {
 		causes = append(causes, fmt.Sprintf("past rows can be wrong for the streams that are joined with them, because at least %d rows came after "+
 			"later rows of their key", n))
 		fixes = append(fixes, "join a subquery instead of the table, or finish loading old records")
+	}
+	if n := total.Overtaken - q.spec.Accepted.Overtaken; n > 0 {
+		causes = append(causes, fmt.Sprintf("results can be wrong, because at least %d rows of its subquery came after later rows of the stream "+
+			"were joined", n))
+		fixes = append(fixes, "produce the records of one join key in time order and to one partition, or finish loading old records")
 	}
 	if causes == nil {
 		return ""
@@ -68,6 +73,7 @@ func (q *storedQuery) noteLosses(d *definitions, s *job.Status) {
 		Unwritable: max(c.seen.Unwritable, now.Unwritable), Miscomputed: max(c.seen.Miscomputed, now.Miscomputed),
 		Late: max(c.seen.Late, now.Late), Read: max(c.seen.Read, now.Read),
 		LateInBursts: max(c.seen.LateInBursts, now.LateInBursts), Unordered: max(c.seen.Unordered, now.Unordered),
+		Overtaken: max(c.seen.Overtaken, now.Overtaken),
 	}
 	c.warning = q.lossWarning(d, c.seen)
 }

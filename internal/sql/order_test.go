@@ -31,7 +31,7 @@ func TestJoinWithAnotherQuerysAggregate(t *testing.T) {
 
 	// Rows that are out of order in their source cannot be sorted in. That matters only while a join reads the table.
 	n.run("CREATE TABLE unread" + runningCount + "orders GROUP BY id % 7; FLUSH")
-	n.sell(0, 200)
+	n.sell(0, 1)
 	n.run("FLUSH")
 	n.warns([]string{n.writerOf("counts").Warning}, "came after later rows of their key")
 	equal(t, n.writerOf("unread").Warning, "")
@@ -53,6 +53,12 @@ func TestWarningsOfRowsOutOfTimeOrder(t *testing.T) {
 	n.sell(0, 1000)
 	n.run(joinWithCount("c", "(SELECT id % 7 AS c, COUNT(*) AS n FROM copied GROUP BY id % 7)") + "FLUSH")
 	n.selects("SELECT COUNT(*) FROM c WHERE n = id / 7 + 1", "1000")
+	equal(t, n.writerOf("c").Warning, "")
+
+	// One old row that comes after its successors were joined makes their counts too low.
+	n.sell(0, 1)
+	n.run("FLUSH")
+	n.warns([]string{n.writerOf("c").Warning}, "rows of its subquery came after later rows of the stream")
 }
 
 func TestOffsetAggregatesAcrossPartitions(t *testing.T) {

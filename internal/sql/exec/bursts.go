@@ -32,8 +32,15 @@ func (c *taskContext) countLate(what Counter, row int) {
 	c.bursts.note(row)
 }
 
-// TakeBurstRows returns how many rows were late in bursts since the last call: for a window, a join of streams, or a
-// stage that CountsDisorder. The owner adds it to a total in the commit.
+// countDisorder counts a row in a stage that CountsDisorder. Unlike a row that is late for a window, it leaves wrong
+// values that no grace period explains, so a single one is reported.
+func (c *taskContext) countDisorder() {
+	c.count(PartlyLate)
+	c.bursts.counted++
+}
+
+// TakeBurstRows returns how many rows were late in bursts since the last call, for a window or a join of streams. In a
+// stage that CountsDisorder or CountsOvertaken, every such row counts. The owner adds it to a total in the commit.
 func (t *Task) TakeBurstRows() (rows int64) {
 	rows, t.c.bursts.counted = t.c.bursts.counted, 0
 	return rows

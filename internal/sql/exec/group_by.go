@@ -106,7 +106,7 @@ func (o *groupBy) change(b *batch, retracted, added int, before []byte, time int
 	}
 	o.load(before)
 	if o.time = max(o.time, time); o.c.countsDisorder && b.time[max(retracted, added)] < o.time {
-		o.c.countLate(PartlyLate, max(retracted, added))
+		o.c.countDisorder()
 	}
 	if before != nil && retracted >= 0 {
 		o.apply(b, retracted, -1, o)

@@ -18,6 +18,8 @@ type lookupJoin struct {
 	versions *rowVersions
 	// past is nil without plan.Join.Corrections, and otherwise has the versions.
 	past *timelines
+	// joined is used only with past.
+	joined joinedTimes
 	// tableTime is the highest timestamp of the table's rows. passed is how far the stream has caught up: the
 	// join has processed the records that the stream had when those rows were read, or has reached their time.
 	tableTime int64
@@ -159,6 +161,9 @@ func (o *lookupJoin) lookUp(b *batch, row int) {
 		o.c.count(NullValue)
 		return
 	}
+	if o.past != nil {
+		o.joined.note(b.key[row], b.time[row])
+	}
 	o.setRow(leftSide, b, row)
 	stored := o.rowAt(b.key[row], b.time[row])
 	switch {
@@ -231,6 +236,9 @@ func (o *lookupJoin) change(b *batch, row int) {
 		}
 	}
 	if o.past != nil {
+		if o.joined.hasPassed(b.key[row], b.time[row]) {
+			o.c.bursts.counted++
+		}
 		if !o.correct(b, row) {
 			return
 		}
@@ -305,7 +313,7 @@ func (o *tableJoin) emitChange(side int, b *batch, row int, before, other []byte
 		other = nil
 	}
 	if time = max(time, decodeRow(o.sides[1-side], other)); o.c.countsDisorder && b.time[row] < time {
-		o.c.countLate(PartlyLate, row)
+		o.c.countDisorder()
 	}
 	emit := func(kind rowKind) {
 		if o.Corrections {

@@ -23,8 +23,9 @@ type Losses struct {
 	Read int64 `json:"read,omitempty"`
 	// LateInBursts is the part of Late that was a large share of a task's recent rows.
 	LateInBursts int64 `json:"lateInBursts,omitempty"`
-	// Unordered counts such rows in the stages of exec.CountsDisorder.
+	// Unordered counts the rows of the stages of exec.CountsDisorder, and Overtaken those of exec.CountsOvertaken.
 	Unordered int64 `json:"unordered,omitempty"`
+	Overtaken int64 `json:"overtaken,omitempty"`
 }
 
 // LossesOf sums the losses of a query's tasks. If a shard did not answer, it returns that error with the sum of the others.
@@ -42,9 +43,12 @@ func LossesOf(p *plan.Plan, s *job.Status) (sum Losses, err error) {
 		sum.Unwritable += counters[exec.Unwritable]
 		sum.Miscomputed += counters[exec.Miscomputed]
 		if len(t.Counters) > burstCounter && p != nil {
-			if exec.CountsDisorder(p, IDOf(&s.Job.Tasks[i]).Stage) {
+			switch stage := IDOf(&s.Job.Tasks[i]).Stage; {
+			case exec.CountsDisorder(p, stage):
 				sum.Unordered += t.Counters[burstCounter]
-			} else {
+			case exec.CountsOvertaken(p, stage):
+				sum.Overtaken += t.Counters[burstCounter]
+			default:
 				sum.LateInBursts += t.Counters[burstCounter]
 			}
 		}
