@@ -84,14 +84,16 @@ func (op *Operation) moveBatch(ctx context.Context, batch []record.Record) (int6
 	if len(batch) == 0 {
 		return 0, refused
 	}
+	discard := op.from.Discard
 	if op.to != nil {
+		discard = op.from.DiscardMoved
 		batch, refused = op.sendBatch(ctx, batch)
 	}
 	offsets, sizes := make([]record.Offset, len(batch)), make([]int, len(batch))
 	for i := range batch {
 		offsets[i], sizes[i] = batch[i].Offset, len(batch[i].Value)
 	}
-	removed, err := broker.AwaitValueContext(ctx, func(done func(int64, error)) { op.from.Discard(shard.NoClient, offsets, sizes, done) })
+	removed, err := broker.AwaitValueContext(ctx, func(done func(int64, error)) { discard(shard.NoClient, offsets, sizes, done) })
 	op.mu.Lock()
 	op.done += removed
 	op.mu.Unlock()

@@ -57,6 +57,9 @@ func (m *machine) applyMember(now record.LogTime, payload []byte) error {
 	if recovery, ok := cmd.(*member.Recover); ok && err == nil {
 		m.backup.Recovered(recovery.Shard)
 	}
+	if before.FeatureLevel() < member.Level3 && m.members.Snapshot().FeatureLevel() >= member.Level3 {
+		m.startPolicyPass(nil) // dead-letter-strategy takes effect
+	}
 	for _, n := range before.Nodes() {
 		if now := m.members.Snapshot().Node(n.ID); before.FeatureLevel() < member.Level2 || now == nil || !now.Retired {
 			continue

@@ -8,6 +8,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/state/lease"
+	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/route"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
@@ -150,6 +151,7 @@ func (m *machine) withPolicies(tenant, name string, q *route.Queue, declared *le
 			mergePolicy(&s, p.Definition, quorum, overflowDeclared)
 		}
 	}
+	s.AtLeastOnce = user != nil && user.Definition.Text("dead-letter-strategy") == "at-least-once" && m.members.Snapshot().FeatureLevel() >= member.Level3
 	if s.Check() != nil { // the merged settings are inconsistent
 		return declared
 	}

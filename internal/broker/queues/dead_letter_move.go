@@ -4,11 +4,13 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math"
+	"slices"
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/codec"
 	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/record/removal"
 	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/state/lease"
 )
@@ -21,7 +23,19 @@ type move struct {
 	// settles is set if the move also settles the dead letters in the source;
 	// it then skips those that are no longer pending there.
 	settles bool
+	// counted makes it a shard.KindCountedMove, which needs feature level 3.
+	counted bool
 	letters []movedLetter
+}
+
+// deletedTargets is the result of a counted move, if the shard lacked some of its targets.
+type deletedTargets []record.PartitionID
+
+func (m *move) kind() shard.Kind {
+	if m.counted {
+		return shard.KindCountedMove
+	}
+	return shard.KindMove
 }
 
 // movedLetter is one dead letter of a move.
@@ -31,15 +45,20 @@ type movedLetter struct {
 	targets  []shard.Target
 	bodySize int64 // size of the record's value
 	batch    []byte
+	// delivery is what has become of the dead letter unless one of the targets appends it. Only a counted move
+	// has it. If that move settles and there is no outcome, the dead letter and the later ones stay in the source.
+	delivery lease.Delivery
 	// at is the byte position of the field batch within the decoded payload.
 	at int
+	// index is the position of the dead letter in its transfer. It is not logged.
+	index int
 }
 
 // add adds one target queue of a dead letter, with the priority that the dead letter has in
 // that queue.
-func (m *move) add(number uint64, letter *checkedLetter, to *Queue, priority uint8) {
+func (m *move) add(index int, number uint64, letter *checkedLetter, to *Queue, priority uint8) {
 	if n := len(m.letters); n == 0 || m.letters[n-1].number != number {
-		m.letters = append(m.letters, movedLetter{number: number, bodySize: letter.bodySize, batch: letter.batch})
+		m.letters = append(m.letters, movedLetter{index: index, number: number, bodySize: letter.bodySize, batch: letter.batch})
 	}
 	l := &m.letters[len(m.letters)-1]
 	l.targets = append(l.targets, shard.Target{Partition: to.part.ID(), Priority: to.clampPriority(priority)})
@@ -57,13 +76,16 @@ func (m *move) appendTo(dst []byte) []byte {
 			dst = append(binary.LittleEndian.AppendUint64(dst, uint64(t.Partition)), t.Priority)
 		}
 		dst = codec.AppendBytes(codec.AppendVarint(dst, l.bodySize), l.batch)
+		if m.counted {
+			dst = l.delivery.AppendTo(dst)
+		}
 	}
 	return dst
 }
 
-func decodeMove(payload []byte) (*move, error) {
+func decodeMove(kind shard.Kind, payload []byte) (*move, error) {
 	r := codec.NewReader(payload)
-	m := &move{source: record.PartitionID(r.Uvarint(math.MaxUint64)), settles: r.Bool()}
+	m := &move{source: record.PartitionID(r.Uvarint(math.MaxUint64)), settles: r.Bool(), counted: kind == shard.KindCountedMove}
 	m.letters = make([]movedLetter, r.Count(maxDeadLetters, 5))
 	for i := range m.letters {
 		l := &m.letters[i]
@@ -79,6 +101,9 @@ func decodeMove(payload []byte) (*move, error) {
 		l.bodySize = r.Varint(0, math.MaxInt64)
 		l.batch = r.Bytes(math.MaxInt32)
 		l.at = len(payload) - r.Len() - len(l.batch)
+		if m.counted {
+			l.delivery = lease.ReadDelivery(&r)
+		}
 	}
 	if err := r.Close(); err != nil {
 		return nil, fmt.Errorf("%w: a move: %w", shard.ErrBody, err)
@@ -88,13 +113,16 @@ func decodeMove(payload []byte) (*move, error) {
 
 // applyMove applies a move command. The argument end is the position in the entry's data at
 // which the payload ends.
-func (q *shardQueues) applyMove(e *replica.Entry, payload []byte, end int, local *shard.Command) error {
-	m, err := decodeMove(payload)
+func (q *shardQueues) applyMove(e *replica.Entry, kind shard.Kind, payload []byte, end int, local *shard.Command) error {
+	m, err := decodeMove(kind, payload)
 	if err != nil {
 		return err
 	}
+	deleted := q.deletedTargetsOf(m)
 	if local != nil {
-		local.Result = true
+		if local.Result = true; m.counted && len(deleted) > 0 {
+			local.Result = deleted
+		}
 	}
 	source := q.state.Lookup(m.source)
 	for i := range m.letters {
@@ -109,8 +137,15 @@ func (q *shardQueues) applyMove(e *replica.Entry, payload []byte, end int, local
 				continue
 			}
 		}
+		delivery := l.delivery
+		if m.counted {
+			delivery = l.deliveredDespite(deleted, delivery)
+		}
+		if m.settles && m.counted && delivery.Outcome == removal.NoOutcome {
+			break
+		}
 		for _, t := range l.targets {
-			if fault.On(fault.LoseLetter) && l.number%4 == 0 {
+			if slices.Contains(deleted, t.Partition) || fault.On(fault.LoseLetter) && l.number%4 == 0 {
 				continue
 			}
 			if err := q.deliverDeadLetter(e, m.source, l, t, uint32(e.Base+end-len(payload)+l.at)); err != nil {
@@ -118,7 +153,7 @@ func (q *shardQueues) applyMove(e *replica.Entry, payload []byte, end int, local
 			}
 		}
 		if m.settles {
-			q.state.SettleDead(source, l.number, l.bytes)
+			q.state.SettleDead(e.Now, source, l.number, l.bytes, delivery)
 			q.recordGone(m.source, dead.Offset)
 		}
 	}
@@ -128,12 +163,40 @@ func (q *shardQueues) applyMove(e *replica.Entry, payload []byte, end int, local
 	return nil
 }
 
+// deletedTargetsOf returns the targets of a move that this shard does not have.
+func (q *shardQueues) deletedTargetsOf(m *move) (deleted deletedTargets) {
+	for i := range m.letters {
+		for _, t := range m.letters[i].targets {
+			if p := q.shard.Partition(t.Partition); (p == nil || p.LastReplica().State().Dropped()) && !slices.Contains(deleted, t.Partition) {
+				deleted = append(deleted, t.Partition)
+			}
+		}
+	}
+	return deleted
+}
+
+// deliveredDespite returns what has become of a dead letter once its move is applied, given the targets that
+// the shard lacks and what had become of it before.
+func (l *movedLetter) deliveredDespite(deleted deletedTargets, before lease.Delivery) lease.Delivery {
+	i := slices.IndexFunc(l.targets, func(t shard.Target) bool { return !slices.Contains(deleted, t.Partition) })
+	if i < 0 || before.Outcome == removal.DeadLettered {
+		return before
+	}
+	return lease.DeliveredTo(l.targets[i].Partition)
+}
+
+// noteArrivals updates the deliveries of a transfer with the result of one of its moves.
+func (m *move) noteArrivals(result any, deliveries []lease.Delivery) {
+	deleted, _ := result.(deletedTargets)
+	for i := range m.letters {
+		d := &deliveries[m.letters[i].index]
+		*d = m.letters[i].deliveredDespite(deleted, *d)
+	}
+}
+
 // deliverDeadLetter appends a dead letter, whose batch lies at pos of the stored entry,
 // to one target, unless it is a duplicate.
 func (q *shardQueues) deliverDeadLetter(e *replica.Entry, from record.PartitionID, l *movedLetter, t shard.Target, pos uint32) error {
-	if p := q.shard.Partition(t.Partition); p == nil || p.LastReplica().State().Dropped() {
-		return nil
-	}
 	if !q.state.Arrived(t.Partition, from, l.number) {
 		return nil
 	}

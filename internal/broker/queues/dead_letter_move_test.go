@@ -5,16 +5,18 @@ import (
 	"testing"
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/state/lease"
 	"github.com/polylog-mq/polylog/internal/state/schedule"
 )
 
 func FuzzMove(f *testing.F) {
 	f.Add((&move{source: 3, settles: true, letters: []movedLetter{
 		{number: 1, bytes: 5, targets: []shard.Target{{Partition: 7, Priority: 0}, {Partition: 1 << 40, Priority: 9}}, bodySize: 4, batch: []byte("batch")}, {number: 2},
-	}}).appendTo(nil))
-	f.Add((&move{source: 1 << 60, letters: []movedLetter{{number: 1 << 63}, {number: 2, targets: []shard.Target{{Partition: 1}, {Priority: 255}}}}}).appendTo(nil))
-	f.Fuzz(func(t *testing.T, b []byte) {
-		m, err := decodeMove(b)
+	}}).appendTo(nil), false)
+	f.Add((&move{source: 1 << 60, letters: []movedLetter{{number: 1 << 63}, {number: 2, targets: []shard.Target{{Partition: 1}, {Priority: 255}}}}}).appendTo(nil), false)
+	f.Add((&move{source: 3, counted: true, letters: []movedLetter{{number: 1, delivery: lease.DeliveredTo(9)}}}).appendTo(nil), true)
+	f.Fuzz(func(t *testing.T, b []byte, counted bool) {
+		m, err := decodeMove((&move{counted: counted}).kind(), b)
 		if err != nil {
 			return
 		}
@@ -23,7 +25,7 @@ func FuzzMove(f *testing.F) {
 				t.Fatalf("batch %q is not at %d", l.batch, l.at)
 			}
 		}
-		again, err := decodeMove(m.appendTo(nil))
+		again, err := decodeMove(m.kind(), m.appendTo(nil))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -3,11 +3,13 @@ package queues
 import (
 	"cmp"
 	"errors"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker/deadletter"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/lease"
 	"github.com/polylog-mq/polylog/internal/store"
@@ -21,8 +23,12 @@ type deadLetterTransfer struct {
 	d      *dispatcher
 	deaths []lease.Dead
 	sizes  []int64
-	moves  map[record.ShardID]*move
-	own    *move
+	// deliveries says what has become of each dead letter so far.
+	deliveries []lease.Delivery
+	// first has the targets of the first dead letter that is still in the log.
+	first *shard.Letter
+	moves map[record.ShardID]*move
+	own   *move
 	// unanswered is how many shards have not answered.
 	unanswered int
 	err        error
@@ -40,7 +46,7 @@ func (d *dispatcher) transferDead() {
 	if d.part.Topic() == nil {
 		return // shardQueues.Named resumes once the topic is known
 	}
-	t := &deadLetterTransfer{d: d, moves: map[record.ShardID]*move{}, own: &move{source: d.part.ID(), settles: true}}
+	t := &deadLetterTransfer{d: d, moves: map[record.ShardID]*move{}, own: &move{source: d.part.ID(), settles: true, counted: d.q.state.Accounting()}}
 	total := 0
 	for _, dead := range d.Set().Deaths(0, maxDeadLetters) {
 		rec, err := d.queue.readOne(&d.deadRead, dead.Offset)
@@ -79,23 +85,38 @@ func (d *dispatcher) deadReadFailed(o record.Offset, err error) {
 	store.WhenLoaded(err, d.resumeTransfers)
 }
 
+// errOtherTargets ends a transfer before a dead letter that must go in the next one; see shard.Letter.MayFollow.
+var errOtherTargets = errors.New("the dead letter has other targets than the earlier ones")
+
 // add adds a dead letter to the transfer and returns its size, or why it is refused. rec is nil
 // if the log no longer has the record.
 func (t *deadLetterTransfer) add(dead lease.Dead, rec *bufferedRecord) (int, error) {
+	d := t.d
+	settings := d.Set().Settings()
+	undelivered := settings.Undelivered()
 	if rec == nil {
-		t.deaths, t.sizes = append(t.deaths, dead), append(t.sizes, 0)
+		t.deaths, t.sizes, t.deliveries = append(t.deaths, dead), append(t.sizes, 0), append(t.deliveries, undelivered)
 		return 0, nil
 	}
-	d := t.d
 	letter, err := d.buildDeadLetter(&rec.record, dead)
 	if err != nil {
 		return 0, err
+	}
+	route := &shard.Letter{To: partitionsOf(letter.targets), AtLeastOnce: d.queue.atLeastOnce(settings)}
+	if t.first = cmp.Or(t.first, route); !route.MayFollow(t.first) {
+		return 0, errOtherTargets
+	}
+	switch {
+	case route.AtLeastOnce || dead.Reason == lease.Moved:
+		undelivered = lease.Delivery{}
+	case fault.On(fault.UnroutableCountsAsDelivered):
+		undelivered = lease.DeliveredTo(0)
 	}
 	var size int64
 	if dead.Reason == lease.DeliveryLimit {
 		size = int64(len(rec.record.Value))
 	}
-	t.deaths, t.sizes = append(t.deaths, dead), append(t.sizes, size)
+	t.deaths, t.sizes, t.deliveries = append(t.deaths, dead), append(t.sizes, size), append(t.deliveries, undelivered)
 	for _, q := range letter.targets {
 		if q.part.Undefined() {
 			t.err = errTargetUndefined
@@ -103,13 +124,20 @@ func (t *deadLetterTransfer) add(dead lease.Dead, rec *bufferedRecord) (int, err
 		m, number := t.own, dead.Number
 		if id := q.part.Shard(); id != d.part.Shard() {
 			if m, number = t.moves[id], d.q.shard.LetterNumber(number); m == nil {
-				m = &move{source: d.part.ID()}
+				m = &move{source: d.part.ID(), counted: t.own.counted}
 				t.moves[id] = m
 			}
 		}
-		m.add(number, letter, q, deadletter.PriorityOf(&rec.record, rec.priority))
+		m.add(len(t.deaths)-1, number, letter, q, deadletter.PriorityOf(&rec.record, rec.priority))
 	}
 	return len(letter.batch), nil
+}
+
+func partitionsOf(queues []*Queue) (parts []*shard.Partition) {
+	for _, q := range queues {
+		parts = append(parts, q.part)
+	}
+	return parts
 }
 
 // buildDeadLetter builds the dead letter for a record, finds its targets and checks it
@@ -126,7 +154,7 @@ func (d *dispatcher) buildDeadLetter(rec *record.Record, dead lease.Dead) (*chec
 }
 
 // deadLetter returns the record to publish to the dead-letter exchange for rec, and the queues
-// that the exchange routes it to.
+// that the exchange routes it to. Without any, it fails if the dead letter has to wait for one.
 func deadLetter(
 	router *Router, from *Queue, settings *lease.Settings, rec *record.Record, why lease.Reason, firstTimedLease, now record.LogTime,
 ) (out record.Record, targets []*Queue, err error) {
@@ -150,7 +178,7 @@ func deadLetter(
 	router.Properties(func(name string) []byte { return propertyOf(rec, name) })
 	routes, err := routeLetter(router, &at, settings)
 	if err != nil {
-		return out, nil, nil //nolint:nilerr // an exchange that is gone drops its dead letters, as RabbitMQ's does
+		return out, nil, from.withoutTarget(settings, "does not exist")
 	}
 	if routes.Queues, err = routes.Unwrapped(rec); err != nil {
 		return out, nil, err
@@ -159,6 +187,9 @@ func deadLetter(
 		if why == lease.Rejected || why == lease.ReceiveLimit || !deadletter.Cycles(history, q.Name()) {
 			targets = append(targets, q)
 		}
+	}
+	if len(targets) == 0 {
+		return out, nil, from.withoutTarget(settings, "routes it to no queue, or only in a cycle")
 	}
 	out, err = deadletter.Letter(rec, history, []byte(settings.DeadLetterExchange), at.Key)
 	if err != nil {
@@ -227,8 +258,12 @@ func (t *deadLetterTransfer) send() {
 	t.unanswered = 1
 	for _, id := range shard.SortedKeys(t.moves) {
 		t.unanswered++
-		t.d.q.shard.Proposer(id).ProposeOwn(shard.KindMove, t.moves[id].appendTo(nil), func(_ any, err error) {
-			t.d.q.shard.Post(func() { t.answered(err) })
+		m := t.moves[id]
+		t.d.q.shard.Proposer(id).ProposeOwn(m.kind(), m.appendTo(nil), func(result any, err error) {
+			t.d.q.shard.Post(func() {
+				m.noteArrivals(result, t.deliveries) // after an error the transfer is discarded
+				t.answered(err)
+			})
 		})
 	}
 	t.answered(nil)
@@ -250,19 +285,23 @@ func (t *deadLetterTransfer) answered(err error) {
 	arrived := own.letters
 	own.letters = make([]movedLetter, 0, len(t.deaths))
 	for i, dead := range t.deaths {
-		l := movedLetter{number: dead.Number}
+		l := movedLetter{index: i, number: dead.Number}
 		if len(arrived) > 0 && arrived[0].number == dead.Number {
 			l, arrived = arrived[0], arrived[1:]
 		}
-		l.bytes = t.sizes[i]
+		l.bytes, l.delivery = t.sizes[i], t.deliveries[i]
 		own.letters = append(own.letters, l)
 	}
-	t.d.q.shard.ProposeOwn(shard.KindMove, own.appendTo(nil), func(_ any, err error) {
+	t.d.q.shard.ProposeOwn(own.kind(), own.appendTo(nil), func(result any, err error) {
+		own.noteArrivals(result, t.deliveries)
 		switch {
 		case t.d.closed:
 		case err != nil:
 			t.retry(err)
+		case own.counted && slices.Contains(t.deliveries, lease.Delivery{}):
+			t.retry(errTargetDeleted)
 		default:
+			t.d.logUndeliverable(t.deliveries)
 			t.d.transferring = false
 			t.d.workNow()
 		}
@@ -305,6 +344,9 @@ func (d *dispatcher) Rejected(batch []byte) {
 			d.q.all.Publish(&Publish{
 				Batch: letter.batch, Targets: letter.targets, Info: BatchInfo{Bytes: letter.bodySize}, Schemas: shard.SkipSchemas, Done: func(*Publish) {},
 			})
+		}
+		if errors.Is(err, errNoTarget) { // the publisher has been refused, and still has the message
+			return nil
 		}
 		return err
 	})

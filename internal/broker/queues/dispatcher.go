@@ -41,6 +41,8 @@ type dispatcher struct {
 	deadWaiters  []deadWaiter
 	// refusalLogged is set while the oldest dead letter is refused by a target.
 	refusalLogged bool
+	// undeliverableLogged is the monotonic time of the last warning about dropped dead letters, or 0.
+	undeliverableLogged time.Duration
 	// withOutput are the consumers that have deliveries waiting to be flushed.
 	withOutput []*Consumer
 	memory     deliveryMemory

@@ -356,7 +356,7 @@ func TestDeadLettersAreSentAgain(t *testing.T) {
 		if len(f.sent) != 1 || f.sent[0].to != 2 || f.sent[0].kind != shard.KindMove {
 			t.Fatalf("under way: %+v", f.sent)
 		}
-		m, bad := decodeMove(f.sent[0].body)
+		m, bad := decodeMove(shard.KindMove, f.sent[0].body)
 		if bad != nil || len(m.letters) != 1 || m.letters[0].targets[0].Partition != elsewhere {
 			t.Fatalf("sent %+v, %v", m, bad)
 		}

@@ -41,7 +41,7 @@ func (q *shardQueues) MergeState(e *replica.Entry, p *shard.Partition, state []b
 	}
 	x := q.queues[p.ID()]
 	bytes := x.set.Bytes()
-	q.state.Merge(x.set, c)
+	q.state.Merge(e.Now, x.set, c)
 	if !x.declared() {
 		x.assumeDelivered(0, min(c.Next, x.set.Next()))
 	}

@@ -8,7 +8,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/codec"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/record/removal"
 	"github.com/polylog-mq/polylog/internal/replica"
+	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // This file holds the clients' queue operations. They run locally if this node leads the shard,
@@ -191,8 +193,17 @@ func (q *Queue) Purge(client shard.Client, done func(n int64, err error)) {
 // leased records stay. sizes holds their body sizes, in bytes. Neither slice is retained.
 // Discard ends a reservation (Reserve). Errors: ErrNotLeader, ErrUnknownQueue.
 func (q *Queue) Discard(client shard.Client, offsets []record.Offset, sizes []int, done func(n int64, err error)) {
+	q.discardAs(client, removal.Deleted, offsets, sizes, done)
+}
+
+// DiscardMoved is Discard for records that the caller has copied to another queue. They count as moved.
+func (q *Queue) DiscardMoved(client shard.Client, offsets []record.Offset, sizes []int, done func(n int64, err error)) {
+	q.discardAs(client, removal.Moved, offsets, sizes, done)
+}
+
+func (q *Queue) discardAs(client shard.Client, why removal.Reason, offsets []record.Offset, sizes []int, done func(n int64, err error)) {
 	if !q.owner.shard.Shared() {
-		q.discard(offsets, sizes, done)
+		q.discard(why, offsets, sizes, done)
 		return
 	}
 	offsets, sizes = slices.Clone(offsets), slices.Clone(sizes)
@@ -200,7 +211,10 @@ func (q *Queue) Discard(client shard.Client, offsets []record.Offset, sizes []in
 	for i, o := range offsets {
 		body = codec.AppendVarint(codec.AppendVarint(body, o), sizes[i])
 	}
-	local := func(done func(int64, error)) { q.discard(offsets, sizes, done) }
+	if q.owner.all.node.FeatureLevel() >= member.Level3 {
+		body = append(body, byte(why))
+	}
+	local := func(done func(int64, error)) { q.discard(why, offsets, sizes, done) }
 	forwardChange(q, client, &call{typ: reqDiscard, body: body, done: countReply(done)}, local, done)
 }
 

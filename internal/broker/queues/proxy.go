@@ -9,6 +9,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/codec"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/record/removal"
 	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
@@ -323,12 +324,7 @@ func (p *proxy) serveQueue(q *Queue, typ msgType, number uint64, r *codec.Reader
 		ms, most, ids := r.Varint(math.MinInt64, math.MaxInt64), r.Varint(0, math.MaxInt64), readLeases(r)
 		q.extend(ids, ms, most, func(each []error, err error) { p.reply(number, err, appendErrors(nil, each)) })
 	case reqDiscard:
-		offsets := make([]record.Offset, r.Count(math.MaxInt32, 2))
-		sizes := make([]int, len(offsets))
-		for i := range offsets {
-			offsets[i], sizes[i] = record.Offset(r.Varint(0, math.MaxInt64)), int(r.Varint(0, math.MaxInt32))
-		}
-		q.discard(offsets, sizes, func(n int64, err error) { p.reply(number, err, codec.AppendVarint(nil, n)) })
+		p.discard(q, number, r)
 	case reqWaiting:
 		from, to := record.Offset(r.Varint(0, math.MaxInt64)), record.Offset(r.Varint(0, math.MaxInt64))
 		q.unsettled(from, to, func(list []Span, err error) { p.reply(number, err, appendSpans(nil, list)) })
@@ -501,3 +497,17 @@ const (
 	// reattachDelay is the delay between a failed send and the request to reattach.
 	reattachDelay = 100 * time.Millisecond
 )
+
+// discard handles a reqDiscard, which from feature level 3 ends with a reason.
+func (p *proxy) discard(q *Queue, number uint64, r *codec.Reader) {
+	offsets := make([]record.Offset, r.Count(math.MaxInt32, 2))
+	sizes := make([]int, len(offsets))
+	for i := range offsets {
+		offsets[i], sizes[i] = record.Offset(r.Varint(0, math.MaxInt64)), int(r.Varint(0, math.MaxInt32))
+	}
+	why := removal.Deleted
+	if r.Len() > 0 {
+		why = removal.ReadReason(r)
+	}
+	q.discard(why, offsets, sizes, func(n int64, err error) { p.reply(number, err, codec.AppendVarint(nil, n)) })
+}

@@ -18,11 +18,21 @@ import (
 // settings that it could not assign to a queue.
 const refreshDelay = 500 * time.Millisecond
 
-// AppendResult implements shard.Component. The only result is true.
-func (*shardQueues) AppendResult(dst []byte, _ any) []byte { return dst }
+// AppendResult implements shard.Component. The result is true, which takes no bytes, or deletedTargets.
+func (*shardQueues) AppendResult(dst []byte, result any) []byte {
+	if deleted, ok := result.(deletedTargets); ok {
+		return shard.AppendList(dst, deleted, codec.AppendUvarint[record.PartitionID])
+	}
+	return dst
+}
 
 // ReadResult implements shard.Component.
-func (*shardQueues) ReadResult(*codec.Reader) any { return true }
+func (*shardQueues) ReadResult(r *codec.Reader) any {
+	if r.Len() == 0 {
+		return true
+	}
+	return deletedTargets(shard.ReadList(r, func(r *codec.Reader) record.PartitionID { return record.PartitionID(r.Uvarint(math.MaxUint64)) }))
+}
 
 // lookup returns the queue that a message of the leader names, or nil if this node does not know it.
 func (q *shardQueues) lookup(id record.PartitionID) *Queue {

@@ -192,7 +192,7 @@ func (r *report) AppendTo(dst []byte) []byte {
 	}
 	start := len(dst)
 	dst = shard.BeginCommand(dst, shard.KindLease)
-	dst = (&lease.Report{Changes: r.changes}).AppendTo(dst)
+	dst = (&lease.Report{Changes: r.changes, WithReasons: r.q.state.Accounting()}).AppendTo(dst)
 	shard.EndCommand(dst, start)
 	return dst
 }

@@ -105,7 +105,7 @@ func (q *shardQueues) applyScheduleChange(e *replica.Entry, payload []byte, loca
 	case l.now || fault.On(fault.KeepCancelled):
 		q.releaseScheduled(l.entry)
 	default:
-		q.state.Settle(set, l.entry.Offset)
+		q.state.Delete(e.Now, set, l.entry.Offset)
 		q.recordGone(l.entry.Partition, l.entry.Offset)
 		q.updateSet(e, set)
 	}

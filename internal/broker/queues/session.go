@@ -7,6 +7,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/record/removal"
 	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/state/lease"
 	"github.com/polylog-mq/polylog/internal/state/route"
@@ -361,13 +362,13 @@ func (q *Queue) purge(done func(n int64, err error)) {
 }
 
 // discard is Discard at the leader.
-func (q *Queue) discard(offsets []record.Offset, sizes []int, done func(n int64, err error)) {
+func (q *Queue) discard(why removal.Reason, offsets []record.Offset, sizes []int, done func(n int64, err error)) {
 	list := make([]lease.Found, len(offsets))
 	for i, o := range offsets {
 		list[i] = lease.Found{Offset: o, Size: int32(sizes[i])}
 	}
 	q.afterSearch(func(err error) { done(0, err) }, func(d *dispatcher) {
-		n := d.Discard(list)
+		n := d.Discard(list, why)
 		d.reserved = nil
 		d.workNow()
 		d.q.afterMajority(func(err error) { done(n, err) })

@@ -11,6 +11,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/clock"
 	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/record/removal"
 	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/state/lease"
 	"github.com/polylog-mq/polylog/internal/state/route"
@@ -104,14 +105,14 @@ func newShardQueues(all *Queues, s Shard, c clock.Clock, log *slog.Logger) *shar
 
 // Kinds implements shard.Component.
 func (*shardQueues) Kinds() []shard.Kind {
-	return []shard.Kind{shard.KindLease, shard.KindMove, shard.KindSchedule}
+	return []shard.Kind{shard.KindLease, shard.KindMove, shard.KindCountedMove, shard.KindSchedule}
 }
 
 // Apply implements shard.Component.
 func (q *shardQueues) Apply(e *replica.Entry, kind shard.Kind, payload []byte, end int, local *shard.Command) error {
 	switch kind {
-	case shard.KindMove:
-		return q.applyMove(e, payload, end, local)
+	case shard.KindMove, shard.KindCountedMove:
+		return q.applyMove(e, kind, payload, end, local)
 	case shard.KindSchedule:
 		return q.applyScheduleChange(e, payload, local)
 	default:
@@ -221,11 +222,11 @@ func (q *Queue) schedule(e *replica.Entry, a *shard.AppendedBatch, delay int64) 
 
 // Trimmed implements shard.Listener: it settles the records removed by retention or by a
 // client's deletion.
-func (q *Queue) Trimmed(start record.Offset) {
+func (q *Queue) Trimmed(start record.Offset, why removal.Reason) {
 	if start <= q.set.FirstUnsettled() {
 		return
 	}
-	q.owner.state.SettleBelow(q.set, start)
+	q.owner.state.RemoveBelow(q.owner.now, q.set, start, q.trimReason(why))
 	q.updateRetention()
 	if q.dispatcher != nil {
 		q.dispatcher.Sweep()

@@ -16,11 +16,7 @@ func (h Hooks) RouteLetter(from *shard.Partition, s *lease.Settings, rec *record
 	router := h.x.NewRouter(queue.Tenant())
 	router.Inside()
 	out, targets, err := deadLetter(router, queue, s, rec, dead.Reason, 0, record.LogTime(h.x.node.Clock.Now().UnixMilli()))
-	l := shard.Letter{Number: dead.Number, Record: out}
-	for _, q := range targets {
-		l.To = append(l.To, q.part)
-	}
-	return l, err
+	return shard.Letter{Number: dead.Number, Record: out, To: partitionsOf(targets), AtLeastOnce: queue.atLeastOnce(s)}, err
 }
 
 // CheckLetter returns why one of a dead letter's targets refuses it, or nil.
@@ -39,29 +35,42 @@ func (h Hooks) checkLetter(l *shard.Letter) (*checkedLetter, error) {
 
 // SendLetters appends up to shard.MaxLetters dead letters of one source to their target
 // partitions. After an error the caller must resend them before any later ones; each then
-// arrives exactly once. None is sent if CheckLetter fails for one.
-func (h Hooks) SendLetters(source record.PartitionID, letters []shard.Letter, done func(error)) {
+// arrives exactly once. None is sent if CheckLetter fails for one. done receives each letter's
+// delivery, which is zero if no target has it. Deleted targets are noticed only if counted is set, which
+// needs feature level 3.
+func (h Hooks) SendLetters(source record.PartitionID, letters []shard.Letter, counted bool, done func([]lease.Delivery, error)) {
 	moves := map[record.ShardID]*move{}
-	for _, l := range letters {
+	for i, l := range letters {
 		letter, err := h.checkLetter(&l)
 		if err != nil {
-			done(err)
+			done(nil, err)
 			return
 		}
 		for _, q := range letter.targets {
 			p := q.part
 			if p.Undefined() {
-				done(errTargetUndefined)
+				done(nil, errTargetUndefined)
 				return
 			}
 			if moves[p.Shard()] == nil {
-				moves[p.Shard()] = &move{source: source}
+				moves[p.Shard()] = &move{source: source, counted: counted}
 			}
-			moves[p.Shard()].add(l.Number, letter, q, deadletter.PriorityOf(&l.Record, 0))
+			moves[p.Shard()].add(i, l.Number, letter, q, deadletter.PriorityOf(&l.Record, 0))
 		}
 	}
-	arrived := shard.Gather(len(moves), done)
-	for _, id := range shard.SortedKeys(moves) {
-		h.x.node.Proposer(id).ProposeOwn(shard.KindMove, moves[id].appendTo(nil), func(_ any, err error) { arrived(err) })
+	ids := shard.SortedKeys(moves)
+	results := make([]any, len(ids))
+	arrived := shard.Gather(len(ids), func(err error) {
+		deliveries := make([]lease.Delivery, len(letters))
+		for i, id := range ids {
+			moves[id].noteArrivals(results[i], deliveries)
+		}
+		done(deliveries, err)
+	})
+	for i, id := range ids {
+		h.x.node.Proposer(id).ProposeOwn(moves[id].kind(), moves[id].appendTo(nil), func(result any, err error) {
+			results[i] = result
+			arrived(err)
+		})
 	}
 }

@@ -35,6 +35,7 @@ const (
 	KindSequenced   Kind = 11
 	KindRedisStream Kind = 12 // redisstream.Command
 	KindItem        Kind = 13 // item.Put
+	KindCountedMove Kind = 14 // a move that says what became of each dead letter
 	KindShare       Kind = 18 // lease.ShareCommand
 
 	KindBundle Kind = 20 // several commands as one, see Bundle

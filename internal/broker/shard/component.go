@@ -3,6 +3,7 @@ package shard
 import (
 	"github.com/polylog-mq/polylog/internal/lib/codec"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/record/removal"
 	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
@@ -93,8 +94,8 @@ type Listener interface {
 	Appended(e *replica.Entry, a AppendedBatch)
 	// TransactionEnded reports a transaction marker that the entry has appended.
 	TransactionEnded(marker record.Offset)
-	// Trimmed reports that the records below start are gone.
-	Trimmed(start record.Offset)
+	// Trimmed reports that the records below start are gone, and why.
+	Trimmed(start record.Offset, why removal.Reason)
 }
 
 // AppendedBatch is a batch as a Listener sees it.

@@ -54,6 +54,9 @@ func (n *Node) publishLayout(s *member.Snapshot) {
 		if l.movable && shard.Group() != nil {
 			shard.MembersChanged()
 		}
+		if shard.wantsAccounting() && shard.Leads() {
+			shard.Post(shard.startAccounting)
+		}
 		shard.noteRecovery(s.Recovery(id))
 	}
 }

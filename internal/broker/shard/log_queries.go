@@ -25,6 +25,7 @@ func (n *Node) registerLogQueries() {
 	n.RegisterQuery(func() Query { return new(countQuery) })
 	n.RegisterQuery(func() Query { return new(extentQuery) })
 	n.RegisterQuery(func() Query { return new(RecoveredEndsQuery) })
+	n.RegisterQuery(func() Query { return new(accountsQuery) })
 }
 
 // ReadReplica answers a query with a function that may wait for the disk and the bucket. Error:

@@ -120,6 +120,7 @@ func (s *Shard) Source(k PageKind) func(from, to []byte, yield func(key, value [
 // reset clears the state and registers its sections again.
 func (s *Shard) reset() {
 	s.topics, s.producers, s.dedupKeys = topic.NewPartitions(), dedup.New(), dedup.NewKeys()
+	s.accounting.started.Store(false)
 	s.pages = Pages{}
 	s.pages.Add(PageTopics, s.topics)
 	s.pages.Add(PageProducers, s.producers)
@@ -142,6 +143,7 @@ func (s *Shard) Restore(source replica.PageSource) error {
 	s.countDedupKeys()
 	s.RestoredSenders()
 	s.publishRecoveries()
+	s.accounting.started.Store(s.topics.Accounting())
 	gone := s.parts
 	s.parts = make(map[record.PartitionID]*Partition, len(gone))
 	for _, st := range s.topics.All() {

@@ -66,6 +66,7 @@ const (
 	QuerySortedSets
 	QuerySortedSetSize
 	QueryItemHistory
+	queryAccounts
 	numQueryKinds
 )
 

@@ -54,7 +54,8 @@ type Shard struct {
 	recoveredEnds atomic.Pointer[topic.RecoveredEnds]
 	// forgotten is the term of the last recovery that the node has noted. It belongs to the metadata
 	// group's loop.
-	forgotten record.Term
+	forgotten  record.Term
+	accounting accounting
 
 	// Reused from entry to entry.
 	entry    replica.Entry
@@ -168,6 +169,9 @@ func (s *Shard) applyTopic(e *replica.Entry, payload []byte) error {
 	}
 	err = s.topics.Apply(e.Now, e.Term, cmd, &s.fx)
 	s.publishRecoveries()
+	if _, ok := cmd.(*topic.StartAccounting); ok {
+		s.accountingStarted()
+	}
 	result := TopicResult{Revision: s.topics.Revision()}
 	if c, ok := cmd.(*topic.DeleteRecords); ok {
 		if c.Before < 0 { // so that purged messages can be published again
@@ -224,7 +228,7 @@ func (s *Shard) applyEffects(e *replica.Entry) error {
 			p.holes.Store(p.state.Holes())
 			p.waiters.wakeAll()
 			if p.listener != nil {
-				p.listener.Trimmed(f.Offset)
+				p.listener.Trimmed(f.Offset, f.Reason)
 			}
 		}
 	}
@@ -378,5 +382,6 @@ func (s *Shard) changeLeader(self bool, leader record.NodeID, term record.Term) 
 	for _, st := range s.topics.All() { // in a deterministic order
 		s.parts[st.ID()].waiters.wakeAll()
 	}
+	s.startAccounting()
 	s.node.LeaderChanged(s.id, self, leader)
 }

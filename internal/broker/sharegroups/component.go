@@ -172,3 +172,19 @@ func (c *component) bounds(id record.PartitionID) (start, end record.Offset, ok 
 
 // Sections implements shard.Component.
 func (c *component) Sections(add func(shard.Kind, shard.Section)) { add(shard.KindShare, c.state) }
+
+// StartAccounting implements shard.Accountant.
+func (c *component) StartAccounting() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.state.StartAccounting()
+}
+
+// AddAccounts implements shard.Accountant.
+func (c *component) AddAccounts(now record.LogTime, id record.PartitionID, a *shard.Accounts) {
+	for _, x := range c.state.OfPartition(id) {
+		if account, ok := c.state.Account(now, x); ok {
+			a.Shares = append(a.Shares, shard.ShareAccount{Group: x.Key().Group, Account: account})
+		}
+	}
+}

@@ -33,6 +33,8 @@ type transfer struct {
 	records map[record.Offset]*record.Record
 	// noWait makes reads return store.ErrCold instead of waiting for the bucket.
 	noWait bool
+	// counted is set if the shard counts what becomes of dead letters.
+	counted bool
 }
 
 // sendLetters begins the next transfer, unless one is under way. c.mu is held.
@@ -43,7 +45,7 @@ func (h *handle) sendLetters() {
 	h.sending = true
 	t := &transfer{
 		handle: h, settings: h.share.Settings(), deaths: slices.Clone(h.share.Set().Deaths(0, shard.MaxLetters)),
-		records: map[record.Offset]*record.Record{},
+		records: map[record.Offset]*record.Record{}, counted: h.c.state.Accounting(),
 	}
 	h.c.shard.Post(func() { h.c.shard.RunRead(h.part, t.run) }) // not under c.mu
 }
@@ -58,7 +60,7 @@ func (t *transfer) run() {
 	var letters []shard.Letter
 	for size := 0; len(letters) < len(t.deaths) && size < transferBytes; {
 		l, err := t.checkedLetter(t.deaths[len(letters)])
-		if err != nil && len(letters) > 0 {
+		if len(letters) > 0 && (err != nil || !l.MayFollow(&letters[0])) {
 			break // the earlier letters can still be sent
 		}
 		if err != nil {
@@ -72,14 +74,32 @@ func (t *transfer) run() {
 			size += len(name) + len(value)
 		}
 	}
-	t.c.Letters.SendLetters(t.source(), letters, func(err error) {
+	t.c.Letters.SendLetters(t.source(), letters, t.counted, func(deliveries []lease.Delivery, err error) {
 		if err != nil {
 			t.end(err)
 			return
 		}
-		cmd := lease.SettleLetters{Share: t.id, Through: t.deaths[len(letters)-1].Number}
-		t.c.shard.ProposeOwn(shard.KindShare, cmd.AppendTo(nil), func(_ any, err error) { t.end(err) })
+		t.settle(letters, deliveries)
 	})
+}
+
+// settle settles the records of the dead letters that have been sent.
+func (t *transfer) settle(letters []shard.Letter, deliveries []lease.Delivery) {
+	for i, d := range deliveries {
+		switch {
+		case d != lease.Delivery{}:
+		case letters[i].AtLeastOnce:
+			t.end(errors.New("the target has been deleted"))
+			return
+		default:
+			deliveries[i] = t.settings.Undelivered()
+		}
+	}
+	cmd := lease.SettleLetters{Share: t.id, Through: t.deaths[len(letters)-1].Number}
+	if t.counted {
+		cmd.Deliveries = deliveries
+	}
+	t.c.shard.ProposeOwn(shard.KindShare, cmd.AppendTo(nil), func(_ any, err error) { t.end(err) })
 }
 
 // end starts the next transfer or, after an error, retries this one after a pause.

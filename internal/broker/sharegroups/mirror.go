@@ -11,8 +11,8 @@ func (c *component) AppendState(dst []byte, p *shard.Partition) []byte {
 }
 
 // MergeState implements shard.MirroredComponent.
-func (c *component) MergeState(_ *replica.Entry, p *shard.Partition, state []byte) error {
+func (c *component) MergeState(e *replica.Entry, p *shard.Partition, state []byte) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.state.Merge(p.ID(), state, c.changed)
+	return c.state.Merge(e.Now, p.ID(), state, c.changed)
 }

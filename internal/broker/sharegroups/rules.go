@@ -37,7 +37,7 @@ func rulesOf(group dynamic.GroupConfig, queue *lease.Settings) rules {
 		r.DeadLetter = true
 		r.Letters = lease.DeadLetterTopic{Name: name, CopyRecord: group.Bool("errors.deadletterqueue.copy.record.enable")}
 	} else {
-		r.DeadLetter, r.KeepKeys = queue.DeadLetter, queue.KeepKeys
+		r.DeadLetter, r.KeepKeys, r.AtLeastOnce = queue.DeadLetter, queue.KeepKeys, queue.AtLeastOnce
 		r.DeadLetterExchange, r.DeadLetterKey = queue.DeadLetterExchange, queue.DeadLetterKey
 	}
 	return r

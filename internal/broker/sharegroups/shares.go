@@ -34,7 +34,7 @@ type Groups interface {
 type Letters interface {
 	RouteLetter(from *shard.Partition, s *lease.Settings, rec *record.Record, dead lease.Dead) (shard.Letter, error)
 	CheckLetter(l *shard.Letter) error
-	SendLetters(source record.PartitionID, letters []shard.Letter, done func(error))
+	SendLetters(source record.PartitionID, letters []shard.Letter, counted bool, done func([]lease.Delivery, error))
 }
 
 // Options holds the dependencies of share groups. They are called from any goroutine.

@@ -333,6 +333,12 @@ const (
 	TombstoneOnReturn
 	// CreateShardTwice begins a new shard again at a node that has dropped it (replica).
 	CreateShardTwice
+	// PurgeCountsAsAck reports purged records as acknowledged (state/lease).
+	PurgeCountsAsAck
+	// CountBeforeStart starts accounting below feature level 3 (broker).
+	CountBeforeStart
+	// UnroutableCountsAsDelivered counts a dead letter without a target as dead-lettered (broker).
+	UnroutableCountsAsDelivered
 	end
 )
 
@@ -374,6 +380,7 @@ var names = [...]string{
 	"learner-is-local", "promise-after-drop", "serve-after-drop",
 	"discard-before-mark", "marked-replica-serves", "full-stays-local", "repair-fills-target", "slow-leader-flaps",
 	"tombstone-on-return", "create-shard-twice",
+	"purge-counts-as-ack", "count-before-start", "unroutable-counts-as-delivered",
 }
 
 // String returns the bug's name.

@@ -66,7 +66,7 @@ var arguments = []argument{
 		text(func(d *declaration, s string) { d.keySet, d.DeadLetterKey = true, s }),
 	},
 	{
-		"x-dead-letter-strategy", "`at-most-once`, `at-least-once`", "ignored: a dead letter waits for a full target, and is dropped if it has no target",
+		"x-dead-letter-strategy", "`at-most-once`, `at-least-once`", "a dead letter without a target is dropped, or waits in this queue until it has one",
 		oneOf("dead letter strategy", map[string]func(*declaration){"at-most-once": nil, "at-least-once": nil}),
 	},
 	{

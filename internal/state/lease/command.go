@@ -7,6 +7,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/lib/codec"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/record/removal"
 )
 
 // Command is *Report or *Open.
@@ -17,16 +18,23 @@ type Command interface {
 
 // Report holds the changes that the leader has made to the shard's lease sets since its
 // previous Report.
-type Report struct{ Changes []Change }
+type Report struct {
+	Changes []Change
+	// WithReasons says that Change.Settled holds only acknowledgements. It needs feature level 3. Without it,
+	// Change.Removed is logged as a part of Change.Settled.
+	WithReasons bool
+}
 
 // Change is a Report's part about one set.
 type Change struct {
 	Partition record.PartitionID
-	// Bytes is the total body size of Settled and DeadLettered.
+	// Bytes is the total body size of Settled, Removed and DeadLettered.
 	Bytes int64
-	// Settled lists the offsets that are finished with, or that never held a deliverable
-	// record.
+	// Settled lists the offsets that were acknowledged.
 	Settled []Range
+	// Removed lists the offsets that are settled for another reason, or that never held a deliverable
+	// record. It is applied last.
+	Removed []Removal
 	// Returned lists the records whose return counts as a delivery attempt. The settings decide
 	// whether each record is redelivered, delayed or dead-lettered.
 	Returned []Return
@@ -115,6 +123,7 @@ const (
 	kindReport      = 1
 	kindOpen        = 2
 	kindTimedLeases = 3 // a report in which each change ends with its timed leases
+	kindWithReasons = 4 // a report in which each change ends with its timed leases and its removals
 )
 
 // AppendTo implements Command.
@@ -126,17 +135,53 @@ func (c *Open) AppendTo(dst []byte) []byte {
 // AppendTo implements Command.
 func (c *Report) AppendTo(dst []byte) []byte {
 	kind := byte(kindReport)
-	if c.hasTimedLeases() {
+	if c.WithReasons {
+		kind = kindWithReasons
+	} else if c.hasTimedLeases() {
 		kind = kindTimedLeases
 	}
 	dst = codec.AppendUvarint(append(dst, kind), uint(len(c.Changes)))
 	for i := range c.Changes {
-		dst = c.Changes[i].appendTo(dst)
-		if kind == kindTimedLeases {
-			dst = c.Changes[i].appendTimedLeases(dst)
+		x := c.Changes[i]
+		if !c.WithReasons {
+			x.dropReasons()
+		}
+		dst = x.appendTo(dst)
+		if kind != kindReport {
+			dst = x.appendTimedLeases(dst)
+		}
+		if c.WithReasons {
+			dst = x.appendRemoved(dst)
 		}
 	}
 	return dst
+}
+
+// dropReasons moves the removals to a copy of c.Settled.
+func (c *Change) dropReasons() {
+	c.Settled = slices.Clip(c.Settled)
+	for _, x := range c.Removed {
+		c.Settled = append(c.Settled, x.Range)
+	}
+	if len(c.Removed) > 0 {
+		c.mergeSettled()
+	}
+}
+
+func (c *Change) appendRemoved(dst []byte) []byte {
+	at := record.Offset(0)
+	dst = codec.AppendUvarint(dst, uint(len(c.Removed)))
+	for _, x := range c.Removed {
+		dst = append(appendRange(dst, x.Range, &at), byte(x.Reason))
+	}
+	return dst
+}
+
+func (r *reader) removed(c *Change) {
+	at := record.Offset(0)
+	for range r.Count(maxItems, 3) {
+		c.Removed = append(c.Removed, Removal{r.span(&at), removal.ReadReason(&r.Reader)})
+	}
 }
 
 // hasTimedLeases reports whether the report changes any timed lease.
@@ -181,15 +226,18 @@ func Decode(b []byte) (Command, error) {
 	r := reader{codec.NewReader(b)}
 	var cmd Command
 	switch kind := r.Byte(); kind {
-	case kindReport, kindTimedLeases:
-		c := &Report{Changes: make([]Change, r.Count(maxChanges, 6))}
+	case kindReport, kindTimedLeases, kindWithReasons:
+		c := &Report{Changes: make([]Change, r.Count(maxChanges, 6)), WithReasons: kind == kindWithReasons}
 		for i := range c.Changes {
 			r.change(&c.Changes[i])
-			if kind == kindTimedLeases {
+			if kind != kindReport {
 				r.timedLeases(&c.Changes[i])
 			}
+			if c.WithReasons {
+				r.removed(&c.Changes[i])
+			}
 		}
-		if (kind == kindTimedLeases) != c.hasTimedLeases() {
+		if !c.WithReasons && (kind == kindTimedLeases) != c.hasTimedLeases() {
 			r.Fail("report kind %d", kind)
 		}
 		cmd = c

@@ -8,6 +8,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/lib/codec"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/record/removal"
 )
 
 // A mirror copies lease sets and shares from another cluster (ADR 57). A copy only ever settles
@@ -87,13 +88,15 @@ func (r *reader) setCopy(end record.Offset) *Copy {
 }
 
 // Merge settles the records that are settled in a copy, and takes its return counts where they are higher.
-func (s *State) Merge(set *Set, c *Copy) {
+func (s *State) Merge(now record.LogTime, set *Set, c *Copy) {
+	s.now = now
 	s.touch(set)
 	s.extend(set, c.firstUnsettled)
 	unsettled := set.Unsettled()
-	s.settle(set, set.firstUnsettled, c.firstUnsettled-1)
+	mirrored := removal.Cause{Reason: removal.Mirrored}
+	s.remove(set, Range{set.firstUnsettled, c.firstUnsettled - 1}, mirrored)
 	for _, r := range c.settled {
-		s.settle(set, r.First, r.Last)
+		s.remove(set, r, mirrored)
 	}
 	for _, x := range c.returns {
 		if o := x.offset; o < set.next && !set.Settled(o) && set.Attempts(o) < int32(x.attempts) {
@@ -111,7 +114,7 @@ func (s *State) Merge(set *Set, c *Copy) {
 func (s *State) SkipTo(set *Set, o record.Offset) {
 	from := set.next
 	s.extend(set, o)
-	s.settle(set, from, o-1)
+	s.remove(set, Range{from, o - 1}, removal.Cause{Reason: removal.NoMessage})
 }
 
 // AppendCopied is Append for records whose TTL has been determined by another cluster. Only the sign of
@@ -160,7 +163,8 @@ func (s *Shares) AppendCopy(dst []byte, p record.PartitionID) []byte {
 // Merge adds the progress of another cluster's shares to those of a partition, and calls changed as Apply
 // does. It skips a share while members are working on it here. Errors: codec.ErrMalformed,
 // ErrTooManyShares.
-func (s *Shares) Merge(p record.PartitionID, b []byte, changed func(*Share)) error {
+func (s *Shares) Merge(now record.LogTime, p record.PartitionID, b []byte, changed func(*Share)) error {
+	s.sets.now = now
 	_, end, _ := s.bounds(p)
 	var groups []string
 	var copies []*Copy
@@ -179,7 +183,7 @@ func (s *Shares) Merge(p record.PartitionID, b []byte, changed func(*Share)) err
 		if x := s.Lookup(k); x.set.held == 0 {
 			_ = s.update(x, changed, func(x *Share) { // x is not nil
 				s.sets.extend(x.set, c.Next)
-				s.sets.Merge(x.set, c)
+				s.sets.Merge(now, x.set, c)
 			})
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/record/removal"
 )
 
 // Reason says why a record was dead-lettered.
@@ -79,9 +80,10 @@ func (s *Set) Dead(number uint64) (Dead, bool) {
 
 // SettleDead settles a record that was dead-lettered. bytes is the size of its body if the
 // set's byte count still includes it, and otherwise 0.
-func (s *State) SettleDead(set *Set, number uint64, bytes int64) {
+func (s *State) SettleDead(now record.LogTime, set *Set, number uint64, bytes int64, d Delivery) {
+	s.now = now
 	s.touch(set)
-	s.settleDead(set, number)
+	s.settleDead(set, number, d)
 	set.subtractBytes(bytes)
 }
 
@@ -89,7 +91,7 @@ func (s *State) SettleDead(set *Set, number uint64, bytes int64) {
 // none. It reports whether the record was queued.
 func (s *State) markDead(set *Set, o record.Offset, why Reason) bool {
 	if !set.settings.DeadLetter && why != Moved {
-		s.settle(set, o, o)
+		s.remove(set, Range{o, o}, why.cause(Delivery{Outcome: removal.Dropped}))
 		return false
 	}
 	s.touch(set)
@@ -127,19 +129,19 @@ func (s *Set) FirstLeased(o record.Offset) record.LogTime {
 }
 
 // settleDead settles a record that was dead-lettered.
-func (s *State) settleDead(set *Set, number uint64) {
+func (s *State) settleDead(set *Set, number uint64, d Delivery) {
 	i, ok := set.deadLettering.find(number)
 	if !ok {
 		return
 	}
 	s.touchDeadLettering(set, number)
-	o := set.deadLettering.list[i].Offset
+	dead := set.deadLettering.list[i]
 	if i == 0 {
 		set.deadLettering.list = set.deadLettering.list[1:]
 	} else {
 		set.deadLettering.list = slices.Delete(set.deadLettering.list, i, i+1)
 	}
-	s.settle(set, o, o)
+	s.remove(set, Range{dead.Offset, dead.Offset}, dead.Reason.cause(d))
 }
 
 // restore adds the dead letters of one checkpoint page and sorts the list, because pages come

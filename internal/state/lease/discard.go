@@ -5,16 +5,17 @@ import (
 	"slices"
 
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/record/removal"
 )
 
 // Discard settles the listed records that are ready, at any position, and returns their
 // number. Records that are leased, or about to be, are skipped.
-func (d *Dispatcher) Discard(list []Found) (n int64) {
+func (d *Dispatcher) Discard(list []Found, why removal.Reason) (n int64) {
 	unleased := d.unleasedTest()
 	for _, f := range list {
 		if unleased(f.Offset) {
 			d.discarding[f.Offset] = struct{}{}
-			d.settleRange(Range{f.Offset, f.Offset}, f.Size)
+			d.remove(Range{f.Offset, f.Offset}, f.Size, why)
 			n++
 		}
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/record/removal"
 )
 
 // Dispatcher is the part of a lease set's state that exists only on the leader. It never reads
@@ -329,7 +330,7 @@ func (d *Dispatcher) Pass(w Want, to record.Offset, gap bool) {
 		l.cursor = max(l.cursor, to)
 	}
 	if gap && to > w.From {
-		d.settleRange(Range{w.From, to - 1}, 0)
+		d.remove(Range{w.From, to - 1}, 0, removal.NoMessage)
 	}
 }
 
@@ -467,14 +468,14 @@ func (d *Dispatcher) MarkDead(w Want, f Found, why Reason, deadline record.LogTi
 	d.die(f, why, deadline)
 }
 
-// Drop settles an unleased record without dead-lettering it.
+// Drop settles an unleased record that has reached Settings.Age, without dead-lettering it.
 func (d *Dispatcher) Drop(w Want, f Found) {
 	if w.Exact {
 		d.advance(d.removeWanted(w))
 	} else {
 		d.levels[w.Priority].cursor = f.Offset + 1
 	}
-	d.settleRange(Range{f.Offset, f.Offset}, f.Size)
+	d.remove(Range{f.Offset, f.Offset}, f.Size, removal.Retention)
 }
 
 // rememberLevel remembers the priority of a record that may be requeued.

@@ -166,7 +166,7 @@ func (r *modelRun) die() {
 	r.m.kill(r.set, o)
 	if deaths := r.set.Deaths(0, 10); len(deaths) > 3 && r.rng.IntN(2) == 0 {
 		d := deaths[r.rng.IntN(len(deaths))]
-		r.s.SettleDead(r.set, d.Number, 0)
+		r.s.SettleDead(0, r.set, d.Number, 0, DeliveredTo(9))
 		r.m.settle(Range{d.Offset, d.Offset})
 	}
 }

@@ -11,10 +11,11 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/lib/codec"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/record/removal"
 )
 
 // pageKey names a page: its key is the kind, the partition's id (8 bytes, big
-// endian), and for all but the root the number of the chunk (8 bytes).
+// endian), and for some kinds the number of the chunk (8 bytes).
 type pageKey struct {
 	kind  byte
 	id    record.PartitionID
@@ -29,11 +30,18 @@ const (
 	pageArrivals      = 'm' // dead-letter arrivals at a partition without a set
 	pageDeadLettering = 'd' // up to deadPerPage records that wait for their dead-letter target
 	pageTimedLeases   = 'l' // the timed leases of timedLeasesPerPage offsets
+	pageLedger        = 'r' // a set's removals
+	pageAccounting    = 'a' // exists after StartAccounting; its id is 0
 )
+
+// numbered reports whether the key ends with a chunk's number.
+func (k pageKey) numbered() bool {
+	return k.kind != pageRoot && k.kind != pageArrivals && k.kind != pageLedger && k.kind != pageAccounting
+}
 
 func (k pageKey) appendKey(dst []byte) []byte {
 	dst = binary.BigEndian.AppendUint64(append(dst, k.kind), uint64(k.id))
-	if k.kind != pageRoot && k.kind != pageArrivals {
+	if k.numbered() {
 		dst = binary.BigEndian.AppendUint64(dst, k.chunk)
 	}
 	return dst
@@ -105,6 +113,9 @@ func (s *State) encodePage(dst []byte, k pageKey) ([]byte, bool) {
 	if a := s.logs[k.id]; k.kind == pageArrivals {
 		return a.encode(dst), len(a) > 0
 	}
+	if k.kind == pageAccounting {
+		return dst, s.accounting
+	}
 	set := s.sets[k.id]
 	if set == nil {
 		return dst, false
@@ -115,6 +126,10 @@ func (s *State) encodePage(dst []byte, k pageKey) ([]byte, bool) {
 	case pageChunk:
 		if c := set.chunks[k.chunk]; c != nil {
 			return c.encode(dst), true
+		}
+	case pageLedger:
+		if set.ledger != nil {
+			return set.ledger.AppendTo(dst), true
 		}
 	case pageTTLs:
 		return set.ttls.encode(dst, k.chunk)
@@ -186,6 +201,7 @@ type restoring struct {
 	latest        map[pageKey]int64 // the TTL of each page's last change
 	deadLettering map[record.PartitionID][]Dead
 	timedLeases   map[pageKey]*timedLeasePage
+	ledgers       map[record.PartitionID]*removal.Ledger
 }
 
 // RestorePage takes a page of a checkpoint, in any order, into a new State. It
@@ -198,6 +214,7 @@ func (s *State) RestorePage(key, value []byte) error {
 			map[pageKey]int64{},
 			map[record.PartitionID][]Dead{},
 			map[pageKey]*timedLeasePage{},
+			map[record.PartitionID]*removal.Ledger{},
 		}
 	}
 	r := &reader{codec.NewReader(value)}
@@ -208,6 +225,10 @@ func (s *State) RestorePage(key, value []byte) error {
 	switch k.kind {
 	case pageRoot:
 		s.restoreRoot(k.id, r)
+	case pageAccounting:
+		s.accounting = true
+	case pageLedger:
+		s.restoring.ledgers[k.id] = removal.ReadLedger(&r.Reader)
 	case pageArrivals:
 		s.logs[k.id] = r.arrivals()
 	case pageChunk:
@@ -238,7 +259,7 @@ func parseKey(key []byte) (k pageKey, ok bool) {
 	}
 	k.kind = key[0]
 	switch {
-	case (k.kind == pageRoot || k.kind == pageArrivals) && len(key) == 9:
+	case !k.numbered() && len(key) == 9:
 	case (k.kind == pageChunk || k.kind == pageTTLs || k.kind == pageDeadLettering || k.kind == pageTimedLeases) && len(key) == 17:
 		k.chunk = binary.BigEndian.Uint64(key[9:])
 	default:
@@ -353,6 +374,13 @@ func (s *State) Restored() error {
 		for i := range r.timedLeases[k].list {
 			s.watchTimedLease(set, &r.timedLeases[k].list[i])
 		}
+	}
+	for id, ledger := range r.ledgers {
+		set := s.sets[id]
+		if set == nil {
+			return fmt.Errorf("restoring the lease sets: %w: removals of partition %d", codec.ErrMalformed, id)
+		}
+		set.ledger = ledger
 	}
 	s.restoring = restoring{}
 	return nil

@@ -5,7 +5,9 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/record/removal"
 )
 
 // Idle reports whether the dispatcher has nothing to report.
@@ -16,7 +18,8 @@ func (d *Dispatcher) Idle() bool {
 // CanDelayReport reports whether the dispatcher's report can be delayed: it holds only
 // a few ranges of settled records, and the dispatcher is not Strict.
 func (d *Dispatcher) CanDelayReport() bool {
-	return d.unreported.Items() == len(d.unreported.Settled) && len(d.unreported.Settled) < maxDelayedRanges && !d.Strict()
+	n := len(d.unreported.Settled) + len(d.unreported.Removed)
+	return d.unreported.Items() == n && n < maxDelayedRanges && !d.Strict()
 }
 
 // Take returns the decisions made since the last call, at most limit items of
@@ -28,11 +31,30 @@ func (d *Dispatcher) Take(limit int) Change {
 		DeadLettered: cut(&d.unreported.DeadLettered, limit), Marks: cut(&d.unreported.Marks, limit),
 		TimedLeases: cut(&d.unreported.TimedLeases, limit), Term: d.term,
 	}
+	if d.unreported.Items() == len(d.unreported.Removed) { // a purge must not overtake the outcomes that its ranges cover
+		c.Removed = cut(&d.unreported.Removed, limit)
+	}
 	d.unreported.Bytes = 0
 	d.marksInFlight += len(c.Marks)
 	c.records = c.count()
 	c.mergeSettled()
 	return c
+}
+
+// remove settles unleased records for a reason. size is that of their bodies.
+func (d *Dispatcher) remove(r Range, size int32, why removal.Reason) {
+	if why == removal.Purged && fault.On(fault.PurgeCountsAsAck) {
+		d.settleRange(r, size)
+		return
+	}
+	d.addPendingBytes(size)
+	d.pending += r.Len()
+	list := d.unreported.Removed
+	if n := len(list); n > 0 && list[n-1].Reason == why && list[n-1].Last+1 == r.First {
+		list[n-1].Last = r.Last
+		return
+	}
+	d.unreported.Removed = append(list, Removal{r, why})
 }
 
 // cut takes the first items of a list.
@@ -53,6 +75,9 @@ func (c *Change) count() int64 {
 	for _, r := range c.Settled {
 		n += r.Len()
 	}
+	for _, r := range c.Removed {
+		n += r.Len()
+	}
 	for _, d := range c.DeadLettered {
 		n += d.Len()
 	}
@@ -66,7 +91,7 @@ func (c *Change) count() int64 {
 
 // Items returns the total length of the change's lists.
 func (c *Change) Items() int {
-	return len(c.Settled) + len(c.Returned) + len(c.DeadLettered) + len(c.Marks) + len(c.TimedLeases)
+	return len(c.Settled) + len(c.Removed) + len(c.Returned) + len(c.DeadLettered) + len(c.Marks) + len(c.TimedLeases)
 }
 
 // mergeSettled sorts and merges the settled ranges.
@@ -93,6 +118,7 @@ func (d *Dispatcher) Refused(c *Change) {
 	d.pending -= c.records
 	out.Bytes += c.Bytes
 	out.Settled = append(c.Settled, out.Settled...)
+	out.Removed = append(c.Removed, out.Removed...)
 	out.Returned = append(c.Returned, out.Returned...)
 	out.DeadLettered = append(c.DeadLettered, out.DeadLettered...)
 	out.Marks = append(c.Marks, out.Marks...)
@@ -168,12 +194,12 @@ func (d *Dispatcher) Purge() int64 {
 		end := min(d.set.readyEnd(o), limit)
 		for ; len(keep) > 0 && keep[0] < end; keep = keep[1:] {
 			if keep[0] > o {
-				d.settleRange(Range{o, keep[0] - 1}, 0)
+				d.remove(Range{o, keep[0] - 1}, 0, removal.Purged)
 			}
 			o = max(o, keep[0]+1)
 		}
 		if o < end {
-			d.settleRange(Range{o, end - 1}, 0)
+			d.remove(Range{o, end - 1}, 0, removal.Purged)
 		}
 		o = d.set.NextReady(end)
 	}

@@ -16,6 +16,9 @@ func (s *State) RewindTime(now, by record.LogTime) {
 	}
 	s.ends = s.ends[:0]
 	for _, set := range s.All() {
+		if set.ledger != nil {
+			s.changeLedger(set).RewindTime(now)
+		}
 		for _, k := range slices.Sorted(maps.Keys(set.timedLeases.pages)) {
 			s.touchTimedLeases(set, k)
 			list := set.timedLeases.pages[k].list
@@ -37,6 +40,9 @@ func (s *Shares) RewindTime(now, by record.LogTime) {
 	s.retries = s.retries[:0]
 	for _, x := range s.All() {
 		s.touch(x)
+		if x.set.ledger != nil {
+			s.sets.changeLedger(x.set).RewindTime(now)
+		}
 		for i := range x.locks {
 			x.locks[i].until = max(x.locks[i].until-by, now)
 		}

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/record/removal"
 	"github.com/polylog-mq/polylog/internal/testkit/script"
 )
 
@@ -104,6 +105,8 @@ func (h *harness) run(w []string) string {
 		return h.state()
 	case "lend", "settle", "extend", "claim", "tick", "loans", "reload":
 		return h.timedLease(w)
+	case "start-accounting", "letters-arrive", "account":
+		return h.accounting(w)
 	default:
 		h.t.Fatalf("no such command: %v", w)
 	}
@@ -120,7 +123,7 @@ func (h *harness) discard(offsets []string) string {
 		}
 		list = append(list, f)
 	}
-	out := fmt.Sprintf("%d discarded\n", h.d.Discard(list))
+	out := fmt.Sprintf("%d discarded\n", h.d.Discard(list, removal.Deleted))
 	h.set.EachReady(0, 100, func(r Range) bool {
 		out += fmt.Sprintf("%d to %d were ready\n", r.First, r.Last)
 		return true
@@ -258,7 +261,7 @@ func (h *harness) expire(w []string) string {
 // commit logs what the dispatcher has decided.
 func (h *harness) commit() string {
 	c := h.d.Take(1 << 20)
-	decoded, err := Decode((&Report{Changes: []Change{c}}).AppendTo(nil))
+	decoded, err := Decode((&Report{Changes: []Change{c}, WithReasons: h.s.Accounting()}).AppendTo(nil))
 	if err != nil {
 		h.t.Fatal(err)
 	}

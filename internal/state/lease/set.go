@@ -5,6 +5,7 @@ import (
 	"sort"
 
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/record/removal"
 )
 
 // Set is one lease set: the logged state of the records of a partition. It stays the
@@ -28,6 +29,7 @@ type Set struct {
 	deadLettering deadLettering
 	timedLeases   timedLeases
 	arrived       arrivals
+	ledger        *removal.Ledger // nil if it is empty
 
 	cut uint32 // the value of State.cut when the root page was last marked dirty
 }
@@ -161,7 +163,7 @@ func (s *Set) Attempts(o record.Offset) int32 {
 	return 0
 }
 
-// settle settles the offsets [lo, hi] and returns how many of them were newly settled.
+// settle settles the offsets [lo, hi] as acknowledged, and returns how many of them were newly settled.
 func (s *State) settle(set *Set, lo, hi record.Offset) (fresh int64) {
 	lo, hi = max(lo, set.firstUnsettled), min(hi, set.next-1)
 	if lo > hi {

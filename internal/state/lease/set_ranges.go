@@ -22,12 +22,6 @@ func (s *State) extend(set *Set, next record.Offset) {
 	}
 }
 
-// skipTo settles all offsets below o, and first extends the set if it ends before o.
-func (s *State) skipTo(set *Set, o record.Offset) {
-	s.extend(set, o)
-	s.settle(set, set.firstUnsettled, o-1)
-}
-
 // holdRange marks a range of unsettled records as held, and first extends the set if the range
 // goes beyond its end.
 func (s *State) holdRange(set *Set, r Range) {

@@ -30,6 +30,9 @@ type Settings struct {
 	KeepKeys           bool
 	DeadLetterExchange string
 	DeadLetterKey      string
+	// AtLeastOnce keeps a dead letter without a target in the queue until it has one. Only a policy sets it,
+	// from feature level 3; the queue argument is read from the declaration.
+	AtLeastOnce bool
 
 	// MaxPriority is the highest priority level, 0 to 255.
 	MaxPriority uint8
@@ -189,6 +192,7 @@ const (
 	flagGrouped
 	flagFair
 	flagRetroactiveDelay
+	flagAtLeastOnce
 	settingsFlags = 1<<iota - 1
 )
 
@@ -208,7 +212,7 @@ func (s *Settings) ReturnLimit() int32 {
 }
 
 func (s *Settings) flags() (f byte) {
-	for i, on := range [...]bool{s.DeadLetter, s.KeepKeys, s.SingleActive, s.Grouped, s.Fair, s.RetroactiveDelay} {
+	for i, on := range [...]bool{s.DeadLetter, s.KeepKeys, s.SingleActive, s.Grouped, s.Fair, s.RetroactiveDelay, s.AtLeastOnce} {
 		if on {
 			f |= 1 << i
 		}
@@ -269,7 +273,7 @@ func DecodeSettings(b []byte) (*Settings, error) {
 	integer := func() int32 { return int32(r.Varint(math.MinInt32, math.MaxInt32)) }
 	s := &Settings{
 		DeadLetter: flags&flagDeadLetter != 0, KeepKeys: flags&flagKeepKeys != 0,
-		SingleActive: flags&flagSingleActive != 0, RetroactiveDelay: flags&flagRetroactiveDelay != 0,
+		SingleActive: flags&flagSingleActive != 0, RetroactiveDelay: flags&flagRetroactiveDelay != 0, AtLeastOnce: flags&flagAtLeastOnce != 0,
 		Grouped: flags&flagGrouped != 0, Fair: flags&flagFair != 0, Overflow: Overflow(r.Byte()), MaxPriority: r.Byte(),
 		MessageTTL: long(), Expires: long(), MaxLength: long(), MaxBytes: long(), DeliveryLimit: integer(),
 		Retry:     Retry{First: long(), Cap: long(), Factor: integer(), Jitter: integer(), Attempts: integer()},

@@ -14,12 +14,11 @@ func (s *Shares) archive(x *Share, o record.Offset) {
 	}
 }
 
-// settleDead settles the records whose dead letters, up to the given number, have reached their
-// target.
-func (s *Shares) settleDead(x *Share, through uint64) {
-	for x.set.DeadLettering() > 0 && x.set.deadLettering.list[0].Number <= through {
+// settleDead settles the records whose dead letters have been sent.
+func (s *Shares) settleDead(now record.LogTime, x *Share, c *SettleLetters) {
+	for x.set.DeadLettering() > 0 && x.set.deadLettering.list[0].Number <= c.Through {
 		d := x.set.deadLettering.list[0]
-		s.sets.SettleDead(x.set, d.Number, 0)
+		s.sets.SettleDead(now, x.set, d.Number, 0, c.deliveryOf(d.Number))
 		s.archive(x, d.Offset)
 	}
 }
@@ -37,6 +36,8 @@ func (s *Shares) redrive(x *Share) int64 {
 		})
 		delete(x.archive.chunks, k)
 	}
-	x.archive.held = 0
+	if x.archive.held = 0; n > 0 && s.sets.accounting {
+		s.sets.changeLedger(x.set).Redrive(n, x.set.next)
+	}
 	return n
 }

@@ -22,6 +22,7 @@ const (
 	shareBury
 	shareDrop
 	shareRedrive
+	shareSettleDelivered // SettleLetters with Deliveries
 )
 
 // OpenShare creates a share that starts at From, or at the nearest offset within the log. An
@@ -102,6 +103,15 @@ type ReleaseLocks struct {
 type SettleLetters struct {
 	Share   ShareID
 	Through uint64
+	// Deliveries are those of the last dead letters, up to Through. They need feature level 3.
+	Deliveries []Delivery
+}
+
+func (c *SettleLetters) deliveryOf(number uint64) Delivery {
+	if back := c.Through - number; back < uint64(len(c.Deliveries)) {
+		return c.Deliveries[len(c.Deliveries)-1-int(back)]
+	}
+	return Delivery{}
 }
 
 // DropShares deletes a group's shares of some partitions, or all if none is named.
@@ -187,7 +197,15 @@ func (c *ReleaseLocks) AppendTo(dst []byte) []byte {
 
 // AppendTo implements ShareCommand.
 func (c *SettleLetters) AppendTo(dst []byte) []byte {
-	return codec.AppendUvarint(codec.AppendUvarint(append(dst, shareBury), c.Share), c.Through)
+	if len(c.Deliveries) == 0 {
+		return codec.AppendUvarint(codec.AppendUvarint(append(dst, shareBury), c.Share), c.Through)
+	}
+	dst = codec.AppendUvarint(codec.AppendUvarint(append(dst, shareSettleDelivered), c.Share), c.Through)
+	dst = codec.AppendUvarint(dst, uint(len(c.Deliveries)))
+	for _, d := range c.Deliveries {
+		dst = d.AppendTo(dst)
+	}
+	return dst
 }
 
 // AppendTo implements ShareCommand.
@@ -217,6 +235,14 @@ func DecodeShareCommand(b []byte) (c ShareCommand, err error) {
 		c = &ReleaseLocks{Share: r.shareID(), Member: r.String(MaxMemberLen)}
 	case shareBury:
 		c = &SettleLetters{Share: r.shareID(), Through: r.Uvarint(math.MaxUint64)}
+	case shareSettleDelivered:
+		settle := &SettleLetters{Share: r.shareID(), Through: r.Uvarint(math.MaxUint64)}
+		for range r.Count(maxItems, 2) {
+			settle.Deliveries = append(settle.Deliveries, ReadDelivery(&r.Reader))
+		}
+		if c = settle; len(settle.Deliveries) == 0 {
+			r.Fail("no deliveries")
+		}
 	case shareDrop:
 		drop := &DropShares{Group: r.String(MaxGroupLen)}
 		for range r.Count(math.MaxInt32, 1) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/record/removal"
 )
 
 // lock is a share group member's acquisition lock on consecutive records. Clients acquire and
@@ -64,7 +65,7 @@ func (s *Shares) exchange(now record.LogTime, x *Share, c *Exchange) (acquired [
 	_, end, _ := s.bounds(x.key.Partition)
 	for _, a := range x.availableOf(c.Skip, end) {
 		s.sets.extend(x.set, a.Last+1)
-		s.sets.settle(x.set, a.First, a.Last)
+		s.sets.remove(x.set, a.Range, removal.Cause{Reason: removal.NoMessage})
 	}
 	acquired = x.availableOf(c.Take, end)
 	for _, a := range acquired {
@@ -97,7 +98,9 @@ func (s *Shares) acknowledge(now record.LogTime, x *Share, c *Exchange, lockEnd 
 		}
 		x.unlock(a.Range)
 		switch a.Type {
-		case AckGap, AckAccept:
+		case AckGap:
+			s.sets.remove(x.set, a.Range, removal.Cause{Reason: removal.NoMessage})
+		case AckAccept:
 			s.sets.settle(x.set, a.First, a.Last)
 		case AckRelease:
 			s.release(now, x, a.Range)

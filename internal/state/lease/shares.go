@@ -9,6 +9,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/deadline"
 	"github.com/polylog-mq/polylog/internal/lib/page"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/record/removal"
 )
 
 // Shares is the logged state of a data shard's share groups (KIP-932, ADR 28). It is not
@@ -152,6 +153,7 @@ type ShareResult struct {
 // Apply applies a command, and calls changed with every share that it created, changed or
 // dropped.
 func (s *Shares) Apply(now record.LogTime, c ShareCommand, changed func(*Share)) (r ShareResult) {
+	s.sets.now = now
 	switch c := c.(type) {
 	case *OpenShare:
 		r.Err = s.open(c, changed)
@@ -162,7 +164,7 @@ func (s *Shares) Apply(now record.LogTime, c ShareCommand, changed func(*Share))
 			s.releaseLocks(now, x, func(l *lock) bool { return c.Member == "" || l.member == c.Member })
 		})
 	case *SettleLetters:
-		r.Err = s.update(s.byID[c.Share], changed, func(x *Share) { s.settleDead(x, c.Through) })
+		r.Err = s.update(s.byID[c.Share], changed, func(x *Share) { s.settleDead(now, x, c) })
 	case *DropShares:
 		s.dropGroup(c, changed)
 	case *RedriveShares:
@@ -181,8 +183,11 @@ func (s *Shares) update(x *Share, changed func(*Share), change func(*Share)) err
 	}
 	s.touch(x)
 	start, _, _ := s.bounds(x.key.Partition)
-	s.sets.skipTo(x.set, start)
-	s.sets.skipTo(x.archive, max(start, x.set.firstUnsettled-maxRedriveDistance))
+	s.sets.extend(x.set, start)
+	s.sets.remove(x.set, Range{0, start - 1}, removal.Cause{Reason: removal.Retention})
+	oldest := max(start, x.set.firstUnsettled-maxRedriveDistance)
+	s.sets.extend(x.archive, oldest)
+	s.sets.settle(x.archive, 0, oldest-1)
 	change(x)
 	x.ready = x.firstAvailable(x.ready)
 	changed(x)
@@ -207,7 +212,7 @@ func (s *Shares) open(c *OpenShare, changed func(*Share)) error {
 	s.touch(x)
 	from, settings := min(max(c.From, start), end), DefaultSettings()
 	x.set = s.sets.Define(record.PartitionID(x.id), from, &settings)
-	x.archive = s.sets.Define(record.PartitionID(x.id+1), from, &settings)
+	x.archive = s.sets.define(record.PartitionID(x.id+1), from, &settings)
 	s.index(x)
 	changed(x)
 	return nil
@@ -278,6 +283,7 @@ func (s *Shares) NextDeadline() (record.LogTime, bool) {
 // Tick ends the expired locks and retry backoffs, and calls its callback as Apply does. One
 // call handles a bounded number; NextDeadline stays in the past while more are due.
 func (s *Shares) Tick(now record.LogTime, changed func(*Share)) {
+	s.sets.now = now
 	for s.locking.Len() > 0 && s.locking.First().check <= now {
 		// x.check is only a lower bound, so no lock may have expired yet. In that case the
 		// logged state must not change, because a replica restored from a checkpoint has the

@@ -149,7 +149,7 @@ func (m *shareModel) step() {
 		m.apply(&ReleaseLocks{m.share().id, member})
 		m.each(func(r *modelRecord) bool { return r.member == member }, func(r *modelRecord) { m.fail(r, false) })
 	case n < 91:
-		m.apply(&SettleLetters{m.share().id, 1 << 40})
+		m.apply(&SettleLetters{Share: m.share().id, Through: 1 << 40})
 		m.each(func(r *modelRecord) bool { return r.deadLettering }, func(r *modelRecord) { r.deadLettering, r.dead, r.done = false, !r.done, true })
 	case n < 92:
 		want := m.each(func(r *modelRecord) bool { return r.dead }, func(r *modelRecord) { *r = modelRecord{} })
@@ -245,7 +245,7 @@ func TestSharesAgainstModel(t *testing.T) {
 func FuzzShareCommand(f *testing.F) {
 	take := &Exchange{Share: 2, Member: "a", LockMs: 10, Skip: []Range{{0, 1}}, Take: []Range{{2, 9}, {20, 9000}}}
 	for _, c := range []ShareCommand{
-		take, &OpenShare{modelKey, 5, true}, &ReleaseLocks{2, "a"}, &SettleLetters{2, 1}, &RedriveShares{"g"},
+		take, &OpenShare{modelKey, 5, true}, &ReleaseLocks{2, "a"}, &SettleLetters{2, 1, nil}, &SettleLetters{2, 1, []Delivery{DeliveredTo(9)}}, &RedriveShares{"g"},
 		&DropShares{"g", []record.PartitionID{7}},
 		&Exchange{Share: 2, Member: "a", Settings: &ShareSettings{}, Acks: []Ack{{Range{2, 3}, AckReject}, {Range{5, 5}, AckRenew}}},
 	} {

@@ -8,6 +8,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/lib/page"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/record/removal"
 )
 
 // State is the lease sets of a data shard.
@@ -23,6 +24,11 @@ type State struct {
 	// s.endsKept entries.
 	ends     timedLeaseEnds
 	endsKept int
+
+	// accounting is set by StartAccounting. now is the log time of the command that is being applied, which
+	// dates its removals.
+	accounting bool
+	now        record.LogTime
 
 	restoring restoring
 
@@ -121,6 +127,16 @@ func addOnce(list []*Set, set *Set) []*Set {
 // existing one. Records keep the TTL that was in force when they were appended. Define retains
 // settings.
 func (s *State) Define(id record.PartitionID, from record.Offset, settings *Settings) *Set {
+	isNew := s.sets[id] == nil
+	set := s.define(id, from, settings)
+	if isNew && from > 0 && s.accounting {
+		s.changeLedger(set).StartAt(from)
+	}
+	return set
+}
+
+// define is Define without a ledger.
+func (s *State) define(id record.PartitionID, from record.Offset, settings *Settings) *Set {
 	set := s.sets[id]
 	if set == nil {
 		s.pages.Touch(pageKey{kind: pageRoot, id: id})
@@ -151,6 +167,9 @@ func (s *State) Drop(id record.PartitionID) {
 		s.touchTTL(set, &set.ttls.pages[i])
 	}
 	delete(s.fullTTLs, set)
+	if set.ledger != nil {
+		s.changeLedger(set)
+	}
 	for i := range set.deadLettering.list {
 		s.touchDeadLettering(set, set.deadLettering.list[i].Number)
 	}
@@ -194,9 +213,11 @@ func (s *State) Append(set *Set, b Batch) {
 // Apply applies a report. If hold is set, no record expires. Changes to dropped sets or settled
 // records are ignored.
 func (s *State) Apply(now record.LogTime, hold bool, r *Report, fx *Effects) {
+	s.now = now
 	for i := range r.Changes {
 		if set := s.sets[r.Changes[i].Partition]; set != nil {
 			s.change(now, hold, set, &r.Changes[i], fx)
+			s.settleChange(set, &r.Changes[i], r.WithReasons)
 		}
 	}
 }
@@ -227,11 +248,23 @@ func (s *State) change(now record.LogTime, hold bool, set *Set, c *Change, fx *E
 			}
 		}
 	}
-	if fault.On(fault.LoseSettle) && now%8 == 0 {
+}
+
+// settleChange applies the settlements of a change. They come last, and its removals last of all, because a
+// purge settles whole ranges.
+func (s *State) settleChange(set *Set, c *Change, withReasons bool) {
+	if fault.On(fault.LoseSettle) && s.now%8 == 0 {
 		c.Settled = nil
 	}
-	for _, r := range c.Settled { // applied last, because a purge settles whole ranges
-		s.settle(set, r.First, r.Last)
+	for _, r := range c.Settled {
+		if withReasons {
+			s.settle(set, r.First, r.Last)
+		} else {
+			s.remove(set, r, removal.Cause{Reason: removal.Unknown})
+		}
+	}
+	for _, x := range c.Removed {
+		s.applyRemoval(set, x)
 	}
 	set.subtractBytes(c.Bytes)
 }
@@ -293,13 +326,17 @@ func (s *State) Free(set *Set, o record.Offset) bool {
 	return true
 }
 
-// SettleBelow settles everything below o.
-func (s *State) SettleBelow(set *Set, o record.Offset) {
-	s.settle(set, set.firstUnsettled, o-1)
+// RemoveBelow settles everything below o.
+func (s *State) RemoveBelow(now record.LogTime, set *Set, o record.Offset, why removal.Reason) {
+	s.now = now
+	s.remove(set, Range{set.firstUnsettled, o - 1}, removal.Cause{Reason: why})
 	if set.Unsettled() == 0 {
 		set.subtractBytes(0)
 	}
 }
 
-// Settle settles one record, regardless of its state.
-func (s *State) Settle(set *Set, o record.Offset) { s.settle(set, o, o) }
+// Delete settles one record, regardless of its state.
+func (s *State) Delete(now record.LogTime, set *Set, o record.Offset) {
+	s.now = now
+	s.remove(set, Range{o, o}, removal.Cause{Reason: removal.Deleted})
+}

@@ -362,6 +362,7 @@ func (s *State) NextDeadline() (record.LogTime, bool) {
 // Tick expires up to endsPerTick timed leases, each as a counted return. NextDeadline stays in
 // the past while more are due.
 func (s *State) Tick(now record.LogTime, fx *Effects) {
+	s.now = now
 	for range endsPerTick {
 		if len(s.ends) == 0 || s.ends[0].at > now {
 			return

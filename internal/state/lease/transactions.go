@@ -5,11 +5,12 @@ import (
 	"sort"
 
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/record/removal"
 )
 
 // A Set counts offsets, and knows nothing of Kafka's transactions. The Dispatcher keeps the
 // records of open transactions from consumers and out of its counts, and settles transaction
-// markers and aborted records like accepted ones:
+// markers and aborted records as offsets without a message:
 //
 //	          admitted               stable                 Set.Next
 //	deliverable  |  may contain gaps   |  withheld, not ready  |
@@ -62,7 +63,7 @@ func (d *Dispatcher) Admit(to record.Offset, gaps []Gap) {
 			continue
 		}
 		d.txns.gaps = append(d.txns.gaps, g.Range)
-		d.settleRange(g.Range, 0)
+		d.remove(g.Range, 0, removal.NoMessage)
 		d.unreported.Bytes += g.Bytes
 		d.pendingBytes += g.Bytes
 	}

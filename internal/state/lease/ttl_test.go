@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/record/removal"
 )
 
 // ttlRun is a set in which every record has a different TTL from the previous one.
@@ -107,7 +108,7 @@ func TestTimesToLiveLeaveMemory(t *testing.T) {
 		r.checkpoint(func() {
 			r.append(rng.IntN(600))
 			if firstUnsettled < r.next {
-				r.s.SettleBelow(r.set, firstUnsettled)
+				r.s.RemoveBelow(0, r.set, firstUnsettled, removal.Retention)
 			}
 		})
 		r.check()
@@ -120,7 +121,7 @@ func TestTimesToLiveLeaveMemory(t *testing.T) {
 			r.check()
 		}
 	}
-	r.s.SettleBelow(r.set, r.next)
+	r.s.RemoveBelow(0, r.set, r.next, removal.Retention)
 	r.checkpoint(func() {})
 	if len(r.disk) != 2 { // the root and the last change
 		t.Errorf("%d pages are left", len(r.disk))

@@ -55,6 +55,7 @@ var policyKeys = map[string]struct {
 	"consumer-timeout":        {wantCount, true},
 	"dead-letter-exchange":    {wantText, false},
 	"dead-letter-routing-key": {wantText, false},
+	"dead-letter-strategy":    {wantAnything, false}, // logged policies may have any value
 	"alternate-exchange":      {wantText, false},
 
 	// Stream settings, in addition to max-length-bytes.
@@ -77,7 +78,6 @@ var policyKeys = map[string]struct {
 	"retry-attempts":  {wantCount, false},
 
 	// RabbitMQ's storage and placement settings; accepted and ignored.
-	"dead-letter-strategy":     {wantAnything, false},
 	"queue-mode":               {wantAnything, false},
 	"queue-version":            {wantAnything, true},
 	"max-in-memory-length":     {wantAnything, true},

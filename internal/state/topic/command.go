@@ -94,7 +94,8 @@ type Confirm struct {
 	Revision Revision
 }
 
-// ShardCommand is a command of a data shard: *Define, *DeleteRecords, *SetID, *Exclude or *Recover.
+// ShardCommand is a command of a data shard: *Define, *DeleteRecords, *SetID, *Exclude, *Recover or
+// *StartAccounting.
 type ShardCommand interface {
 	// AppendTo appends the logged form, to be read by DecodeShardCommand.
 	AppendTo(dst []byte) []byte

@@ -40,6 +40,7 @@ const (
 	kindSetID           = 5
 	kindExclude         = 6
 	kindDefineResharded = 14 // Define with generations
+	kindStartAccounting = 60
 	kindRecover         = 40
 	kindDeleteCompacted = 23 // DeleteRecords with IgnorePolicy
 )
@@ -328,6 +329,8 @@ func DecodeShardCommand(b []byte) (ShardCommand, error) {
 		}
 	case kindRecover:
 		cmd = readRecover(&r)
+	case kindStartAccounting:
+		cmd = &StartAccounting{}
 	case kindExclude:
 		cmd = readExclude(&r)
 	default:

@@ -9,6 +9,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/codec"
 	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/record/removal"
 )
 
 // Copied says how far a mirror has copied a partition. It no longer changes once the topic opens.
@@ -92,7 +93,7 @@ func (s *Partitions) AppendAt(now record.LogTime, term record.Term, p *Partition
 	})
 	s.skipTo(p, c.End)
 	if follows {
-		s.Trim(now, p, c.LogStart, fx)
+		s.trim(now, p, c.LogStart, removal.Mirrored, fx)
 	}
 	s.deleteMissing(now, p, c.Missing, fx)
 	s.changeCopy(p).Copied = Copied{Started: true, End: p.next, Stable: p.LastStable(), SourceEpoch: c.SourceEpoch, LastTimestamp: last}

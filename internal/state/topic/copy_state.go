@@ -7,6 +7,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/lib/codec"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/record/removal"
 )
 
 // LogCopy is what a mirror takes from a partition of another Polylog besides its batches.
@@ -95,7 +96,7 @@ func (c *LogCopy) has(offsets []record.Offset) (n int64) {
 func (s *Partitions) CopyLogStart(now record.LogTime, p *Partition, c *CopyLogStart, fx *Effects) error {
 	err := p.checkCopies(c.Job)
 	if err == nil && p.topic.settings.Mirror.followsSource() {
-		s.Trim(now, p, c.LogStart, fx)
+		s.trim(now, p, c.LogStart, removal.Mirrored, fx)
 	}
 	return err
 }
@@ -121,7 +122,7 @@ func (s *Partitions) Merge(now record.LogTime, p *Partition, c *LogCopy, fx *Eff
 		s.changeFencing(p).unfenced = at
 	}
 	if p.topic.settings.Mirror.followsSource() {
-		s.Trim(now, p, c.start, fx)
+		s.trim(now, p, c.start, removal.Mirrored, fx)
 	}
 	var fresh []record.Offset
 	for _, o := range c.holes {
@@ -130,6 +131,6 @@ func (s *Partitions) Merge(now record.LogTime, p *Partition, c *LogCopy, fx *Eff
 		}
 	}
 	if len(fresh) > 0 {
-		s.DeleteEntries(now, p, fresh, c.marks.Deleted, fx)
+		s.deleteEntries(now, p, fresh, c.marks.Deleted, removal.Mirrored, fx)
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/lib/codec"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/record/removal"
 )
 
 // Holes is a bitmap of a partition's individually deleted records, in chunks of 8,192 offsets.
@@ -199,13 +200,18 @@ func (c *holeChunk) count(from record.Offset) (n int) {
 	return n
 }
 
-// DeleteEntries deletes individual records, whose offsets must lie within the log; highest is
+// DeleteEntries deletes individual records, whose offsets must be distinct and lie within the log; highest is
 // their highest entry id. Deleting the log's first records advances the log start offset.
 func (s *Partitions) DeleteEntries(now record.LogTime, p *Partition, offsets []record.Offset, highest record.EntryID, fx *Effects) {
+	s.deleteEntries(now, p, offsets, highest, removal.Request, fx)
+}
+
+func (s *Partitions) deleteEntries(now record.LogTime, p *Partition, offsets []record.Offset, highest record.EntryID, why removal.Reason, fx *Effects) {
 	for _, o := range offsets {
+		s.count(now, p, o, o+1, why)
 		s.pages.Touch(shardPage{pageHoles, uint64(p.id), uint64(o) / holesPerChunk})
 	}
-	s.setHoles(now, p, p.holes.with(offsets), highest, fx)
+	s.setHoles(now, p, p.holes.with(offsets), highest, why, fx)
 }
 
 // deleteMissing records the offsets that a mirror has copied without their records as deleted, so that they do not
@@ -223,22 +229,23 @@ func (s *Partitions) deleteMissing(now record.LogTime, p *Partition, m Missing, 
 		for number := x.First / holesPerChunk; number <= x.Last/holesPerChunk; number++ {
 			s.pages.Touch(shardPage{pageHoles, uint64(p.id), uint64(number)})
 		}
+		s.count(now, p, x.First, x.Last+1, removal.Mirrored)
 		spans = append(spans, x)
 	}
 	if len(spans) > 0 {
-		s.setHoles(now, p, p.holes.withSpans(spans), m.HighestID, fx)
+		s.setHoles(now, p, p.holes.withSpans(spans), m.HighestID, removal.Mirrored, fx)
 	}
 }
 
 // setHoles gives a partition more holes, whose pages the caller has touched.
-func (s *Partitions) setHoles(now record.LogTime, p *Partition, holes *Holes, highest record.EntryID, fx *Effects) {
+func (s *Partitions) setHoles(now record.LogTime, p *Partition, holes *Holes, highest record.EntryID, why removal.Reason, fx *Effects) {
 	s.touchMarks(p)
 	if highest.Compare(p.marks.Deleted) > 0 {
 		p.marks.Deleted = highest
 	}
 	p.holes = holes
 	fx.HolesAdded = append(fx.HolesAdded, p)
-	s.Trim(now, p, p.holes.Skip(p.start, 0), fx)
+	s.trim(now, p, p.holes.Skip(p.start, 0), why, fx)
 }
 
 // trimHoles drops the holes below the log start offset. The last argument is the previous log

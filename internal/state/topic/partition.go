@@ -5,6 +5,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/lib/deadline"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/record/removal"
 )
 
 // Partition is one partition of a shard. It stays the same object from its
@@ -32,8 +33,9 @@ type Partition struct {
 	compaction Compaction
 	holes      *Holes // nil if no record was ever deleted individually
 	marks      Marks
-	gaps       *Gaps      // nil before the first Exclude
-	copy       *copyState // nil unless the partition is or was a mirror
+	gaps       *Gaps           // nil before the first Exclude
+	copy       *copyState      // nil unless the partition is or was a mirror
+	ledger     *removal.Ledger // nil if it is empty
 
 	deadline.Place // in Partitions.due while it has a deadline
 

@@ -9,6 +9,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/deadline"
 	"github.com/polylog-mq/polylog/internal/lib/page"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/record/removal"
 )
 
 // Partitions is the state of a data shard's partitions.
@@ -17,6 +18,7 @@ type Partitions struct {
 	recoveries uint32
 	// recoveredEnds is nil unless recoveries is above 0.
 	recoveredEnds *RecoveredEnds
+	accounting    bool // see StartAccounting
 
 	topics     map[ID]*shardTopic
 	partitions map[record.PartitionID]*Partition
@@ -34,6 +36,7 @@ type Partitions struct {
 	restoringAborted map[shardPage]restoredAborted
 	restoringHoles   map[shardPage]*holeChunk
 	restoringMarks   map[record.PartitionID]Marks
+	restoringLedgers map[record.PartitionID]*removal.Ledger
 
 	restoringCopies     map[record.PartitionID]*copyState
 	restoringGaps       map[record.PartitionID]*Gaps
@@ -60,6 +63,7 @@ func NewPartitions() *Partitions {
 		restoringAborted: map[shardPage]restoredAborted{},
 		restoringHoles:   map[shardPage]*holeChunk{},
 		restoringMarks:   map[record.PartitionID]Marks{},
+		restoringLedgers: map[record.PartitionID]*removal.Ledger{},
 		cut:              1,
 
 		restoringCopies:     map[record.PartitionID]*copyState{},
@@ -74,6 +78,7 @@ func NewPartitions() *Partitions {
 type LogStart struct {
 	Partition record.PartitionID
 	Offset    record.Offset
+	Reason    removal.Reason
 }
 
 // Effects collects the changes that the caller must act on after commands and ticks. The caller
@@ -120,6 +125,8 @@ func (s *Partitions) Apply(now record.LogTime, term record.Term, cmd ShardComman
 		return s.deleteRecords(now, cmd, fx)
 	case *Recover:
 		s.recover(now, cmd, fx)
+	case *StartAccounting:
+		s.startAccounting()
 	case *SetID:
 		return s.setID(cmd)
 	case *Exclude:
@@ -203,6 +210,9 @@ func (s *Partitions) drop(d *Definition, fx *Effects) {
 		if p.copy != nil {
 			s.changeCopy(p)
 		}
+		if p.ledger != nil {
+			s.changeLedger(p)
+		}
 		s.unschedule(p)
 		delete(s.partitions, p.id)
 		p.dropped = true
@@ -232,36 +242,35 @@ func (s *Partitions) deleteRecords(now record.LogTime, cmd *DeleteRecords, fx *E
 	if before < 0 || before > p.next {
 		return fmt.Errorf("%w: deleting below %d, the high watermark is %d", ErrOffsetOutOfRange, cmd.Before, p.next)
 	}
-	if before <= p.start {
-		return nil
-	}
-	s.touch(p)
-	s.removeBelow(p, before)
-	s.raise(p, before, fx)
-	s.schedule(now, p)
+	s.Trim(now, p, before, fx)
 	return nil
 }
 
-// Trim raises a partition's log start offset to o, below which its lease set needs no records.
+// Trim raises a partition's log start offset to o, at the request of a client or of its lease set.
 func (s *Partitions) Trim(now record.LogTime, p *Partition, o record.Offset, fx *Effects) {
+	s.trim(now, p, o, removal.Request, fx)
+}
+
+func (s *Partitions) trim(now record.LogTime, p *Partition, o record.Offset, why removal.Reason, fx *Effects) {
 	if o <= p.start || o > p.next {
 		return
 	}
 	s.touch(p)
 	s.removeBelow(p, o)
-	s.raise(p, o, fx)
+	s.count(now, p, p.start, o, why)
+	s.raise(p, o, why, fx)
 	s.schedule(now, p)
 }
 
-// raise moves the log start up to o.
-func (s *Partitions) raise(p *Partition, o record.Offset, fx *Effects) {
+// raise moves the log start up to o. The caller has counted the offsets below.
+func (s *Partitions) raise(p *Partition, o record.Offset, why removal.Reason, fx *Effects) {
 	was := p.start
 	p.start = o
 	s.trimHoles(p, was)
 	s.cutGaps(p)
 	p.epochs = p.epochs.from(o)
 	s.trimAborted(p)
-	fx.LogStarts = append(fx.LogStarts, LogStart{p.id, o})
+	fx.LogStarts = append(fx.LogStarts, LogStart{p.id, o, why})
 }
 
 // touch must be called before every change to p. Only a partition's first change after each

@@ -10,6 +10,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/lib/codec"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/record/removal"
 )
 
 // shardPage identifies a page of a shard's partitions. The encoded key is the kind, followed by
@@ -36,6 +37,8 @@ const (
 	pageCopy       = 'f' // how far a mirror has copied a partition
 
 	pageRecoveredEnds = 'e' // where the partitions continued after recoveries; its id is 0
+	pageAccounting    = 'A' // exists after StartAccounting; its id is 0
+	pageLedger        = 'R' // the removals of a partition
 )
 
 func (k shardPage) appendKey(dst []byte) []byte {
@@ -74,6 +77,8 @@ func (s *Partitions) encodePage(dst []byte, k shardPage) ([]byte, bool) {
 			dst = codec.AppendUvarint(dst, s.recoveries)
 		}
 		return dst, true
+	case pageAccounting:
+		return dst, s.accounting
 	case pageRecoveredEnds:
 		return s.recoveredEnds.encode(dst)
 	case pageShardTopic:
@@ -102,6 +107,11 @@ func (s *Partitions) encodePage(dst []byte, k shardPage) ([]byte, bool) {
 		return p.encodeGaps(dst, k)
 	case pageCopy:
 		return p.copy.encode(dst)
+	case pageLedger:
+		if p.ledger == nil {
+			return dst, false
+		}
+		return p.ledger.AppendTo(dst), true
 	case pageMarks:
 		return p.encodeMarks(dst)
 	}
@@ -176,6 +186,10 @@ func (s *Partitions) RestorePage(key, value []byte) error {
 		if s.revision = Revision(r.Uvarint(math.MaxUint64)); r.Len() > 0 {
 			s.recoveries = uint32(r.Uvarint(math.MaxUint32))
 		}
+	case pageAccounting:
+		s.accounting = true
+	case pageLedger:
+		s.restoringLedgers[record.PartitionID(k.id)] = removal.ReadLedger(&r)
 	case pageRecoveredEnds:
 		s.recoveredEnds = readRecoveredEnds(&r)
 	case pageShardTopic:
@@ -215,6 +229,7 @@ func parseShardPage(key []byte) (k shardPage, err error) {
 	length := map[byte]int{
 		pageShard: 1, pageShardTopic: 9, pagePartition: 9, pageSegments: 17, pageFencing: 9, pageOpen: 9, pageAborted: 17,
 		pageHoles: 17, pageMarks: 9, pageGaps: 9, pageGapOffsets: 17, pageCopy: 9, pageRecoveredEnds: 9,
+		pageAccounting: 9, pageLedger: 9,
 	}
 	if len(key) == 0 || len(key) != length[key[0]] {
 		return k, fmt.Errorf("%w: %q is not a page of a shard's partitions", codec.ErrMalformed, key)
@@ -292,7 +307,7 @@ func (s *Partitions) Restored() error {
 	if err := s.adoptFencing(); err != nil {
 		return fmt.Errorf("restoring partitions: %w", err)
 	}
-	if err := cmp.Or(s.restoredTransactions(), s.adoptCopies()); err != nil {
+	if err := cmp.Or(s.restoredTransactions(), s.adoptCopies(), s.adoptLedgers()); err != nil {
 		return fmt.Errorf("restoring partitions: %w", err)
 	}
 	s.adoptHoles()

@@ -6,6 +6,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/record/removal"
 )
 
 // Retention removes whole segments, oldest first, as Kafka does: segments whose largest
@@ -44,12 +45,17 @@ func (s *Partitions) Tick(now record.LogTime, hold bool, fx *Effects) {
 // retain removes the segments of p that exceed its retention time or size.
 func (s *Partitions) retain(now record.LogTime, p *Partition, fx *Effects) {
 	set := p.topic.settings
-	start := p.start
+	start, why := p.start, removal.Age
 	for p.bytes > 0 && (p.expired(now) || p.oversize(set)) && (set.Lease == "" || p.oldestEnd() <= p.keep) {
+		if why = removal.Size; p.expired(now) {
+			why = removal.Age
+		}
+		from := max(start, p.start)
 		start = s.removeOldest(p)
+		s.count(now, p, from, start, why)
 	}
 	if start > p.start {
-		s.raise(p, start, fx)
+		s.raise(p, start, why, fx)
 	}
 }
 

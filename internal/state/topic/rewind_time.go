@@ -22,6 +22,9 @@ func (s *Partitions) RewindTime(now record.LogTime, fx *Effects) {
 		if p.copy != nil && p.copy.opened > now {
 			s.changeCopy(p).opened = now
 		}
+		if p.ledger != nil {
+			s.changeLedger(p).RewindTime(now)
+		}
 		s.reschedule(p, p.nextLook(now))
 	}
 }

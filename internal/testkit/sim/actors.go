@@ -15,6 +15,8 @@ func (w *world) makeActors() {
 	case w.o.Connect:
 		w.makeQueueActors()
 		w.makeConnectClient().begin()
+	case w.o.Accounting:
+		w.makeAccountingActors()
 	default:
 		w.makeUsualActors()
 	}

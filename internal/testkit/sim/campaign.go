@@ -21,24 +21,12 @@ type Campaign struct {
 	Seeds uint64
 	For   time.Duration
 	// Nodes is the size of the clusters; see Sizes.
-	Nodes  int
-	Safety time.Duration // 0: the default from Derive
+	Nodes int
+	Mode
 	// Twice runs every seed twice and compares the traces.
 	Twice bool
 	// Clusters skips the runs that never have more than one node.
 	Clusters bool
-	// SQL runs only SQL queries; see Options.OnlySQL.
-	SQL bool
-	// Chains runs only chains of SQL queries; see Options.OnlyChains.
-	Chains bool
-	// Mirror runs only a mirror; see Options.OnlyMirror.
-	Mirror bool
-	// Connect runs only connectors; see Options.OnlyConnectors.
-	Connect bool
-	// Tiers runs every seed with object storage; see Options.WithTiers.
-	Tiers bool
-	// Gateways, if not 0, is Options.Gateways for every seed.
-	Gateways int
 	// KeepGoing prints each failure and continues; otherwise the first ends the campaign.
 	KeepGoing bool
 	Out       io.Writer
@@ -82,26 +70,7 @@ func (c Campaign) Run() Summary {
 			break
 		}
 		for _, nodes := range Sizes(c.Nodes) {
-			o := Derive(seed, nodes)
-			if c.SQL {
-				o = o.OnlySQL()
-			}
-			if c.Chains {
-				o = o.OnlyChains()
-			}
-			if c.Mirror {
-				o = o.OnlyMirror()
-			}
-			if c.Connect {
-				o = o.OnlyConnectors()
-			}
-			if c.Tiers {
-				o = o.WithTiers()
-			}
-			o.Gateways = cmp.Or(c.Gateways, o.Gateways)
-			if c.Safety > 0 {
-				o.Safety = c.Safety
-			}
+			o := c.Derive(seed, nodes)
 			if c.Clusters && nodes == 1 && !o.Grows {
 				continue
 			}
@@ -263,17 +232,23 @@ func Plant(b fault.Bug, seeds uint64) (c Caught) {
 	}) {
 		return c
 	}
+	var focus func(Options) Options
+	if slices.Contains(chainBugs, b) {
+		focus = Options.OnlyChains
+	} else if slices.Contains(accountingBugs, b) {
+		focus = Options.OnlyAccounting
+	}
 	for seed := uint64(1); seed <= seeds; seed++ {
 		for _, nodes := range Sizes(0) {
 			o := Derive(seed, nodes)
-			if slices.Contains(chainBugs, b) {
-				o = o.OnlyChains()
+			if focus != nil {
+				o = focus(o)
 			}
 			if catches(fmt.Sprintf("seed %d, %d nodes", seed, nodes), func() Result { return Run(o) }) {
 				return c
 			}
 		}
-		if seed == 1 && !slices.Contains(chainBugs, b) && slices.ContainsFunc(scenarios, inScenario) {
+		if seed == 1 && focus == nil && slices.ContainsFunc(scenarios, inScenario) {
 			return c
 		}
 	}

@@ -32,6 +32,7 @@ type Coverage struct {
 	Snapshots, Installs              int // snapshots fully sent, and installed
 	Checkpoints, Rewrites, Freed     int
 	Aged                             int // records removed for their age
+	Removals                         int // entries of removal histories that were checked
 	Compacted                        int // offsets that readers found compacted away
 	Settled                          int // bytes of settled messages dropped by rewrites
 	Replacements                     int // members replaced
@@ -134,6 +135,7 @@ func (c *Coverage) counters() []counter {
 		{"rewrites", &c.Rewrites, 1, 2},
 		{"files freed", &c.Freed, 1, 2},
 		{"aged out", &c.Aged, 20, 20},
+		{"removals checked", &c.Removals, 0, 0},
 		{"compacted away", &c.Compacted, 500, 500},
 		{"settled bytes", &c.Settled, 100, 100},
 		{"replacements", &c.Replacements, 0, 0.2},
@@ -216,6 +218,8 @@ func (c Coverage) Short(o Options) string {
 		return "no record of a connector was checked"
 	case !o.SQL && !o.Mirror && !o.Connect && c.Acked < int(o.Safety.Minutes()*minAckedPerMinute):
 		return fmt.Sprintf("only %d records were acknowledged", c.Acked)
+	case o.Accounting && !o.Upgrades && c.Removals == 0:
+		return "no removal was checked"
 	case o.Tiers && (c.Uploads == 0 || c.Restores == 0):
 		return "nothing was tiered, or no cut was restored"
 	case !o.Mute && c.Faults < int(o.Safety.Minutes()):

@@ -166,10 +166,19 @@ func (h *history) logStart(l *partitionLog, n *node, logStart, high record.Offse
 		h.w.fail("node %d: the log start of %s is %d, and nothing was to be removed", n.id, l.name, logStart)
 		return
 	}
-	if t.age > 0 {
+	switch kept := l.mostBytes(logStart, high); {
+	case t.retain > 0 && kept >= t.retain:
+		l.aged = max(l.aged, logStart)
+	case t.age > 0:
 		h.aged(l, n, logStart)
-		return
+	default:
+		h.w.fail("node %d: retention of %s has gone too far: %d bytes from log start %d to %d are left of at least %d",
+			n.id, l.name, kept, logStart, high, t.retain)
 	}
+}
+
+// mostBytes returns an upper bound of the size of the offsets [logStart, high).
+func (l *partitionLog) mostBytes(logStart, high record.Offset) int64 {
 	kept, unknown := int64(0), int64(0)
 	for o := logStart; o < high && int(o) < len(l.cells); o++ {
 		if c := l.cells[o]; c.id == 0 {
@@ -179,10 +188,7 @@ func (h *history) logStart(l *partitionLog, n *node, logStart, high record.Offse
 		}
 	}
 	unknown += max(0, int64(high)-max(int64(logStart), int64(len(l.cells))))
-	if kept+unknown*maxRecordSize < t.retain {
-		h.w.fail("node %d: retention of %s has gone too far: %d bytes from log start %d to %d are left of at least %d",
-			n.id, l.name, kept, logStart, high, t.retain)
-	}
+	return kept + unknown*maxRecordSize
 }
 
 // aged checks that records removed by age were old enough, allowing for leaders whose clocks

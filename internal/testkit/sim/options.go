@@ -64,6 +64,7 @@ type Options struct {
 	Mirror          bool          // see OnlyMirror
 	Connectors      bool          // connectors and their outside systems
 	Connect         bool          // see OnlyConnectors
+	Accounting      bool          // see OnlyAccounting
 	Pace            time.Duration // mean time between two sends of a producer
 	NetDelay        time.Duration // maximum network delay
 	Loss, Duplicate float64
@@ -187,17 +188,7 @@ func (o Options) Command() string {
 	if o.Gateways > 0 {
 		args += fmt.Sprintf(" -gateways %d", o.Gateways)
 	}
-	if o.Chains {
-		args += " -chains"
-	} else if o.SQL {
-		args += " -sql"
-	}
-	if o.Mirror {
-		args += " -mirror"
-	}
-	if o.Connect {
-		args += " -connect"
-	}
+	args += o.focusFlag()
 	if o.Tiers {
 		args += " -tiers"
 	}

@@ -170,6 +170,7 @@ func (h *shareHistory) verify() {
 			}
 		}
 	}
+	h.verifyAccounts()
 }
 
 func (h *shareHistory) readLetters(p *shard.Partition) error {

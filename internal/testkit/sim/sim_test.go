@@ -69,6 +69,17 @@ func TestChainSeeds(t *testing.T) {
 	}
 }
 
+// TestAccountingSeeds compares the counters with the clients' history under random faults.
+func TestAccountingSeeds(t *testing.T) {
+	for seed := *from; seed < *from+*seeds; seed++ {
+		o := Derive(seed, 3).OnlyAccounting()
+		o.Safety = 90 * time.Second
+		if r := Run(o); r.Failure != nil {
+			t.Fatal(r.Failure)
+		}
+	}
+}
+
 // TestMirrorSeeds promotes a mirror or fails over to it under random faults, with object storage in every third seed.
 func TestMirrorSeeds(t *testing.T) {
 	for seed := *from; seed < *from+*seeds; seed++ {

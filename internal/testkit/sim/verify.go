@@ -22,6 +22,8 @@ func (w *world) verify() {
 		switch a := a.(type) {
 		case *registrar:
 			a.verify()
+		case *accountant:
+			a.verify()
 		case *notifier:
 			a.verify()
 		}
@@ -40,6 +42,7 @@ func (w *world) verify() {
 	// leader as time advances.
 	w.verifyQueues()
 	w.shares.verify()
+	w.verifyAccounts()
 	w.verifyTransactions()
 	w.linear.verify()
 	if w.tiering != nil && w.failure == nil {

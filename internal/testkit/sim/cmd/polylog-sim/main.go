@@ -2,7 +2,6 @@
 package main
 
 import (
-	"cmp"
 	"errors"
 	"flag"
 	"fmt"
@@ -21,22 +20,16 @@ import (
 )
 
 type flags struct {
+	mode         sim.Mode
 	seed, seeds  uint64
 	from         uint64
 	nodes        int
-	gateways     int
 	limit        time.Duration
-	safety       time.Duration
 	drop         string
 	mute         bool
 	trace        bool
 	twice        bool
 	clusters     bool
-	sql          bool
-	chains       bool
-	mirror       bool
-	connect      bool
-	tiers        bool
 	keepGoing    bool
 	shrink       bool
 	planted      bool
@@ -60,18 +53,23 @@ func main() {
 	flag.Uint64Var(&f.from, "from", 1, "the first seed of many")
 	flag.DurationVar(&f.limit, "for", time.Minute, "run seeds for so long, unless -seeds says how many")
 	flag.IntVar(&f.nodes, "nodes", 0, "size of the cluster; 0: both 1 and 3; above 3: nodes are added, retired and lost, up to that size")
-	flag.IntVar(&f.gateways, "gateways", 0, "add this many gateways to every cluster of 3; 0: to 1 of 6")
-	flag.DurationVar(&f.safety, "safety", 0, "virtual time of the phase with faults; 0: the usual")
+	flag.IntVar(&f.mode.Gateways, "gateways", 0, "add this many gateways to every cluster of 3; 0: to 1 of 6")
+	flag.DurationVar(&f.mode.Safety, "safety", 0, "virtual time of the phase with faults; 0: the usual")
 	flag.StringVar(&f.drop, "drop", "", "with -seed: numbers of faults to leave out, with commas")
 	flag.BoolVar(&f.mute, "mute", false, "with -seed: leave out all faults")
 	flag.BoolVar(&f.trace, "trace", false, "with -seed or -scenario: print what happens")
 	flag.BoolVar(&f.twice, "twice", false, "run every seed twice and compare")
 	flag.BoolVar(&f.clusters, "clusters", false, "skip the runs that never have more than one node")
-	flag.BoolVar(&f.sql, "sql", false, "run only persistent SQL queries and their clients")
-	flag.BoolVar(&f.chains, "chains", false, "run only a random chain of SQL queries")
-	flag.BoolVar(&f.mirror, "mirror", false, "run only a mirror of a simulated Kafka, and switch to it")
-	flag.BoolVar(&f.connect, "connect", false, "run only connectors, between simulated databases, a bucket and an endpoint")
-	flag.BoolVar(&f.tiers, "tiers", false, "run every seed with object storage, not only 3 of 13")
+	for _, focus := range sim.Focuses {
+		flag.BoolFunc(focus.Name, focus.Usage, func(value string) error {
+			on, err := strconv.ParseBool(value)
+			if on {
+				f.mode.Focus = &focus
+			}
+			return err
+		})
+	}
+	flag.BoolVar(&f.mode.Tiers, "tiers", false, "run every seed with object storage, not only 3 of 13")
 	flag.BoolVar(&f.keepGoing, "keep-going", false, "print each failure and continue with the next seed")
 	flag.BoolVar(&f.shrink, "shrink", false, "look for a failure with fewer faults")
 	flag.BoolVar(&f.planted, "planted", false, "plant one bug after the other and catch it; needs the build tag planted")
@@ -165,26 +163,7 @@ func (f *flags) oneScenario() error {
 func (f *flags) one() error {
 	f.plantChosen()
 	for _, nodes := range sim.Sizes(f.nodes) {
-		o := sim.Derive(f.seed, nodes)
-		if f.chains {
-			o = o.OnlyChains()
-		}
-		if f.mirror {
-			o = o.OnlyMirror()
-		}
-		if f.sql {
-			o = o.OnlySQL()
-		}
-		if f.connect {
-			o = o.OnlyConnectors()
-		}
-		if f.tiers {
-			o = o.WithTiers()
-		}
-		if f.safety > 0 {
-			o.Safety = f.safety
-		}
-		o.Gateways = cmp.Or(f.gateways, o.Gateways)
+		o := f.mode.Derive(f.seed, nodes)
 		o.Mute, o.Trace = f.mute, f.traceWriter()
 		for _, n := range strings.FieldsFunc(f.drop, func(r rune) bool { return r == ',' }) {
 			number, err := strconv.Atoi(n)
@@ -208,8 +187,8 @@ func (f *flags) one() error {
 
 func (f *flags) campaign() error {
 	c := sim.Campaign{
-		First: f.from, Seeds: f.seeds, For: f.limit, Nodes: f.nodes, Gateways: f.gateways, Safety: f.safety,
-		Twice: f.twice, SQL: f.sql, Chains: f.chains, Mirror: f.mirror, Connect: f.connect, Tiers: f.tiers, Clusters: f.clusters, KeepGoing: f.keepGoing, Out: os.Stdout,
+		First: f.from, Seeds: f.seeds, For: f.limit, Nodes: f.nodes, Mode: f.mode,
+		Twice: f.twice, Clusters: f.clusters, KeepGoing: f.keepGoing, Out: os.Stdout,
 	}
 	s := c.Run()
 	fmt.Print(s.String())
@@ -222,7 +201,7 @@ func (f *flags) campaign() error {
 		}
 		return s.Failures[0]
 	}
-	if lacking := s.Undercovered(); lacking != "" && !f.sql && !f.chains && !f.mirror && !f.connect {
+	if lacking := s.Undercovered(); lacking != "" && f.mode.Focus == nil {
 		return fmt.Errorf("the campaign does not count: %s", lacking)
 	}
 	return nil
