@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/polylog-mq/polylog/internal/cli/kafkaclient"
+	"github.com/polylog-mq/polylog/internal/ops/lag"
 )
 
 func (a *App) groupCommand() *cobra.Command {
@@ -41,6 +42,7 @@ type groupDetail struct {
 	Members    []memberLine `json:"members" yaml:"members"`
 	Lag        int64        `json:"lag" yaml:"lag"`
 	LagSeconds *float64     `json:"lagSeconds" yaml:"lagSeconds"`
+	Missed     int64        `json:"missed" yaml:"missed"`
 	Partitions []lagLine    `json:"partitions" yaml:"partitions"`
 	// Epoch is the generation of a classic group.
 	Epoch     int32          `json:"epoch" yaml:"epoch"`
@@ -71,8 +73,8 @@ type memberLine struct {
 }
 
 // lagLine is one partition that the group reads. LagSeconds is how long ago the first uncommitted
-// record was appended, or nil if unknown. Without a committed offset, Committed is -1, Lag is
-// measured from the log start offset, and LagSeconds is unknown.
+// record was appended, or nil if unknown. Without a committed offset, Committed is -1, and both are
+// measured from the log start offset. Missed counts the records that were deleted before their commit.
 type lagLine struct {
 	Topic      string   `json:"topic" yaml:"topic"`
 	Partition  int32    `json:"partition" yaml:"partition"`
@@ -80,6 +82,7 @@ type lagLine struct {
 	End        int64    `json:"end" yaml:"end"`
 	Lag        int64    `json:"lag" yaml:"lag"`
 	LagSeconds *float64 `json:"lagSeconds" yaml:"lagSeconds"`
+	Missed     int64    `json:"missed" yaml:"missed"`
 	Member     string   `json:"member,omitempty" yaml:"member,omitempty"`
 	Client     string   `json:"client,omitempty" yaml:"client,omitempty"`
 	Host       string   `json:"host,omitempty" yaml:"host,omitempty"`
@@ -146,7 +149,13 @@ func describeGroup(ctx context.Context, c *kafkaclient.Client, name string) (*gr
 	for _, m := range g.Members {
 		d.Members = append(d.Members, memberLine{ID: m.ID, Instance: m.Instance, Client: m.Client, Host: m.Host})
 	}
-	return d, d.measure(ctx, c, merge(commits, g.Members))
+	reads := merge(commits, g.Members)
+	for _, m := range g.Missed {
+		if i := slices.IndexFunc(reads, func(r *read) bool { return r.topic == m.Topic }); i >= 0 {
+			reads[i].missed[m.Partition] = lag.Partition{Counted: m.Count, CountedTo: m.CountedTo}
+		}
+	}
+	return d, d.measure(ctx, c, reads)
 }
 
 // A read holds a group's committed offsets and assigned members for one topic, by partition.
@@ -155,6 +164,7 @@ type read struct {
 	committed map[int32]int64
 	lag       map[int32]*int64 // reported by the server, for share groups
 	owner     map[int32]*kafkaclient.Member
+	missed    map[int32]lag.Partition // only the stored counts
 }
 
 // merge combines committed offsets and assignments by topic.
@@ -166,7 +176,7 @@ func merge(commits []kafkaclient.Commit, members []kafkaclient.Member) []*read {
 				return r
 			}
 		}
-		r := &read{topic, map[int32]int64{}, map[int32]*int64{}, map[int32]*kafkaclient.Member{}}
+		r := &read{topic, map[int32]int64{}, map[int32]*int64{}, map[int32]*kafkaclient.Member{}, map[int32]lag.Partition{}}
 		reads = append(reads, r)
 		return r
 	}
@@ -217,7 +227,7 @@ func (d *groupDetail) measure(ctx context.Context, c *kafkaclient.Client, reads 
 	none := 0.0
 	d.LagSeconds = &none
 	for _, l := range d.Partitions {
-		d.Lag += l.Lag
+		d.Lag, d.Missed = d.Lag+l.Lag, d.Missed+l.Missed
 		if l.LagSeconds != nil && *l.LagSeconds > *d.LagSeconds {
 			d.LagSeconds = l.LagSeconds
 		}
@@ -229,7 +239,7 @@ func (d *groupDetail) measure(ctx context.Context, c *kafkaclient.Client, reads 
 func age(ctx context.Context, c *kafkaclient.Client, topic kafkaclient.Topic, lines []lagLine, start map[int32]int64) error {
 	behind := map[int32]int64{}
 	for _, l := range lines {
-		if l.Lag > 0 && l.Committed >= 0 {
+		if l.Lag > 0 {
 			behind[l.Partition] = max(l.Committed, start[l.Partition])
 		}
 	}
@@ -273,18 +283,18 @@ func ago(seconds *float64) string {
 // line computes the lag of one partition. It returns false if the partition has neither a
 // committed offset nor an assigned member.
 func (r *read) line(partition int32, start, end int64) (lagLine, bool) {
-	committed, ok := r.committed[partition]
-	m := r.owner[partition]
-	if !ok && m == nil {
+	facts, m := r.missed[partition], r.owner[partition]
+	facts.Committed, facts.Assigned, facts.Start, facts.End = lag.NoCommit, m != nil, start, end
+	if committed, ok := r.committed[partition]; ok {
+		facts.Committed = committed
+	}
+	if !facts.Read() {
 		return lagLine{}, false
 	}
-	l := lagLine{Topic: r.topic, Partition: partition, Committed: -1, End: end}
-	if ok {
-		l.Committed = committed
-	}
-	l.Lag = max(0, end-max(start, l.Committed))
+	at := facts.Progress()
+	l := lagLine{Topic: r.topic, Partition: partition, Committed: facts.Committed, End: end, Lag: at.Lag, Missed: at.Missed}
 	if told := r.lag[partition]; told != nil {
-		l.Lag = *told
+		l.Lag, l.Missed = *told, 0
 	}
 	if m != nil {
 		l.Member, l.Client, l.Host = m.ID, m.Client, m.Host
@@ -295,6 +305,11 @@ func (r *read) line(partition int32, start, end int64) (lagLine, bool) {
 func (d *groupDetail) write(w io.Writer, wide bool) error {
 	fmt.Fprintf(w, "name         %s\nstate        %s\nmembers      %d\nlag          %d offsets, %s\n",
 		d.Name, d.State, len(d.Members), d.Lag, ago(d.LagSeconds))
+	if d.Missed > 0 && d.Stream == "" {
+		fmt.Fprintf(w, "missed       %d offsets, deleted before commit\n", d.Missed)
+	} else if d.Missed > 0 {
+		fmt.Fprintf(w, "missed       %d offsets, deleted before delivery\n", d.Missed)
+	}
 	fmt.Fprintf(w, "type         %s\n", d.Type)
 	if d.Stream != "" {
 		fmt.Fprintf(w, "stream       %s\npending      %d\n", d.Stream, d.Pending)
@@ -320,7 +335,7 @@ func (d *groupDetail) write(w io.Writer, wide bool) error {
 	for _, p := range d.Partitions {
 		committed := any(p.Committed)
 		if p.Committed < 0 {
-			committed = "-"
+			committed = "no commit"
 		}
 		cells := []any{p.Topic, p.Partition, committed, p.End, p.Lag, ago(p.LagSeconds), p.Client}
 		if wide {

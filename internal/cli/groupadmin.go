@@ -146,10 +146,14 @@ func (r *read) seek(ctx context.Context, c *kafkaclient.Client, o *seekOptions, 
 		}
 		target := to[p.Number]
 		if byShift {
-			if !committed {
-				continue // nothing to shift
+			switch {
+			case committed:
+				target = from + o.shift
+			case len(o.partitions) > 0: // only a named partition is shifted from its start
+				target = resolve.start[p.Number] + o.shift
+			default:
+				continue
 			}
-			target = from + o.shift
 		}
 		target = min(max(target, resolve.start[p.Number]), resolve.end[p.Number])
 		lines = append(lines, seekLine{r.topic, p.Number, from, target})

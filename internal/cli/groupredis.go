@@ -91,14 +91,14 @@ func (r *redisGroups) describe(ctx context.Context, name string) (*groupDetail, 
 func redisDetail(g *apitypes.Group) *groupDetail {
 	d := &groupDetail{
 		groupLine: groupLine{Name: g.Name, State: g.State, Type: g.Kind, Stream: g.Stream},
-		Lag:       g.Lag, LagSeconds: &g.LagSeconds, Pending: g.Pending, Members: []memberLine{},
+		Lag:       g.Lag, LagSeconds: &g.LagSeconds, Missed: g.Missed, Pending: g.Pending, Members: []memberLine{},
 	}
 	for _, m := range g.Members {
 		d.Members = append(d.Members, memberLine{ID: m.ID, Client: m.Client, Pending: m.Pending, LastSeen: m.LastSeen})
 	}
 	for _, p := range g.Partitions {
 		d.Partitions = append(d.Partitions, lagLine{
-			Topic: p.Topic, Partition: p.Partition, Committed: p.Committed, End: p.End, Lag: p.Lag, LagSeconds: &p.LagSeconds,
+			Topic: p.Topic, Partition: p.Partition, Committed: p.Committed, End: p.End, Lag: p.Lag, LagSeconds: &p.LagSeconds, Missed: p.Missed,
 		})
 	}
 	return d

@@ -57,7 +57,8 @@ func (a *App) showHealth(h apitypes.Health, heading string) error {
 	return a.show(h, func(w io.Writer, _ bool) error {
 		fmt.Fprint(w, heading)
 		t := newTable(w, "CHECK", "STATUS", "DETAIL")
-		for _, c := range h.Checks {
+		worstFirst := func(x, y apitypes.Check) int { return y.Harm.Compare(x.Harm) }
+		for _, c := range slices.SortedStableFunc(slices.Values(h.Checks), worstFirst) {
 			t.row(c.Name, c.Status, c.Message)
 		}
 		return t.flush()
@@ -115,11 +116,15 @@ func (a *App) checkCommand() *cobra.Command {
 			f.Duration("max-lag", apitypes.DefaultMaxLag, "how far a topic may be behind")
 		}),
 		a.check("connectors", "Succeed if no connector has failed or has a problem", nil),
-		a.check("federation", "Succeed if no federation link is refused, as when its author lacks a right", nil),
+		a.check("shovels", "Succeed if no shovel has failed or is blocked", nil),
+		a.check("federation", "Succeed if no federation link is refused, has failed or is blocked", nil),
+		a.check("redrives", "Succeed if no redrive is stuck or has just failed", nil),
 		a.check("permissions", "Succeed if no denial on a topic makes SNS refuse other users", nil),
+		a.check("queues [QUEUE]", "Succeed if no queue is full", nil),
 		a.check("lag [GROUP]", "Succeed if no record has waited long for a group", func(f *pflag.FlagSet) {
 			f.Duration("max-lag", apitypes.DefaultMaxLag, "how long a record may wait")
 		}),
+		a.check("losses [GROUP]", "Succeed if no group has missed records in the last hour", nil),
 		a.check("dead-letters [QUEUE]", "Succeed if no queue or share group has dead letters", func(f *pflag.FlagSet) {
 			f.Uint32("max-messages", 0, "how many messages each may hold")
 		}),

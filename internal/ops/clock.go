@@ -75,7 +75,7 @@ func judgeClock(s *membership.ClockStatus, level uint32) (status, message string
 	}
 	var nodes []finding
 	for _, e := range clockErrors(s.Offsets) {
-		nodes = append(nodes, finding{max(e.AheadMs, -e.AheadMs), fmt.Sprintf("the clock of node %d is %s", e.ID, e.Text())})
+		nodes = append(nodes, finding{weight: max(e.AheadMs, -e.AheadMs), text: fmt.Sprintf("the clock of node %d is %s", e.ID, e.Text())})
 	}
 	if _, text := summarize(nodes, ""); text != "" {
 		found = append(found, text+": cluster time is used instead, but check the time synchronization")

@@ -13,6 +13,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/bridge/connect/webhook"
 	"github.com/polylog-mq/polylog/internal/bridge/job"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
@@ -209,7 +210,7 @@ func (c *Connectors) Delete(ctx context.Context, name string, forget bool) (rema
 }
 
 // checkConnectors warns of every connector that has a problem, also of a paused or deleted one.
-func checkConnectors(ctx context.Context, c *checkup) (status, message string) {
+func checkConnectors(ctx context.Context, c *checkup) report {
 	service := c.node.Connectors()
 	connectors, states := service.All(), map[string]int{}
 	var found []finding
@@ -224,8 +225,19 @@ func checkConnectors(ctx context.Context, c *checkup) (status, message string) {
 			states[state]++
 		}
 		if len(st.Problems) > 0 {
-			found = append(found, finding{text: fmt.Sprintf("%s (%s): %s", name, state, st.Problems[0])})
+			found = append(found, finding{harm: connectorHarm(&st), text: fmt.Sprintf("%s (%s): %s", name, state, st.Problems[0])})
 		}
 	}
-	return summarize(found, fmt.Sprintf("%d running, %d starting, %d paused or stopped", states["running"], states["starting"], states["paused"]+states["stopped"]))
+	return reportFindings(found, fmt.Sprintf("%d running, %d starting, %d paused or stopped", states["running"], states["starting"], states["paused"]+states["stopped"]))
+}
+
+// connectorHarm ranks a connector that has a problem. A task has a trace if it has failed or retries an error.
+func connectorHarm(st *rest.Status) apitypes.Harm {
+	switch {
+	case st.Lost > 0:
+		return loss
+	case st.Connector.State == rest.Failed, slices.ContainsFunc(st.Tasks, func(t rest.TaskStatus) bool { return t.Trace != "" }):
+		return stoppedFlow
+	}
+	return ""
 }

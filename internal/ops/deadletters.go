@@ -166,7 +166,7 @@ func missingTargets(b *broker.Broker, name string) (found []finding) {
 	for _, q := range deadLetterSources(b, name) {
 		if target := missingTarget(b, q); target != "" && q.Partition().Number() == 0 {
 			text := fmt.Sprintf("the dead-letter %s of %q in vhost %q does not exist: %s", target, q.Name(), q.Tenant(), fateOfDeadLetters(q))
-			found = append(found, finding{math.MaxInt64, text})
+			found = append(found, finding{stoppedFlow, math.MaxInt64, text})
 		}
 	}
 	return found

@@ -10,6 +10,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/ops/lag"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/group"
 )
@@ -63,9 +64,9 @@ type Group struct {
 	Generation int32
 	Members    []Member   // sorted by client
 	Positions  []Position // sorted by topic and number
-	// Lag and Pending are sums over Positions, and Behind is the maximum.
-	Lag, Pending int64
-	Behind       time.Duration
+	// Lag, Pending and Missed are sums over Positions, and Behind is the maximum.
+	Lag, Pending, Missed int64
+	Behind               time.Duration
 	// Archived is the number of records that a share group has archived and that can be
 	// redriven.
 	Archived int64
@@ -92,6 +93,13 @@ type Position struct {
 	// Start is the log start offset, At the group's next offset, and End the next offset to be
 	// written.
 	Start, At, End int64
+	// NoCommit is set if the group has committed no offset. At is then the log start offset.
+	NoCommit bool
+	// Missed counts the records that were deleted before the group committed or read them. BelowStart is
+	// set while the group has not moved past them, and MissedAt is when it last did, or zero.
+	Missed     int64
+	BelowStart bool
+	MissedAt   time.Time
 	// Lag is the number of waiting records, and Behind is the age of the oldest one.
 	Lag    int64
 	Behind time.Duration
@@ -99,10 +107,66 @@ type Position struct {
 	Pending int64
 	// Member is the client that the partition is assigned to, "" if none.
 	Member string
+
+	// facts holds what a consumer group's coordinator knows, until the bounds are known too.
+	facts lag.Partition
 }
 
 // Name returns topic/number.
 func (p *Position) Name() string { return partName(p.Topic, p.Number) }
+
+// Committed returns At, or lag.NoCommit.
+func (p *Position) Committed() int64 {
+	if p.NoCommit {
+		return lag.NoCommit
+	}
+	return p.At
+}
+
+// setProgress computes the position's numbers, except Behind.
+func (p *Position) setProgress(facts lag.Partition) {
+	at := facts.Progress()
+	p.Start, p.At, p.End, p.NoCommit = facts.Start, facts.Committed, facts.End, facts.Committed < 0
+	p.Lag, p.Missed, p.BelowStart = at.Lag, at.Missed, at.BelowStart
+	if p.NoCommit {
+		p.At = at.Next
+	}
+}
+
+// timeOf converts a log time, and returns the zero time for 0.
+func timeOf(at record.LogTime) time.Time {
+	if at == 0 {
+		return time.Time{}
+	}
+	return time.UnixMilli(int64(at))
+}
+
+// MissedRecently reports whether the group is below a log start offset, or has moved past missed records
+// within LossWarningTime.
+func (g *Group) MissedRecently(now time.Time) bool {
+	return slices.ContainsFunc(g.Positions, func(p Position) bool {
+		return p.Missed > 0 && (p.BelowStart || now.Sub(p.MissedAt) < LossWarningTime)
+	})
+}
+
+// MissedReason says what Missed counts. For a consumer group it is an estimate of the loss, because a
+// consumer may have fetched the records.
+func (g *Group) MissedReason() string {
+	if g.Kind == Kafka {
+		return "deleted before commit"
+	}
+	return "deleted before delivery"
+}
+
+// WaitingWithoutCommit returns the number of partitions that have lag and no commit.
+func (g *Group) WaitingWithoutCommit() (n int) {
+	for i := range g.Positions {
+		if p := &g.Positions[i]; p.NoCommit && p.Lag > 0 {
+			n++
+		}
+	}
+	return n
+}
 
 func partName(topic string, number int32) string { return topic + "/" + strconv.Itoa(int(number)) }
 
@@ -161,17 +225,21 @@ func (m *Meter) complete(b *broker.Broker, g *Group) {
 		}
 	}
 	g.sumPositions()
+	g.sortPositions()
+	slices.SortFunc(g.Members, func(a, b Member) int { return cmp.Or(cmp.Compare(a.Client, b.Client), cmp.Compare(a.ID, b.ID)) })
+}
+
+func (g *Group) sortPositions() {
 	slices.SortFunc(g.Positions, func(a, b Position) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Number, b.Number))
 	})
-	slices.SortFunc(g.Members, func(a, b Member) int { return cmp.Or(cmp.Compare(a.Client, b.Client), cmp.Compare(a.ID, b.ID)) })
 }
 
 // sumPositions computes the group's totals.
 func (g *Group) sumPositions() {
-	g.Lag, g.Pending, g.Behind = 0, 0, 0
+	g.Lag, g.Pending, g.Missed, g.Behind = 0, 0, 0, 0
 	for i := range g.Positions {
 		p := &g.Positions[i]
-		g.Lag, g.Pending, g.Behind = g.Lag+p.Lag, g.Pending+p.Pending, max(g.Behind, p.Behind)
+		g.Lag, g.Pending, g.Missed, g.Behind = g.Lag+p.Lag, g.Pending+p.Pending, g.Missed+p.Missed, max(g.Behind, p.Behind)
 	}
 }

@@ -164,7 +164,7 @@ func (o *Operator) measureGroup(ctx context.Context, id GroupID, silent Silent) 
 func (o *Operator) DescribeGroup(g *Group) apitypes.Group {
 	d := apitypes.Group{
 		Name: g.Name, Kind: string(g.Kind), Stream: g.StreamKey(), State: "Stable", Lag: g.Lag, LagSeconds: g.Behind.Seconds(),
-		Pending: g.Pending, DeadLetters: g.Archived, Members: []apitypes.GroupMember{}, Partitions: []apitypes.GroupPartition{},
+		Missed: g.Missed, Pending: g.Pending, DeadLetters: g.Archived, Members: []apitypes.GroupMember{}, Partitions: []apitypes.GroupPartition{},
 	}
 	if g.Rebalancing {
 		d.State = "Rebalancing"
@@ -176,7 +176,7 @@ func (o *Operator) DescribeGroup(g *Group) apitypes.Group {
 	}
 	for _, p := range g.Positions {
 		d.Partitions = append(d.Partitions, apitypes.GroupPartition{
-			Topic: p.Topic, Partition: p.Number, Committed: p.At, End: p.End, Lag: p.Lag, LagSeconds: p.Behind.Seconds(), Client: p.Member,
+			Topic: p.Topic, Partition: p.Number, Committed: p.Committed(), End: p.End, Lag: p.Lag, LagSeconds: p.Behind.Seconds(), Missed: p.Missed, Client: p.Member,
 		})
 	}
 	d.SettingsHidden = g.Kind != Redis && !o.MaySeeSettings(access.Group, g.Name)

@@ -13,6 +13,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/broker/sharegroups"
+	"github.com/polylog-mq/polylog/internal/ops/lag"
+	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/group"
 )
 
@@ -50,7 +52,7 @@ func (m *Meter) kafkaGroups(ctx context.Context, b *broker.Broker, name string, 
 	return all, nil
 }
 
-// setBounds sets Start and End in the groups' positions, and the Lag of those that are committed offsets.
+// setBounds sets Start and End in the groups' positions, and the progress of those that are committed offsets.
 func setBounds(ctx context.Context, b *broker.Broker, groups []Group) error {
 	var parts []*shard.Partition
 	for i := range groups {
@@ -66,7 +68,8 @@ func setBounds(ctx context.Context, b *broker.Broker, groups []Group) error {
 			p := &groups[i].Positions[j]
 			bounds, _ := p.Log.LastBounds()
 			if p.Start, p.End = int64(bounds.Start), int64(bounds.High); groups[i].Kind == Kafka {
-				p.Lag = max(p.End-max(p.At, p.Start), 0)
+				p.facts.Start, p.facts.End = p.Start, p.End
+				p.setProgress(p.facts)
 			}
 		}
 	}
@@ -78,28 +81,61 @@ func kafkaGroup(b *broker.Broker, s *broker.GroupSurvey) Group {
 		GroupID: GroupID{Tenant: metadata.DefaultTenant, Name: s.Group}, Kind: Kafka, Leader: b.Groups.CoordinatorOf(s.Group),
 		Rebalancing: s.Phase != group.Stable && s.Phase != group.Empty, Type: s.Type.String(), Cause: s.Cause, Generation: s.Generation,
 	}
-	owners := map[string]string{}
+	read := positionSet{b: b, index: map[*shard.Partition]int{}}
+	for _, o := range s.Offsets {
+		if p := read.ofID(o.Topic, o.Name, o.Partition); p != nil {
+			p.facts.Committed = int64(o.Offset)
+		}
+	}
+	for _, m := range s.Missed {
+		if p := read.ofID(m.Topic, m.Name, m.Partition); p != nil {
+			p.facts.Counted, p.facts.CountedTo, p.MissedAt = m.Count, int64(m.CountedTo), timeOf(m.At)
+		}
+	}
 	for _, m := range s.Members {
-		x := Member{ID: m.Member, Client: cmp.Or(m.Instance, m.ClientID, m.Member), Host: strings.TrimPrefix(m.ClientHost, "/"), Parts: assigned(m.Assignment)}
-		for _, part := range x.Parts {
-			owners[part] = x.Client
+		x := Member{ID: m.Member, Client: cmp.Or(m.Instance, m.ClientID, m.Member), Host: strings.TrimPrefix(m.ClientHost, "/")}
+		for _, t := range assigned(m.Assignment) {
+			for _, n := range t.Partitions {
+				x.Parts = append(x.Parts, partName(t.Topic, n))
+				if p := read.of(t.Topic, n); p != nil && s.Type != group.Share { // see addShares
+					p.Member, p.facts.Assigned = x.Client, true
+				}
+			}
 		}
 		g.Members = append(g.Members, x)
 	}
-	g.Positions = make([]Position, 0, len(s.Offsets))
-	for _, o := range s.Offsets {
-		t := b.Metadata.Topic(o.Name)
-		if t == nil || t.ID != o.Topic || int(o.Partition) >= len(t.Partitions) || o.Offset < 0 {
-			continue
-		}
-		log := t.Partitions[o.Partition]
-		p := Position{Topic: o.Name, Number: o.Partition, Log: log, At: int64(o.Offset)}
-		if len(owners) > 0 {
-			p.Member = owners[p.Name()]
-		}
-		g.Positions = append(g.Positions, p)
-	}
+	g.Positions = slices.DeleteFunc(read.all, func(p Position) bool { return !p.facts.Read() })
 	return g
+}
+
+// positionSet collects a consumer group's positions.
+type positionSet struct {
+	b     *broker.Broker
+	all   []Position
+	index map[*shard.Partition]int
+}
+
+// of returns the position in a partition, which is valid until the next call, or nil if the partition does not exist.
+func (s *positionSet) of(topic string, number int32) *Position {
+	t := s.b.Metadata.Topic(topic)
+	if t == nil || number < 0 || int(number) >= len(t.Partitions) {
+		return nil
+	}
+	log := t.Partitions[number]
+	i, known := s.index[log]
+	if !known {
+		i, s.index[log] = len(s.all), len(s.all)
+		s.all = append(s.all, Position{Topic: topic, Number: number, Log: log, facts: lag.Partition{Committed: lag.NoCommit}})
+	}
+	return &s.all[i]
+}
+
+// ofID is like of, but also returns nil if the name now belongs to another topic.
+func (s *positionSet) ofID(id record.TopicID, topic string, number int32) *Position {
+	if t := s.b.Metadata.Topic(topic); t == nil || t.ID != id {
+		return nil
+	}
+	return s.of(topic, number)
 }
 
 // sharesByGroup reads the progress of the named share group, or of all share groups if name is
@@ -128,15 +164,10 @@ func (g *Group) addShares(shares []sharegroups.Offset) {
 
 // assigned returns the partitions in a consumer's assignment. It returns nil if the assignment
 // belongs to another group protocol, such as Kafka Connect's.
-func assigned(assignment []byte) (parts []string) {
+func assigned(assignment []byte) []kmsg.ConsumerMemberAssignmentTopic {
 	a := kmsg.NewConsumerMemberAssignment()
 	if a.ReadFrom(assignment) != nil {
 		return nil
 	}
-	for _, t := range a.Topics {
-		for _, n := range t.Partitions {
-			parts = append(parts, partName(t.Topic, n))
-		}
-	}
-	return parts
+	return a.Topics
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/redisgroups"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/ops/lag"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/redisstream"
 )
@@ -48,14 +49,16 @@ func (m *Meter) redisGroups(ctx context.Context, b *broker.Broker, log *shard.Pa
 	return all, nil
 }
 
-// redisGroup describes a Redis group, but does not compute its lag.
+// redisGroup describes a Redis group, with a lag that still counts offsets instead of entries.
 func redisGroup(log *shard.Partition, from *redisgroups.GroupInfo, ends *redisstream.Ends) Group {
-	t, next := log.Topic(), max(from.Position.Next, ends.Start)
+	t := log.Topic()
 	g := Group{GroupID: GroupID{Tenant: t.Tenant, Name: from.Name, Stream: t.Name, Partition: log.Number()}, Kind: Redis, Leader: log.Leader()}
-	g.Positions = []Position{{
-		Topic: t.Name, Number: log.Number(), Log: log, Start: int64(ends.Start), At: int64(next), End: int64(ends.End),
-		Pending: int64(from.Pending),
-	}}
+	p := Position{Topic: t.Name, Number: log.Number(), Log: log, Pending: int64(from.Pending), MissedAt: timeOf(from.Missed.At)}
+	p.setProgress(lag.Partition{
+		Committed: int64(max(from.Position.Unread(ends), from.Missed.CountedTo)), Start: int64(ends.Start), End: int64(ends.End), Counted: from.Missed.Count,
+	})
+	p.At = max(p.At, p.Start)
+	g.Positions = []Position{p}
 	for _, c := range from.Consumers {
 		g.Members = append(g.Members, Member{ID: c.Name, Client: c.Name, Pending: c.Pending, Seen: time.UnixMilli(int64(c.Seen))})
 	}

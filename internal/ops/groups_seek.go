@@ -9,6 +9,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/ops/lag"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/group"
@@ -30,6 +31,9 @@ func (o *Operator) SeekGroup(ctx context.Context, ref GroupRef, seek apitypes.Se
 	}
 	g, err := find(ctx, ref)
 	if err != nil {
+		return nil, err
+	}
+	if err := o.addUnreadPartitions(ctx, g); err != nil {
 		return nil, err
 	}
 	planned, err := o.planSeek(g, seek)
@@ -54,6 +58,38 @@ func (o *Operator) SeekGroup(ctx context.Context, ref GroupRef, seek apitypes.Se
 	return moves, nil
 }
 
+// addUnreadPartitions gives a consumer group a position in every partition of its topics. A partition
+// that a reset left out would be read from wherever auto.offset.reset says.
+func (o *Operator) addUnreadPartitions(ctx context.Context, g *Group) error {
+	if g.Kind != Kafka {
+		return nil
+	}
+	read, topics := map[*shard.Partition]bool{}, map[string]bool{}
+	for i := range g.Positions {
+		read[g.Positions[i].Log], topics[g.Positions[i].Topic] = true, true
+	}
+	var unread []Position
+	var logs []*shard.Partition
+	for name := range topics {
+		t := o.broker.Metadata.Topic(name)
+		for i := 0; t != nil && i < len(t.Partitions); i++ {
+			if log := t.Partitions[i]; !read[log] {
+				unread, logs = append(unread, Position{Topic: name, Number: log.Number(), Log: log}), append(logs, log)
+			}
+		}
+	}
+	views, err := o.broker.AwaitViews(ctx, logs, shard.Recent)
+	if err != nil {
+		return err
+	}
+	for i := range unread {
+		unread[i].setProgress(lag.Partition{Committed: lag.NoCommit, Start: int64(views[i].Start), End: int64(views[i].High)})
+	}
+	g.Positions = append(g.Positions, unread...)
+	g.sortPositions()
+	return nil
+}
+
 // planSeek returns at least one move, or an error.
 func (o *Operator) planSeek(g *Group, seek apitypes.Seek) (moves []plannedMove, err error) {
 	if seek.Shift < math.MinInt64/2 || seek.Shift > math.MaxInt64/2 || seek.Offset < 0 || seek.Offset > math.MaxInt64/2 {
@@ -62,6 +98,9 @@ func (o *Operator) planSeek(g *Group, seek apitypes.Seek) (moves []plannedMove, 
 	for i := range g.Positions {
 		p := &g.Positions[i]
 		if seek.Topic != "" && p.Topic != seek.Topic || len(seek.Partitions) > 0 && !slices.Contains(seek.Partitions, p.Number) {
+			continue
+		}
+		if p.NoCommit && seek.To == "" && len(seek.Partitions) == 0 { // only a named partition is shifted from its start
 			continue
 		}
 		if err := o.Authorize(access.Consume, access.Topic, p.Topic); err != nil {
@@ -75,7 +114,7 @@ func (o *Operator) planSeek(g *Group, seek apitypes.Seek) (moves []plannedMove, 
 			return nil, err
 		}
 		to = min(max(to+seek.Shift, p.Start), p.End)
-		moves = append(moves, plannedMove{apitypes.Move{Topic: p.Topic, Partition: p.Number, From: p.At, To: to, Start: p.Start, End: p.End}, p.Log})
+		moves = append(moves, plannedMove{apitypes.Move{Topic: p.Topic, Partition: p.Number, From: p.Committed(), To: to, Start: p.Start, End: p.End}, p.Log})
 	}
 	if len(moves) == 0 {
 		return nil, Errorf(Invalid, "the group has no committed offsets for that selection")

@@ -24,7 +24,7 @@ import (
 type Checkup struct {
 	// Checks names the checks to run; empty means all.
 	Checks []string
-	// Name, if not "", limits the checks of lag and dead letters to one group or queue.
+	// Name, if not "", limits the checks lag, losses, queues and dead-letters to one group or queue.
 	Name string
 	// MaxLag is how long a record may remain unread by a group before the lag check warns, and
 	// how long a query may be stuck.
@@ -50,20 +50,34 @@ type checkup struct {
 	Checkup
 	meter *Meter
 	node  Node
-	// silent finds the silent shards, once for all checks.
+	// These functions ask other nodes once for all checks, which must not change the results.
 	silent func() Silent
+	groups func() ([]Group, error)
+	links  func() ([]LinkStatus, error)
+}
+
+func newCheckup(ctx context.Context, asked Checkup, m *Meter, n Node) *checkup {
+	c := &checkup{Checkup: asked, meter: m, node: n}
+	c.silent = sync.OnceValue(func() Silent { return FindSilent(ctx, n.Broker()) })
+	c.groups = sync.OnceValues(func() ([]Group, error) { return c.measureGroups(ctx) })
+	c.links = sync.OnceValues(func() ([]LinkStatus, error) {
+		ctx, cancel := context.WithTimeout(ctx, refreshTimeout)
+		defer cancel()
+		return askLinks(ctx, n, allVhosts)
+	})
+	return c
 }
 
 // checks lists all health checks, in the order in which they are reported.
 var checks = []struct {
 	name string
-	run  func(context.Context, *checkup) (status, message string)
+	reporter
 }{
-	{"ready", func(_ context.Context, c *checkup) (string, string) {
+	{"ready", resourceFunc(func(_ context.Context, c *checkup) (string, string) {
 		return ok, fmt.Sprintf("%s, up for %s", c.node.Version(), time.Since(c.node.Started()).Round(time.Second))
-	}},
-	{"disk", func(_ context.Context, c *checkup) (string, string) { return checkDisk(c.node.Broker().Health()) }},
-	{"memory", func(_ context.Context, c *checkup) (string, string) {
+	})},
+	{"disk", reportFunc(reportDisk)},
+	{"memory", resourceFunc(func(_ context.Context, c *checkup) (string, string) {
 		status, message := checkMemoryAndBudget(c.node)
 		used, limit := c.node.Broker().Items.ItemMemory()
 		_, _, largest := c.node.Broker().Items.LocalSets()
@@ -74,50 +88,52 @@ var checks = []struct {
 			}
 		}
 		return status, message
-	}},
-	{"cluster", func(_ context.Context, c *checkup) (string, string) { return checkCluster(c.node.Members().Status()) }},
-	{"placement", func(_ context.Context, c *checkup) (string, string) {
+	})},
+	{"cluster", reportFunc(reportCluster)},
+	{"placement", resourceFunc(func(_ context.Context, c *checkup) (string, string) {
 		return checkPlacement(new(c.node.Members().Status()))
-	}},
-	{"clock", checkClock},
-	{"tier", func(_ context.Context, c *checkup) (string, string) { return checkTier(new(DescribeTier(c.node))) }},
-	{"backup", func(_ context.Context, c *checkup) (string, string) { return checkBackup(new(DescribeBackup(c.node))) }},
-	{"certificates", func(_ context.Context, c *checkup) (string, string) {
+	})},
+	{"clock", resourceFunc(checkClock)},
+	{"tier", reportFunc(reportTier)},
+	{"backup", reportFunc(reportBackup)},
+	{"certificates", resourceFunc(func(_ context.Context, c *checkup) (string, string) {
 		return checkCertificates(c.node.Listening(), time.Now(), c.CertificateDays)
-	}},
-	{"schemas", func(_ context.Context, c *checkup) (string, string) {
+	})},
+	{"schemas", resourceFunc(func(_ context.Context, c *checkup) (string, string) {
 		return checkSchemas(c.node.Broker().Registry.Usage())
-	}},
-	{"queries", checkQueries},
-	{"mirrors", checkMirrors},
-	{"connectors", checkConnectors},
-	{"federation", checkFederation},
-	{"permissions", checkPermissions},
-	{"lag", checkLag},
-	{"dead-letters", checkDeadLetters},
+	})},
+	{"queries", reportFunc(checkQueries)},
+	{"mirrors", reportFunc(checkMirrors)},
+	{"connectors", reportFunc(checkConnectors)},
+	{"shovels", reportFunc(checkShovels)},
+	{"federation", reportFunc(checkFederation)},
+	{"redrives", reportFunc(checkRedrives)},
+	{"permissions", resourceFunc(checkPermissions)},
+	{"queues", reportFunc(checkQueues)},
+	{"lag", reportFunc(checkLag)},
+	{"losses", reportFunc(checkLosses)},
+	{"dead-letters", reportFunc(checkDeadLetters)},
 }
 
-const (
-	ok       = apitypes.StatusOK
-	warning  = apitypes.StatusWarning
-	critical = apitypes.StatusCritical
-)
+func checkNames() (names []string) {
+	for _, c := range checks {
+		names = append(names, c.name)
+	}
+	return names
+}
 
 // Health runs the requested checks. It returns an error only if a requested check does not
 // exist. While the node is not serving, every check is critical, and the first check reports
 // what a starting node is waiting for.
 func (m *Meter) Health(ctx context.Context, s Node, asked Checkup) (apitypes.Health, error) {
-	var names []string
-	for _, c := range checks {
-		names = append(names, c.name)
-	}
+	names := checkNames()
 	for _, name := range asked.Checks {
 		if !slices.Contains(names, name) {
 			return apitypes.Health{}, fmt.Errorf("there is no check %q: %s", name, strings.Join(names, ", "))
 		}
 	}
 	report, state := apitypes.Health{Healthy: true}, s.State()
-	silent := sync.OnceValue(func() Silent { return FindSilent(ctx, s.Broker()) })
+	running := newCheckup(ctx, asked, m, s)
 	for _, c := range checks {
 		named := slices.Contains(asked.Checks, c.name)
 		if !named && len(asked.Checks) > 0 {
@@ -125,7 +141,8 @@ func (m *Meter) Health(ctx context.Context, s Node, asked Checkup) (apitypes.Hea
 		}
 		result := apitypes.Check{Name: c.name, Status: critical, Message: "the server is " + state.String()}
 		if state == Serving {
-			result.Status, result.Message = c.run(ctx, &checkup{asked, m, s, silent})
+			r := c.report(ctx, running)
+			result.Status, result.Message, result.Harm = r.status, r.message, r.harm
 		} else if state == Starting && s.Broker() == nil && len(report.Checks) == 0 {
 			result.Message += ": " + s.WaitsFor()
 		}
@@ -138,6 +155,16 @@ func (m *Meter) Health(ctx context.Context, s Node, asked Checkup) (apitypes.Hea
 		report.Checks = append(report.Checks, result)
 	}
 	return report, nil
+}
+
+func reportDisk(_ context.Context, c *checkup) (r report) {
+	h := c.node.Broker().Health()
+	if r.status, r.message = checkDisk(h); h.Unreadable {
+		r.harm = loss
+	} else if r.status == critical {
+		r.harm = stoppedFlow
+	}
+	return r
 }
 
 func checkDisk(h shard.Health) (status, message string) {
@@ -183,6 +210,15 @@ func size(bytes uint64) string {
 	return fmt.Sprintf("%.1f GiB", float64(bytes)/(1<<30))
 }
 
+// reportCluster finds no harm in a cluster that is critical only because it cannot lose another node.
+func reportCluster(_ context.Context, c *checkup) (r report) {
+	s := c.node.Members().Status()
+	if r.status, r.message = checkCluster(s); s.Unavailable() {
+		r.harm = stoppedFlow
+	}
+	return r
+}
+
 func checkCluster(s membership.Status) (status, message string) {
 	health, why := s.Health()
 	if s.Unavailable() {
@@ -219,28 +255,6 @@ func checkCertificates(listeners []Listener, now time.Time, days int) (status, m
 	return ok, "all are valid until " + day
 }
 
-func checkLag(ctx context.Context, c *checkup) (status, message string) {
-	if err := c.silent().Err(); err != nil {
-		return warning, "the lag is unknown: " + err.Error()
-	}
-	groups, err := c.meter.Groups(ctx, c.node.Broker(), nil)
-	if err != nil {
-		return warning, err.Error()
-	}
-	if c.Name != "" {
-		if groups = slices.DeleteFunc(groups, func(g Group) bool { return g.Name != c.Name }); len(groups) == 0 {
-			return warning, fmt.Sprintf("there is no group %q", c.Name)
-		}
-	}
-	var found []finding
-	for i := range groups {
-		if g := &groups[i]; g.Lag > 0 && g.Behind >= c.MaxLag {
-			found = append(found, finding{int64(g.Behind), fmt.Sprintf("%q is %s behind (lag %d)", g.GroupID, g.Behind.Round(time.Second), g.Lag)})
-		}
-	}
-	return summarize(found, fmt.Sprintf("no group is %s behind", c.MaxLag))
-}
-
 // itemWarnings returns a clause for each limit of items that is 90 % reached. Sizes are in bytes; a limit of 0 is none.
 func itemWarnings(used, limit, largestSet int64) (clauses string) {
 	if limit > 0 && used >= limit-limit/10 {
@@ -252,27 +266,27 @@ func itemWarnings(used, limit, largestSet int64) (clauses string) {
 	return clauses
 }
 
-func checkDeadLetters(ctx context.Context, c *checkup) (status, message string) {
+func checkDeadLetters(ctx context.Context, c *checkup) report {
 	if err := c.silent().Err(); err != nil {
-		return warning, "the number of dead letters is unknown: " + err.Error()
+		return reportWarning("the number of dead letters is unknown: %v", err)
 	}
 	found, err := refusedLetters(ctx, c.node.Broker(), c.Name)
 	if err != nil {
-		return warning, "checking dead letters: " + err.Error()
+		return reportWarning("checking dead letters: %v", err)
 	}
 	shares, err := broker.AwaitValueContext(ctx, func(done func([]sharegroups.Offset, error)) { c.node.Broker().ShareGroups.SurveyShares(c.Name, done) })
 	if err != nil {
-		return warning, "checking share groups: " + err.Error()
+		return reportWarning("checking share groups: %v", err)
 	}
 	found = append(found, missingTargets(c.node.Broker(), c.Name)...)
 	parking := ParkingQueues(ctx, c.node.Broker())
 	if c.Name != "" {
 		if parking = slices.DeleteFunc(parking, func(q *queues.Queue) bool { return q.Name() != c.Name }); len(parking)+len(found)+len(shares) == 0 {
-			return warning, fmt.Sprintf("there is no dead-letter queue %q, and no share group of that name", c.Name)
+			return reportWarning("there is no dead-letter queue %q, and no share group of that name", c.Name)
 		}
 	}
 	if err := Recount(ctx, parking); err != nil {
-		return warning, "counting dead letters: " + err.Error()
+		return reportWarning("counting dead letters: %v", err)
 	}
 	var total int64
 	archived := map[string]int64{}
@@ -281,43 +295,17 @@ func checkDeadLetters(ctx context.Context, c *checkup) (status, message string) 
 	}
 	for group, n := range archived {
 		if total += n; n > c.MaxDeadLetters {
-			found = append(found, finding{n, fmt.Sprintf("share group %q has %d", group, n)})
+			found = append(found, finding{lagging, n, fmt.Sprintf("share group %q has %d", group, n)})
 		}
 	}
 	for _, q := range parking {
 		n, err := countDeadLetters(q)
 		if err != nil {
-			return warning, "counting dead letters: " + err.Error()
+			return reportWarning("counting dead letters: %v", err)
 		}
 		if total += n; n > c.MaxDeadLetters {
-			found = append(found, finding{n, fmt.Sprintf("%q holds %d", q.Name(), n)})
+			found = append(found, finding{lagging, n, fmt.Sprintf("%q holds %d", q.Name(), n)})
 		}
 	}
-	return summarize(found, fmt.Sprintf("%d waiting", total))
-}
-
-// finding is an object that is over a threshold.
-type finding struct {
-	weight int64
-	text   string
-}
-
-// maxFindings is the maximum number of findings in a check's message.
-const maxFindings = 3
-
-// summarize returns a warning that lists the worst findings. Without findings it returns the
-// status ok, with the parameter fine as the message.
-func summarize(found []finding, fine string) (status, message string) {
-	if len(found) == 0 {
-		return ok, fine
-	}
-	slices.SortFunc(found, func(a, b finding) int { return cmp.Or(cmp.Compare(b.weight, a.weight), cmp.Compare(a.text, b.text)) })
-	var texts []string
-	for _, f := range found[:min(len(found), maxFindings)] {
-		texts = append(texts, f.text)
-	}
-	if more := len(found) - maxFindings; more > 0 {
-		texts = append(texts, fmt.Sprintf("and %d more", more))
-	}
-	return warning, strings.Join(texts, ", ")
+	return reportFindings(found, fmt.Sprintf("%d waiting", total))
 }

@@ -11,10 +11,10 @@ import (
 
 // checkMirrors warns of mirrors that have errors, stopped or lagging topics, old offsets or items, objects that
 // are not copied, or late writes.
-func checkMirrors(ctx context.Context, c *checkup) (status, message string) {
+func checkMirrors(ctx context.Context, c *checkup) report {
 	mirrors, err := DescribeMirrors(ctx, c.node)
 	if err != nil {
-		return warning, "checking mirrors: " + err.Error()
+		return reportWarning("checking mirrors: %v", err)
 	}
 	var found []finding
 	states := map[string]int{}
@@ -22,29 +22,31 @@ func checkMirrors(ctx context.Context, c *checkup) (status, message string) {
 		states[m.State]++
 		found = append(found, mirrorFindings(m, c.MaxLag)...)
 	}
-	return summarize(found, fmt.Sprintf("%d running, %d paused, %d finished",
+	return reportFindings(found, fmt.Sprintf("%d running, %d paused, %d finished",
 		states[apitypes.MirrorRunning], states[apitypes.MirrorPaused], states[apitypes.MirrorFinished]))
 }
 
 func mirrorFindings(m *apitypes.Mirror, maxLag time.Duration) (found []finding) {
 	if len(m.Problems) > 0 {
-		found = append(found, finding{math.MaxInt64, fmt.Sprintf("%s: %s", m.Name, m.Problems[0])})
+		found = append(found, finding{stoppedFlow, math.MaxInt64, fmt.Sprintf("%s: %s", m.Name, m.Problems[0])})
 	}
 	for _, s := range m.Skipped {
-		found = append(found, finding{maxLag.Milliseconds(), fmt.Sprintf("%s: %q is not copied: %s", m.Name, s.Topic, s.Reason)})
+		found = append(found, finding{stoppedFlow, 0, fmt.Sprintf("%s: %q is not copied: %s", m.Name, s.Topic, s.Reason)})
 	}
 	if i := m.Items; i != nil && m.State != apitypes.MirrorFinished && (i.Refused > 0 || i.At != nil && time.Since(*i.At) >= maxLag) {
-		found = append(found, finding{maxLag.Milliseconds(), fmt.Sprintf("%s: Redis strings and DynamoDB items: %s", m.Name, i)})
+		found = append(found, finding{lagging, maxLag.Milliseconds(), fmt.Sprintf("%s: Redis strings and DynamoDB items: %s", m.Name, i)})
 	}
 	for i := range m.Topics {
 		t := &m.Topics[i]
 		switch lag := time.Duration(t.LagMs) * time.Millisecond; {
-		case t.State == apitypes.TopicStopped, t.LateRecords > 0, t.MissedTombstones && !t.Open():
-			found = append(found, finding{math.MaxInt64 - 1, fmt.Sprintf("%s: %q is %s: %s", m.Name, t.Name, t.State, t.Remark())})
+		case t.LateRecords > 0, t.MissedTombstones && !t.Open():
+			found = append(found, finding{loss, t.LateRecords, fmt.Sprintf("%s: %q is %s: %s", m.Name, t.Name, t.State, t.Remark())})
+		case t.State == apitypes.TopicStopped:
+			found = append(found, finding{stoppedFlow, 1, fmt.Sprintf("%s: %q is %s: %s", m.Name, t.Name, t.State, t.Remark())})
 		case !t.Open() && lag >= maxLag:
-			found = append(found, finding{t.LagMs, fmt.Sprintf("%s: %q is %s behind", m.Name, t.Name, lag.Round(time.Second))})
+			found = append(found, finding{lagging, t.LagMs, fmt.Sprintf("%s: %q is %s behind", m.Name, t.Name, lag.Round(time.Second))})
 		case m.State == apitypes.MirrorRunning && t.State == apitypes.TopicFollowing && t.Reason != "" && (m.OffsetsAt == nil || time.Since(*m.OffsetsAt) >= maxLag):
-			found = append(found, finding{maxLag.Milliseconds() + 1, fmt.Sprintf("%s: %q: %s", m.Name, t.Name, t.Reason)})
+			found = append(found, finding{lagging, maxLag.Milliseconds() + 1, fmt.Sprintf("%s: %q: %s", m.Name, t.Name, t.Reason)})
 		}
 	}
 	return found

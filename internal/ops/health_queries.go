@@ -3,7 +3,6 @@ package ops
 import (
 	"context"
 	"fmt"
-	"strings"
 	"sync"
 	"time"
 
@@ -24,16 +23,16 @@ type queryPosition struct {
 }
 
 // checkQueries warns of persistent queries that have failed, are stuck, or may have wrong results.
-func checkQueries(ctx context.Context, c *checkup) (status, message string) {
+func checkQueries(ctx context.Context, c *checkup) report {
 	return c.meter.queries.check(c.node.SQL().PersistentQueries(ctx), time.Now(), c.MaxLag)
 }
 
 // check counts a running query as stuck if it has had lag and the same position in checks that
 // are at least patience apart.
-func (w *queryWatch) check(queries []sql.TenantQuery, now time.Time, patience time.Duration) (status, message string) {
+func (w *queryWatch) check(queries []sql.TenantQuery, now time.Time, patience time.Duration) report {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	var problems []string
+	var found []finding
 	seen, running := map[queryPosition]time.Time{}, 0
 	for _, q := range queries {
 		name := q.ID
@@ -41,16 +40,20 @@ func (w *queryWatch) check(queries []sql.TenantQuery, now time.Time, patience ti
 			name += " in " + route.TenantName(q.Tenant)
 		}
 		if q.Warning != "" {
-			problems = append(problems, name+": "+q.Warning)
+			f := finding{harm: lagging, text: name + ": " + q.Warning}
+			if q.Lost {
+				f.harm = loss
+			}
+			found = append(found, f)
 		}
 		switch {
 		case q.State == sql.Failed:
-			problems = append(problems, name+" has failed: "+q.Failure)
+			found = append(found, finding{harm: stoppedFlow, text: name + " has failed: " + q.Failure})
 		case q.State == sql.Paused:
 		case q.Status == nil || q.Status.Unknown > 0:
-			problems = append(problems, name+" has tasks whose shards do not answer")
+			found = append(found, finding{harm: stoppedFlow, text: name + " has tasks whose shards do not answer"})
 		case q.Status.Suspended != "":
-			problems = append(problems, name+": "+q.Status.Suspended)
+			found = append(found, finding{harm: stoppedFlow, text: name + ": " + q.Status.Suspended})
 			running++
 		case q.Status.Lag > 0:
 			at := queryPosition{tenant: q.Tenant, id: q.ID}
@@ -62,7 +65,7 @@ func (w *queryWatch) check(queries []sql.TenantQuery, now time.Time, patience ti
 				since = now
 			}
 			if seen[at] = since; known && now.Sub(since) >= patience {
-				problems = append(problems, fmt.Sprintf("%s has been stuck for %s with a lag of %d", name, now.Sub(since).Round(time.Second), q.Status.Lag))
+				found = append(found, finding{harm: stoppedFlow, text: fmt.Sprintf("%s has been stuck for %s with a lag of %d", name, now.Sub(since).Round(time.Second), q.Status.Lag)})
 			}
 			fallthrough
 		default:
@@ -70,12 +73,9 @@ func (w *queryWatch) check(queries []sql.TenantQuery, now time.Time, patience ti
 		}
 	}
 	w.seen = seen
-	const shown = 3
-	if len(problems) > shown {
-		problems = append(problems[:shown], fmt.Sprintf("%d more", len(problems)-shown))
+	r := reportFindings(found, fmt.Sprintf("%d running, %d paused", running, len(queries)-running))
+	if r.status != ok {
+		r.message += "; see SHOW QUERIES EXTENDED"
 	}
-	if len(problems) > 0 {
-		return warning, strings.Join(problems, "; ") + "; see SHOW QUERIES EXTENDED"
-	}
-	return ok, fmt.Sprintf("%d running, %d paused", running, len(queries)-running)
+	return r
 }

@@ -29,13 +29,13 @@ func TestCheckQueries(t *testing.T) {
 		q := &sql.Query{ID: "Q", State: step.state, Failure: "the reason", Status: &sql.Status{
 			Lag: step.lag, Partitions: []sql.PartitionStatus{{Next: record.Offset(step.next)}},
 		}}
-		status, text := w.check([]sql.TenantQuery{{Tenant: "shop", Query: q}}, time.Unix(0, 0).Add(time.Duration(step.minute)*time.Minute), 5*time.Minute)
-		if status != step.status || !strings.Contains(text, step.text) {
-			t.Errorf("minute %d: %s, %q; want %s, %q", step.minute, status, text, step.status, step.text)
+		r := w.check([]sql.TenantQuery{{Tenant: "shop", Query: q}}, time.Unix(0, 0).Add(time.Duration(step.minute)*time.Minute), 5*time.Minute)
+		if r.status != step.status || !strings.Contains(r.message, step.text) {
+			t.Errorf("minute %d: %s, %q; want %s, %q", step.minute, r.status, r.message, step.status, step.text)
 		}
 	}
-	q := &sql.Query{ID: "Q", State: sql.Running, Warning: "results may be missing", Status: &sql.Status{}}
-	if status, text := w.check([]sql.TenantQuery{{Query: q}}, time.Unix(0, 0), time.Minute); status != warning || !strings.Contains(text, "Q: results may") {
-		t.Errorf("a query with a warning: %s, %q", status, text)
+	q := &sql.Query{ID: "Q", State: sql.Running, Warning: "results may be missing", Lost: true, Status: &sql.Status{}}
+	if r := w.check([]sql.TenantQuery{{Query: q}}, time.Unix(0, 0), time.Minute); r.harm != loss || !strings.Contains(r.message, "Q: results may") {
+		t.Errorf("a query with a warning: %+v", r)
 	}
 }

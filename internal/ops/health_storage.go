@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -17,6 +18,18 @@ import (
 
 // failedReadTime is how long the check tier warns after a failed read from the bucket.
 const failedReadTime = 5 * time.Minute
+
+func reportTier(_ context.Context, c *checkup) (r report) {
+	r.status, r.message = checkTier(new(DescribeTier(c.node)))
+	switch b := c.node.Broker(); {
+	case r.status == ok:
+	case new(c.node.Operations().findings.get()).tierWarning(b) != "":
+		r.harm = loss
+	case len(b.FailedReads()) > 0:
+		r.harm = stoppedFlow
+	}
+	return r
+}
 
 func checkTier(t *apitypes.Tier) (status, message string) {
 	switch {
@@ -85,6 +98,14 @@ func (f *tierFacts) diskForecast() string {
 		return "at this write rate its disk lasts more than a week"
 	}
 	return fmt.Sprintf("at this write rate its disk lasts about %s", time.Duration(left).Round(time.Second))
+}
+
+func reportBackup(_ context.Context, c *checkup) (r report) {
+	b := DescribeBackup(c.node)
+	if r.status, r.message = checkBackup(&b); b.Paused && r.status != ok {
+		r.harm = stoppedFlow
+	}
+	return r
 }
 
 func checkBackup(b *apitypes.Backup) (status, message string) {

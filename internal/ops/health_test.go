@@ -50,10 +50,26 @@ func TestVerdicts(t *testing.T) {
 		{cluster(true, true, true), "ok: 3 nodes"},
 		{cluster(true, true, false), "critical: "},
 		{cluster(true, true, true, false), "warning: node 4 cannot be reached: start it, or remove it with 'polylog cluster retire 4'"},
-		{line(summarize([]finding{{1, "a"}, {5, "b"}, {3, "c"}, {4, "d"}, {2, "e"}}, "")), "warning: b, d, c, and 2 more"},
+		{line(summarize([]finding{{"", 1, "a"}, {"", 5, "b"}, {"", 3, "c"}, {"", 4, "d"}, {"", 2, "e"}}, "")), "warning: b, d, c, and 2 more"},
 	} {
 		if !strings.HasPrefix(c.got, c.want) {
 			t.Errorf("got %q, want %q", c.got, c.want)
+		}
+	}
+}
+
+func TestLossesAreReportedForAnHour(t *testing.T) {
+	now := time.Unix(1e9, 0)
+	for _, c := range []struct {
+		p    Position
+		want bool
+	}{
+		{Position{Missed: 1, MissedAt: now.Add(-59 * time.Minute)}, true},
+		{Position{Missed: 1, MissedAt: now.Add(-61 * time.Minute)}, false},
+		{Position{Missed: 1, BelowStart: true}, true},
+	} {
+		if g := (Group{Positions: []Position{c.p}}); g.MissedRecently(now) != c.want {
+			t.Errorf("%+v: want %t", c.p, c.want)
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 
@@ -10,19 +11,34 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
-// serviceLinks takes a vhost's name, and answers with its []LinkStatus as JSON.
+// serviceLinks takes a vhost's name or allVhosts, and answers with its []LinkStatus as JSON.
 const serviceLinks = "ops.links"
+
+const allVhosts = ""
 
 // LinkStatus is the state of a shovel, or of one federation link of an upstream. It holds no secrets.
 type LinkStatus struct {
 	// Component and Name identify the shovel's or the upstream's parameter.
-	Component, Name string
+	Component, Vhost, Name string
 	// Federated is the local queue or exchange of a federation link, and Queue tells which.
 	Federated string
 	Queue     bool
 	link.Status
 	// Moved counts messages since the link was configured, or started at its present node.
 	Moved int64
+	// Paused is set for a shovel that was told not to run.
+	Paused bool
+}
+
+// Problem says why the link moves no messages although it should, or returns "".
+func (l *LinkStatus) Problem() string {
+	switch {
+	case l.Paused:
+		return ""
+	case l.State == link.Blocked:
+		return cmp.Or(l.Reason, "its destination has blocked it")
+	}
+	return l.Failure
 }
 
 // ServeLinks lets the other nodes of the cluster see the links that this node runs.
@@ -33,18 +49,25 @@ func ServeLinks(n Node) {
 	})
 }
 
+// LocalLinks returns the links of all vhosts that this node runs. Only the controller runs any.
+func LocalLinks(n Node) []LinkStatus { return localLinks(n, allVhosts) }
+
 func localLinks(n Node, vhost string) (all []LinkStatus) {
 	if shovels := n.Shovels(); shovels != nil {
 		for _, s := range shovels.Status() {
-			if s.Vhost == vhost {
-				all = append(all, LinkStatus{Component: shovel.Component, Name: s.Name, Status: s.Status, Moved: int64(s.Moved)})
+			if vhost == allVhosts || s.Vhost == vhost {
+				all = append(all, LinkStatus{
+					Component: shovel.Component, Vhost: s.Vhost, Name: s.Name, Status: s.Status, Moved: int64(s.Moved), Paused: s.Config != nil && s.Config.Paused,
+				})
 			}
 		}
 	}
 	if links := n.Federation(); links != nil {
 		for _, s := range links.Status() {
-			if s.Vhost == vhost {
-				all = append(all, LinkStatus{federation.Upstream, s.Upstream, s.Name, s.Queue, s.Status, int64(s.Moved)})
+			if vhost == allVhosts || s.Vhost == vhost {
+				all = append(all, LinkStatus{
+					Component: federation.Upstream, Vhost: s.Vhost, Name: s.Upstream, Federated: s.Name, Queue: s.Queue, Status: s.Status, Moved: int64(s.Moved),
+				})
 			}
 		}
 	}
@@ -53,16 +76,21 @@ func localLinks(n Node, vhost string) (all []LinkStatus) {
 
 // Links returns the state of the vhost's shovels and federation links, which run at the controller.
 // It needs an administrator. The error is Unavailable if the controller cannot be asked.
-func (o *Operator) Links(ctx context.Context) (all []LinkStatus, _ error) {
+func (o *Operator) Links(ctx context.Context) ([]LinkStatus, error) {
 	if err := o.RequireAdministrator(); err != nil {
 		return nil, err
 	}
-	switch controller := o.broker.Metadata.Controller(); {
-	case controller == o.broker.NodeID():
-		return localLinks(o.node, o.Tenant), nil
-	case o.broker.FeatureLevel() < member.Level3:
+	return askLinks(ctx, o.node, o.Tenant)
+}
+
+func askLinks(ctx context.Context, n Node, vhost string) (all []LinkStatus, _ error) {
+	b := n.Broker()
+	switch controller := b.Metadata.Controller(); {
+	case controller == b.NodeID():
+		return localLinks(n, vhost), nil
+	case b.FeatureLevel() < member.Level3:
 		return nil, Errorf(Unavailable, "until the upgrade is finished, only node %d shows the state of links", controller)
-	case json.Unmarshal(o.node.Calls().Ask(ctx, controller, serviceLinks, []byte(o.Tenant)), &all) != nil:
+	case json.Unmarshal(n.Calls().Ask(ctx, controller, serviceLinks, []byte(vhost)), &all) != nil:
 		return nil, Errorf(Unavailable, "the node that runs the links does not answer")
 	}
 	return all, nil

@@ -37,7 +37,7 @@ func checkPlacement(s *membership.Status) (status, message string) {
 	moves := DescribeMoves(s)
 	var found []finding
 	if n := s.UnderReplicated(); n > 0 {
-		found = append(found, finding{1, fmt.Sprintf("%d of %d shards have fewer than three living replicas", n, len(s.Shards))})
+		found = append(found, finding{weight: 1, text: fmt.Sprintf("%d of %d shards have fewer than three living replicas", n, len(s.Shards))})
 	}
 	blocked := map[string][]record.ShardID{} // by the obstacle
 	for _, m := range moves {
@@ -46,7 +46,7 @@ func checkPlacement(s *membership.Status) (status, message string) {
 		}
 	}
 	for why, shards := range blocked {
-		found = append(found, finding{0, fmt.Sprintf("%s cannot move (%s)", shardList(shards), why)})
+		found = append(found, finding{text: fmt.Sprintf("%s cannot move (%s)", shardList(shards), why)})
 	}
 	if len(moves) == 0 {
 		return summarize(found, "no shard is moving")

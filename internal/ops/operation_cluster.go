@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/access"
@@ -58,6 +59,18 @@ func (all *Operations) describe(ctx context.Context, tenant string) []apitypes.O
 		}
 	}
 	return list
+}
+
+// failures returns the error of each queue whose latest operation has failed and is still listed.
+func (all *Operations) failures() map[*queues.Queue]string {
+	failed := map[*queues.Queue]string{}
+	for _, op := range all.list() {
+		delete(failed, op.from)
+		if op.hasEnded() && op.err != nil && !op.from.Deleted() && time.Since(op.finished) < operationListTime {
+			failed[op.from] = op.err.Error()
+		}
+	}
+	return failed
 }
 
 // setState carries out a request. It returns false if the operation has ended.

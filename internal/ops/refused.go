@@ -21,7 +21,7 @@ func refusedLetters(ctx context.Context, b *broker.Broker, name string) ([]findi
 	}
 	answers := make(chan answer, len(sources)+1)
 	refused := func(source string, waiting int64, reason error) finding {
-		return finding{math.MaxInt64, fmt.Sprintf("dead letters stay in %s: %d waiting (%v)", source, waiting, reason)}
+		return finding{stoppedFlow, math.MaxInt64, fmt.Sprintf("dead letters stay in %s: %d waiting (%v)", source, waiting, reason)}
 	}
 	for _, q := range sources {
 		q.DeadLetterRefusal(func(r queues.Refusal, err error) {

@@ -146,6 +146,8 @@ type Query struct {
 	Failure string
 	// Warning says why the results of a persistent query may be wrong or are held back, and what to do. It is usually "".
 	Warning string
+	// Lost is set if the Warning is about results that are missing or wrong.
+	Lost bool
 	// Owner is the user with whose rights the query runs, or "" for an anonymous client.
 	Owner   string
 	Created time.Time

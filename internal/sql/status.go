@@ -60,7 +60,8 @@ func (q *storedQuery) describe() *Query {
 
 func (e *Engine) describeQuery(q *storedQuery) *Query {
 	d := q.describe()
-	d.Warning = cmp.Or(e.recoveryWarning(q), e.upgradeWarning(q.Tenant, q.spec.Plan))
+	recovered := e.recoveryWarning(q)
+	d.Warning, d.Lost = cmp.Or(recovered, e.upgradeWarning(q.Tenant, q.spec.Plan)), recovered != ""
 	if d.State == Running && e.broker.Metadata.Backup().Paused {
 		d.State = Paused
 	}
@@ -133,7 +134,7 @@ collect:
 	}
 	for i, d := range all { // no other warning may hide this one, because RESUME ends it too
 		if lost := stored[i].losses.latestWarning(); lost != "" {
-			d.Warning = strings.TrimPrefix(d.Warning+"; "+lost, "; ")
+			d.Warning, d.Lost = strings.TrimPrefix(d.Warning+"; "+lost, "; "), true
 		}
 	}
 	return all

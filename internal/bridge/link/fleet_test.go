@@ -71,3 +71,15 @@ func TestFleet(t *testing.T) {
 		}
 	})
 }
+
+// A link that retries is Starting most of the time, if its attempts time out.
+func TestFailureOutlastsRetries(t *testing.T) {
+	r := newRunner(t.Context())
+	r.Report(Terminated, "refused")
+	if r.Report(Starting, ""); r.Status().Failure != "refused" {
+		t.Errorf("while it retries: %+v", r.Status())
+	}
+	if r.Report(Running, ""); r.Status().Failure != "" {
+		t.Errorf("once it runs: %+v", r.Status())
+	}
+}

@@ -25,6 +25,8 @@ type Status struct {
 	Since time.Time
 	// Reason is why the link has terminated.
 	Reason string
+	// Failure is the Reason of the last termination. It stays while the link restarts, until it runs again.
+	Failure string
 }
 
 // Runner restarts a link's session until it is stopped. It is safe for concurrent use.
@@ -74,7 +76,13 @@ func (r *Runner) Status() Status {
 func (r *Runner) Report(state State, reason string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.status = Status{state, time.Now(), reason}
+	failure := ""
+	if state == Terminated {
+		failure = reason
+	} else if state == Starting {
+		failure = r.status.Failure
+	}
+	r.status = Status{state, time.Now(), reason, failure}
 }
 
 // ReportBlocked sets the state to Blocked or Running.

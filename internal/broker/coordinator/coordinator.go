@@ -63,6 +63,8 @@ type Coordinator struct {
 func New(n *shard.Node, catalog Catalog, d Definitions, s group.Settings) (*Coordinator, Hooks) {
 	c := &Coordinator{node: n, catalog: catalog, definitions: d, settings: s}
 	n.RegisterQuery(func() shard.Query { return &surveyQuery{co: c} })
+	n.RegisterQuery(func() shard.Query { return &surveyQuery{co: c, withMissed: true} })
+	n.RegisterQuery(func() shard.Query { return new(logStartsQuery) })
 	n.RegisterQuery(func() shard.Query { return &summaryQuery{co: c} })
 	n.RegisterQuery(func() shard.Query { return new(outcomesQuery) })
 	return c, Hooks{c}
@@ -155,4 +157,11 @@ const (
 	endTimeout = 5 * time.Second
 	// sweepBatch is how many open transactions a leader asks the coordinators about at a time.
 	sweepBatch = 256
+	// The commits in other nodes' partitions are checked for missed records after missedCheckDelay, or once
+	// missedCheckBatch of them are waiting.
+	missedCheckDelay = time.Second
+	missedCheckBatch = 1 << 14
+	// missedClockMargin allows for the difference between two shards' log times, in ms. Kafka Streams deletes
+	// records right after it has committed them, which must not look like a loss.
+	missedClockMargin = 500
 )

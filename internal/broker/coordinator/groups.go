@@ -25,6 +25,7 @@ type groups struct {
 	planners map[string]*planner // by group
 	// rewinding has the recovered shards for which an attempt of rewind is under way.
 	rewinding map[record.ShardID]bool
+	missed    missedWatch
 }
 
 // memberKey names a member of a group.
@@ -50,6 +51,7 @@ func (g *groups) Apply(e *replica.Entry, _ shard.Kind, payload []byte, _ int, lo
 	if fault.Planted && g.injectFault(e, c) {
 		return nil
 	}
+	g.watchMissed(e, c)
 	g.state.Begin(e.Now, e.Term)
 	r := g.state.Apply(e.Now, c, &g.fx)
 	g.replanAfter(c)

@@ -8,6 +8,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/state/group"
+	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // GroupSurvey is a copy of a consumer group, without its members' Metadata. The caller owns it.
@@ -23,7 +24,7 @@ const surveyBatch = 64
 // that is not "". It is for monitoring: it works at any node, and the answer may be slightly
 // out of date. Errors are those of shard.Node.Query.
 func (co *Coordinator) SurveyGroups(id record.ShardID, name string, done func([]GroupSurvey, error)) {
-	q := &surveyQuery{co: co, name: name}
+	q := &surveyQuery{co: co, name: name, withMissed: co.node.FeatureLevel() >= member.Level3}
 	co.node.Query(id, q, shard.Recent, func(err error) { done(q.found, err) })
 }
 
@@ -35,11 +36,26 @@ type surveyQuery struct {
 	co    *Coordinator
 	name  string
 	found []GroupSurvey
+	// withMissed selects the kind of feature level 3, whose reply has Description.Missed.
+	withMissed bool
 }
 
-func (*surveyQuery) Kind() shard.QueryKind     { return shard.QueryGroups }
+func (q *surveyQuery) Kind() shard.QueryKind {
+	if q.withMissed {
+		return shard.QueryGroupsWithMissed
+	}
+	return shard.QueryGroups
+}
+
 func (q *surveyQuery) Request(f *codec.Fields) { f.String(&q.name) }
-func (q *surveyQuery) Reply(f *codec.Fields)   { codec.List(f, &q.found, shard.AnyLength, surveyFields) }
+
+func (q *surveyQuery) Reply(f *codec.Fields) {
+	codec.List(f, &q.found, shard.AnyLength, func(f *codec.Fields, s *GroupSurvey) {
+		if surveyFields(f, s); q.withMissed {
+			codec.List(f, &s.Missed, shard.AnyLength, missedFields)
+		}
+	})
+}
 
 func (q *surveyQuery) Answer(s *shard.Shard, done func(error)) {
 	if s.Closed() {
@@ -110,6 +126,15 @@ func surveyFields(f *codec.Fields, s *GroupSurvey) {
 		f.Bool(&o.Unstable)
 		f.Require(o.Partition >= 0, "partition")
 	})
+}
+
+func missedFields(f *codec.Fields, m *group.MissedRecords) {
+	codec.Uint(f, &m.Topic)
+	f.String(&m.Name)
+	codec.Int(f, &m.Partition)
+	codec.Int(f, &m.Count)
+	codec.Int(f, &m.CountedTo)
+	codec.Int(f, &m.At)
 }
 
 func memberFields(f *codec.Fields, m *group.Member) {

@@ -7,6 +7,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
+	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/redisstream"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
@@ -34,6 +35,7 @@ type key struct {
 func New(n *shard.Node, remove func(*shard.Topic, func(error))) (*Groups, func(*shard.Shard) shard.Component) {
 	x := &Groups{node: n, remove: remove, groups: map[key]*Group{}}
 	n.RegisterQuery(func() shard.Query { return new(inspectQuery) })
+	n.RegisterQuery(func() shard.Query { return &inspectQuery{withMissed: true} })
 	n.RegisterQuery(func() shard.Query { return new(streamsQuery) })
 	return x, func(s *shard.Shard) shard.Component { return &component{x: x, shard: s, state: redisstream.New()} }
 }
@@ -60,6 +62,8 @@ type component struct {
 	log       partitionLog   // see logOf
 	trimLog   entryLog       // see trimLogOf
 	holdUntil record.LogTime // nothing expires before this time
+	// startingCount is set while this node proposes redisstream.CountMissed.
+	startingCount bool
 }
 
 // Kinds implements shard.Component.
@@ -70,6 +74,10 @@ func (c *component) Apply(e *replica.Entry, _ shard.Kind, payload []byte, _ int,
 	cmd, err := redisstream.DecodeCommand(payload)
 	if err != nil {
 		return fmt.Errorf("%w: %w", shard.ErrBody, err)
+	}
+	if _, shardWide := cmd.(*redisstream.CountMissed); shardWide {
+		_, err = c.state.Apply(e.Now, nil, cmd)
+		return err
 	}
 	in := cmd.Of()
 	p := c.shard.Partition(in.Partition)
@@ -157,6 +165,7 @@ func (c *component) Forget(id record.PartitionID) {
 
 // Tick implements shard.Component. A later tick retries a deletion that fails.
 func (c *component) Tick(e *replica.Entry) {
+	c.startCounting()
 	if e.Hold && (!e.ShortTTLs || c.Due(e.Now) == shard.RetentionDue) {
 		c.holdUntil = e.Now + holdDelay
 		return
@@ -166,6 +175,18 @@ func (c *component) Tick(e *replica.Entry) {
 			c.x.remove(t, func(error) {})
 		}
 	}
+}
+
+// startCounting has the groups count missed entries once the feature level allows it. After a failure
+// the next entry tries again.
+func (c *component) startCounting() {
+	if !c.state.NeedsCountMissed() || c.startingCount || !c.shard.Leads() || c.x.node.FeatureLevel() < member.Level3 {
+		return
+	}
+	c.startingCount = true
+	c.shard.ProposeOwn(shard.KindRedisStream, new(redisstream.CountMissed).AppendTo(nil), func(any, error) {
+		c.shard.Post(func() { c.startingCount = false })
+	})
 }
 
 // holdDelay is how long, in ms, expiry is postponed by an entry with Hold set.

@@ -4,6 +4,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/codec"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/redisstream"
 )
 
@@ -36,6 +37,7 @@ type StreamInfo struct {
 type GroupInfo struct {
 	Name     string
 	Position redisstream.Position
+	Missed   redisstream.Missed
 	// Pending counts the pending entries, and Released those without a consumer. First and Last are
 	// their lowest and highest id.
 	Pending, Released int
@@ -66,7 +68,7 @@ type PendingEntry struct {
 // Inspect passes done a copy of a stream's state, at any node. done is called as by
 // shard.Node.Query. Errors: redisstream.ErrUnknown if the partition is deleted, and those of that method.
 func (x *Groups) Inspect(p *shard.Partition, s Selection, done func(*StreamInfo, error)) {
-	q := &inspectQuery{id: p.ID(), Selection: s}
+	q := &inspectQuery{id: p.ID(), Selection: s, withMissed: x.node.FeatureLevel() >= member.Level3}
 	x.node.Query(p.Shard(), q, shard.Recent, func(err error) { done(&q.info, err) })
 }
 
@@ -75,9 +77,16 @@ type inspectQuery struct {
 	id record.PartitionID
 	Selection
 	info StreamInfo
+	// withMissed selects the kind of feature level 3, whose reply has GroupInfo.Missed.
+	withMissed bool
 }
 
-func (*inspectQuery) Kind() shard.QueryKind { return shard.QueryRedisGroups }
+func (q *inspectQuery) Kind() shard.QueryKind {
+	if q.withMissed {
+		return shard.QueryRedisGroupsWithMissed
+	}
+	return shard.QueryRedisGroups
+}
 
 func (q *inspectQuery) Answer(s *shard.Shard, done func(error)) {
 	onLoop(s, done, func(c *component) error {
@@ -104,7 +113,7 @@ func onLoop(s *shard.Shard, done func(error), answer func(*component) error) {
 }
 
 func (q *inspectQuery) addGroup(g *redisstream.Group, log redisstream.Log) {
-	x := GroupInfo{Name: g.Name(), Position: g.Position(), Pending: g.Pending()}
+	x := GroupInfo{Name: g.Name(), Position: g.Position(), Missed: g.Missed(), Pending: g.Pending()}
 	filter := redisstream.Filter{From: q.From, To: q.To, Before: q.Before}
 	if q.Of != nil {
 		filter.Of = g.Consumer(*q.Of)
@@ -166,7 +175,13 @@ func (q *inspectQuery) Reply(f *codec.Fields) {
 	codec.Int(f, &s.Duplicates)
 	codec.Int(f, &s.Expires)
 	f.Bool(&s.Expired)
-	codec.List(f, &q.info.Groups, redisstream.MaxGroups, groupFields)
+	codec.List(f, &q.info.Groups, redisstream.MaxGroups, func(f *codec.Fields, g *GroupInfo) {
+		if groupFields(f, g); q.withMissed {
+			codec.Int(f, &g.Missed.Count)
+			codec.Int(f, &g.Missed.CountedTo)
+			codec.Int(f, &g.Missed.At)
+		}
+	})
 }
 
 func windowFields(f *codec.Fields, w *redisstream.Window) {

@@ -65,6 +65,8 @@ type Partition struct {
 	// listener is notified of appends and trims; gate may refuse publishes. Both may be nil.
 	listener Listener
 	gate     Gate
+	// trimmedAt is when this replica last saw the log start offset rise.
+	trimmedAt record.LogTime
 	// compacted is set if the store has compaction settings for the partition.
 	compacted bool
 	// limited is set on every replica if the partition is a queue with a length limit. Any
@@ -267,6 +269,12 @@ func (p *Replica) EpochAt(o record.Offset) record.Epoch {
 		return -1
 	}
 	return l.At(o)
+}
+
+// LogStartSince returns the log start offset, and the log time at which it last rose. The time is 0 if
+// that was before the replica's checkpoint or snapshot. Only the shard's loop may call it.
+func (p *Partition) LogStartSince() (record.Offset, record.LogTime) {
+	return p.state.LogStart(), p.trimmedAt
 }
 
 // DeleteRecords raises the log start offset to the given offset (-1: the high watermark), and

@@ -67,6 +67,9 @@ const (
 	QuerySortedSetSize
 	QueryItemHistory
 	queryAccounts
+	QueryGroupsWithMissed
+	QueryRedisGroupsWithMissed
+	QueryLogStarts
 	numQueryKinds
 )
 

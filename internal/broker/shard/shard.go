@@ -223,6 +223,7 @@ func (s *Shard) applyEffects(e *replica.Entry) error {
 		s.node.Store.SetLogStart(s.id, e.Index, f.Partition, store.AllPriorities, f.Offset)
 		s.trimTiers(e, f.Partition, f.Offset)
 		if p := s.parts[f.Partition]; p != nil {
+			p.trimmedAt = e.Now
 			p.publish()
 			p.publishEpochs()
 			p.holes.Store(p.state.Holes())

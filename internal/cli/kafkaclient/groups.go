@@ -51,6 +51,8 @@ type Group struct {
 	Coordinator                         int32
 	Members                             []Member
 	wire.GroupDetails
+	// Missed holds the counts that a Polylog server has stored.
+	Missed []wire.MissedRecords
 }
 
 // Member is a member of a group, the topics it subscribes to and the partitions
@@ -81,7 +83,7 @@ func (c *Client) DescribeGroup(ctx context.Context, name string) (Group, error) 
 				return err
 			}
 			details, _ := wire.GroupDetailsIn(&d.UnknownTags)
-			g = Group{d.Group, d.State, d.ProtocolType, d.Protocol, coordinator.NodeID, nil, details}
+			g = Group{d.Group, d.State, d.ProtocolType, d.Protocol, coordinator.NodeID, nil, details, wire.MissedRecordsIn(&d.UnknownTags)}
 			for _, m := range d.Members {
 				g.Members = append(g.Members, memberFrom(m))
 			}

@@ -65,6 +65,10 @@ const (
 	HighWatermark
 	// LoseOffset acknowledges some offset commits without storing them (broker).
 	LoseOffset
+	// CommitClearsMissed forgets a group's missed records at its next commit (state/group).
+	CommitClearsMissed
+	// UncommittedPartitionHidden omits an assigned partition without a commit from the lag (ops/lag).
+	UncommittedPartitionHidden
 	// ZombieCommit accepts commits from members that the group has fenced (broker).
 	ZombieCommit
 	// StaleRead answers with committed offsets without asking the majority
@@ -351,6 +355,7 @@ var names = [...]string{
 	"below-floor", "skip-dedup", "forget-dedup",
 	"stamp-before-agreement", "rewind-without-step", "rewind-skips-leases", "rewind-drops-delayed", "restore-forgets-offset",
 	"reorder-batches", "low-watermark", "high-watermark", "lose-offset",
+	"commit-clears-missed", "uncommitted-partition-hidden",
 	"zombie-commit", "stale-read", "greedy-retention", "forget-vote", "poison-command", "lose-decision",
 	"stable-ahead", "forget-aborted",
 	"compact-drops-latest", "compact-ignores-dirty-point",

@@ -15,6 +15,8 @@ type Group struct {
 	// appended.
 	Lag        int64   `json:"lag" yaml:"lag"`
 	LagSeconds float64 `json:"lagSeconds" yaml:"lagSeconds"`
+	// Missed counts the records that were deleted before the group committed them or, in a Redis group, read them.
+	Missed int64 `json:"missed" yaml:"missed"`
 	// Pending counts the records that were delivered and not acknowledged.
 	Pending int64 `json:"pending" yaml:"pending"`
 	// DeadLetters counts the records that a share group has given up on and can redrive.
@@ -40,11 +42,13 @@ type GroupMember struct {
 type GroupPartition struct {
 	Topic     string `json:"topic" yaml:"topic"`
 	Partition int32  `json:"partition" yaml:"partition"`
-	// Committed is the offset at which the group continues.
+	// Committed is the offset at which the group continues, or -1 if it has no commit. Lag then counts
+	// all retained records.
 	Committed  int64   `json:"committed" yaml:"committed"`
 	End        int64   `json:"end" yaml:"end"`
 	Lag        int64   `json:"lag" yaml:"lag"`
 	LagSeconds float64 `json:"lagSeconds" yaml:"lagSeconds"`
+	Missed     int64   `json:"missed" yaml:"missed"`
 	Client     string  `json:"client,omitempty" yaml:"client,omitempty"`
 }
 
@@ -77,7 +81,8 @@ type Seek struct {
 	DryRun     bool    `json:"dryRun"`
 }
 
-// Move is the effect of a Seek on one partition, which holds the offsets [Start, End).
+// Move is the effect of a Seek on one partition, which holds the offsets [Start, End). From is -1
+// if the group had no commit.
 type Move struct {
 	Topic     string `json:"topic" yaml:"topic"`
 	Partition int32  `json:"partition" yaml:"partition"`

@@ -1,6 +1,10 @@
 package apitypes
 
-import "time"
+import (
+	"cmp"
+	"slices"
+	"time"
+)
 
 // Health is the answer to GET /v1/health.
 type Health struct {
@@ -16,6 +20,23 @@ type Check struct {
 	Status string `json:"status" yaml:"status"`
 	// Message is for humans; its wording may change.
 	Message string `json:"message" yaml:"message"`
+	Harm    Harm   `json:"harm,omitempty" yaml:"harm,omitempty" doc:"The worst harm that the check has found: loss, stopped or lag."`
+}
+
+// Harm is what a problem does to messages. It is "" if the problem is only a risk, or its effect is unknown.
+type Harm string
+
+// The kinds of harm, from the least to the worst.
+const (
+	HarmLag     Harm = "lag"     // messages arrive late
+	HarmStopped Harm = "stopped" // messages do not flow
+	HarmLoss    Harm = "loss"    // messages are lost, or results are wrong
+)
+
+// Compare returns a positive number if h is worse than other, a negative one if it is less bad, and else 0.
+func (h Harm) Compare(other Harm) int {
+	order := []Harm{HarmLag, HarmStopped, HarmLoss}
+	return cmp.Compare(slices.Index(order, h), slices.Index(order, other))
 }
 
 // The statuses of a check.

@@ -122,7 +122,7 @@ var apis = []api{
 	},
 	{
 		key: 15, name: "DescribeGroups", served: versions{0, 6}, maxFrame: maxFrame,
-		needs:  []permission{{access.Describe, access.Group}},
+		needs:  []permission{{access.Describe, access.Group}, {access.Describe, access.Topic}},
 		handle: on(describeGroups),
 	},
 	{

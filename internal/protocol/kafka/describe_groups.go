@@ -34,8 +34,19 @@ func describeGroups(c *call, req *kmsg.DescribeGroupsRequest) {
 		if detailed {
 			details := wire.GroupDetails{Type: d.Type.String(), Epoch: d.Generation, Reason: d.Cause.Reason.String(), Cause: d.Cause.String(), At: int64(d.Cause.At)}
 			details.AddTo(&answer.UnknownTags)
+			wire.SetMissedRecords(&answer.UnknownTags, c.visibleMissed(d))
 		}
 	})
+}
+
+// visibleMissed returns a group's missed records in the topics that the caller may describe.
+func (c *call) visibleMissed(d *group.Description) (all []wire.MissedRecords) {
+	for _, m := range d.Missed {
+		if c.may(access.Describe, access.Topic, m.Name) {
+			all = append(all, wire.MissedRecords{Topic: m.Name, Partition: m.Partition, Count: m.Count, CountedTo: int64(m.CountedTo)})
+		}
+	}
+	return all
 }
 
 // describeEach runs a request that describes groups, and replies with resp when all groups are

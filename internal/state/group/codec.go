@@ -30,6 +30,8 @@ func (r *reader) uint64() uint64 { return r.Uvarint(math.MaxUint64) }
 
 func (r *reader) time() record.LogTime { return record.LogTime(r.int64()) }
 
+func (r *reader) offset() record.Offset { return record.Offset(r.Varint(0, math.MaxInt64)) }
+
 func (r *reader) topic() record.TopicID { return record.TopicID(r.uint64()) }
 
 // count reads the length of a list whose elements take at least size bytes.

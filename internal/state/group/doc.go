@@ -41,4 +41,5 @@
 // A committed offset belongs to (topic id, partition number). Topic ids are never reused, so a
 // recreated topic starts without commits. The old commits are deleted when the shard's leader
 // proposes [Forget]. After the recovery of a partition's shard, the leader proposes [Rewind].
+// When a commit replaces an offset whose records were deleted, the leader proposes [Missed].
 package group

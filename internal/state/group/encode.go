@@ -26,6 +26,7 @@ const (
 	kindCopy          = 17
 	kindRewind        = 18
 	kindFill          = 19
+	kindMissed        = 20
 )
 
 // The bits of a Join's flag byte.
@@ -67,6 +68,8 @@ func Decode(b []byte) (Command, error) {
 		c = &Fill{commit.Group, commit.Topics}
 	case kindRewind:
 		c = decodeRewind(r)
+	case kindMissed:
+		c = decodeMissed(r)
 	case kindDelete:
 		c = &Delete{Group: r.name()}
 	case kindDeleteOffsets:

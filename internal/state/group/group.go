@@ -88,6 +88,7 @@ type group struct {
 	reserved []reservation
 
 	topics map[record.TopicID]*topicOffsets
+	missed map[record.TopicID]map[int32]missedCount // by topic and partition; usually nil
 	pages  []*offsetPage
 	txns   map[int64]*txn // by producer
 	room   int            // all pages before this index are full

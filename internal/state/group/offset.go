@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
@@ -173,12 +174,16 @@ func (s *State) store(g *group, t *CommitTopic, p CommitPartition, now, expires 
 			g.room = min(g.room, int(o.page.number))
 		}
 	}
+	if fault.On(fault.CommitClearsMissed) {
+		s.eraseMissed(g, o)
+	}
 	return o
 }
 
 // erase removes a committed offset.
 func (s *State) erase(g *group, o *offset) {
 	s.displace(g, o)
+	s.eraseMissed(g, o)
 	delete(o.topic.parts, o.partition)
 	if len(o.topic.parts) == 0 {
 		delete(g.topics, o.topic.id)

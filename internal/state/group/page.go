@@ -19,6 +19,7 @@ const (
 	pageTarget  byte = 6 // one per Consumer or Share group
 	pageCopied  byte = 7 // one per group whose offsets all come from a Copy
 	pageRewound byte = 8 // one per recovered shard
+	pageMissed  byte = 9 // one per group and topic with missed records
 )
 
 // pageVersion begins the value of every page.
@@ -28,7 +29,7 @@ type pageKey struct {
 	kind   byte
 	group  string
 	member string // pageMember
-	number uint64 // the page number for pageOffsets, the producer id for pageTxn, the shard for pageRewound
+	number uint64 // the page number for pageOffsets, the producer id for pageTxn, the shard for pageRewound, the topic for pageMissed
 }
 
 func (k pageKey) append(dst []byte) []byte {
@@ -39,7 +40,7 @@ func (k pageKey) append(dst []byte) []byte {
 	case pageMember:
 		dst = codec.AppendBytes(dst, k.group)
 		dst = codec.AppendBytes(dst, k.member)
-	case pageOffsets, pageTxn:
+	case pageOffsets, pageTxn, pageMissed:
 		dst = codec.AppendBytes(dst, k.group)
 		dst = codec.AppendUvarint(dst, k.number)
 	case pageRewound:
@@ -57,7 +58,7 @@ func decodePageKey(b []byte) (pageKey, error) {
 		k.group = r.name()
 	case pageMember:
 		k.group, k.member = r.name(), r.name()
-	case pageOffsets, pageTxn:
+	case pageOffsets, pageTxn, pageMissed:
 		k.group, k.number = r.name(), r.uint64()
 	case pageRewound:
 		k.number = uint64(r.uint32())
@@ -101,6 +102,9 @@ func (s *State) encodePage(dst []byte, k pageKey) ([]byte, bool) {
 		return g.append(dst), true
 	case pageCopied:
 		return dst, g.copied
+	case pageMissed:
+		counts := g.missed[record.TopicID(k.number)]
+		return appendMissedPage(dst, counts), len(counts) > 0
 	case pageTarget:
 		if g.kind == Classic {
 			return dst, false
@@ -278,6 +282,8 @@ func (s *State) RestorePage(key, value []byte) error {
 		g.load(r)
 	case pageCopied:
 		g.copied = true
+	case pageMissed:
+		g.loadMissed(record.TopicID(k.number), r)
 	case pageTarget:
 		g.loadTarget(r)
 	case pageMember:

@@ -182,6 +182,8 @@ type Description struct {
 	Protocol string
 	Leader   string
 	Members  []Member
+	// Missed is ordered by topic id and partition.
+	Missed []MissedRecords
 }
 
 // Member is a member of a Description.
@@ -208,6 +210,7 @@ func (s *State) Describe(group string) (Description, bool) {
 	}
 	d := Description{
 		Summary: g.summary(), Generation: g.generation, Cause: g.cause, Leader: g.leader, Members: make([]Member, len(g.members)),
+		Missed: g.missedRecords(),
 	}
 	if g.kind != Classic {
 		d.Leader, d.Protocol, d.TargetEpoch = "", g.target.assignor, g.target.epoch

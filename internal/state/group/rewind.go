@@ -56,7 +56,12 @@ func (s *State) rewind(now record.LogTime, c *Rewind, fx *Effects) {
 func (s *State) rewindOffsets(g *group, topics map[record.TopicID]recoveredTopic) {
 	for _, page := range g.pages {
 		for _, o := range page.entries {
-			if end, ok := topics[o.topic.id].ends[o.partition]; ok && o.offset > end {
+			end, recovered := topics[o.topic.id].ends[o.partition]
+			if !recovered {
+				continue
+			}
+			s.changeMissed(g, o, func(m *missedCount) { m.countedTo = min(m.countedTo, end) })
+			if o.offset > end {
 				s.touchOffsets(g, page)
 				o.offset, o.epoch = end, -1
 			}

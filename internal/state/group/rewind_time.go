@@ -12,6 +12,7 @@ func (s *State) RewindTime(now record.LogTime) {
 		g.resume(now, s.settings.InitialDelay)
 		s.rewindTxns(now, g)
 		for _, o := range g.sortedOffsets() {
+			s.changeMissed(g, o, func(m *missedCount) { m.at = min(m.at, now) })
 			if o.at <= now {
 				continue
 			}

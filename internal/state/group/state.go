@@ -2,6 +2,7 @@ package group
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/polylog-mq/polylog/internal/lib/page"
@@ -110,6 +111,9 @@ func (s *State) Apply(now record.LogTime, c Command, fx *Effects) Reply {
 	case *Rewind:
 		s.rewind(now, c, fx)
 		return Reply{}
+	case *Missed:
+		s.countMissed(now, c)
+		return Reply{}
 	case *Enlist:
 		return Reply{Err: s.enlist(now, c)}
 	case *TxnCommit:
@@ -201,6 +205,9 @@ func (s *State) drop(g *group) {
 	}
 	for _, t := range g.sortedTxns() {
 		s.touchTxn(g, t.producer)
+	}
+	for _, id := range slices.Sorted(maps.Keys(g.missed)) {
+		s.touchMissed(g, id)
 	}
 	for id := range g.topics {
 		s.release(id)

@@ -115,6 +115,13 @@ var commands = map[string]func(*harness, *args) Command{
 			Epoch: int16(a.number(a.key("epoch", "0"))), Commit: a.flag("commit"),
 		}
 	},
+	// missed GROUP TOPIC PARTITION FROM TO
+	"missed": func(_ *harness, a *args) Command {
+		return &Missed{
+			Group: a.word(0), Topic: a.topic(a.word(1)), Partition: int32(a.number(a.word(2))),
+			From: record.Offset(a.number(a.word(3))), To: record.Offset(a.number(a.word(4))),
+		}
+	},
 	"delete": func(_ *harness, a *args) Command { return &Delete{Group: a.word(0)} },
 	// delete-offsets GROUP TOPIC/PARTITION...
 	"delete-offsets": func(_ *harness, a *args) Command {
@@ -222,6 +229,13 @@ var questions = map[string]func(*harness, *args){
 		for o := range h.s.Offsets(a.word(0)) {
 			show(o)
 		}
+	},
+	"losses": func(h *harness, a *args) {
+		d, _ := h.s.Describe(a.word(0))
+		for _, m := range d.Missed {
+			h.printf("%s/%d: %d below %d, at %d", m.Name, m.Partition, m.Count, m.CountedTo, m.At)
+		}
+		h.printf("%d partitions", len(d.Missed))
 	},
 	"topics": func(h *harness, _ *args) { h.printf("%v", h.s.Topics()) },
 	"list": func(h *harness, _ *args) {

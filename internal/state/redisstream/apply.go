@@ -13,7 +13,7 @@ func (s *State) Apply(now record.LogTime, log Log, c Command) (result any, err e
 	return c.apply(s, now, log)
 }
 
-func (x *Create) apply(s *State, _ record.LogTime, log Log) (any, error) {
+func (x *Create) apply(s *State, now record.LogTime, log Log) (any, error) {
 	g := s.Group(x.Partition, x.Group)
 	switch {
 	case x.Exists && g == nil:
@@ -28,10 +28,14 @@ func (x *Create) apply(s *State, _ record.LogTime, log Log) (any, error) {
 	}
 	g.touch()
 	e := log.Ends()
+	if x.Exists {
+		g.pass(now, &e, e.Start)
+	}
 	if g.position = x.At; x.End {
 		g.position.ID, g.position.Next = e.LastID, e.End
 	}
 	g.position.Read = max(min(x.At.Read, e.Added), -1)
+	g.disregardRemoved(&e)
 	return nil, nil
 }
 
@@ -107,6 +111,7 @@ func (x *Read) apply(s *State, now record.LogTime, log Log) (any, error) {
 				continue
 			}
 			t.N++
+			g.pass(now, &e, o)
 			if g.position.advance(&e, id, o); !x.Settled {
 				g.assign(c, PendingEntry{ID: id, Offset: o, Delivered: now, Count: 1})
 				c.active = now
@@ -155,6 +160,7 @@ func (x *Claim) apply(s *State, now record.LogTime, log Log) (any, error) {
 		return nil, err
 	}
 	if x.Last.ID.Compare(g.position.ID) > 0 {
+		g.pass(now, new(log.Ends()), x.Last.Next)
 		g.position.ID, g.position.Next = x.Last.ID, x.Last.Next
 	}
 	var claimed []PendingEntry

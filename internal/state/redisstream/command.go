@@ -181,6 +181,7 @@ const (
 	kindConfigure
 	kindRecord
 	kindExpire
+	kindCountMissed
 )
 
 // Of implements Command.
@@ -387,6 +388,8 @@ func readStreamCommand(r *codec.Reader, kind byte, in In) Command {
 		return &Configure{In: in, Window: readWindow(r)}
 	case kindRecord:
 		return &Record{In: in, Message: ReadMessage(r), ID: readID(r)}
+	case kindCountMissed:
+		return &CountMissed{In: in}
 	case kindExpire:
 		return &Expire{In: in, At: readTime(r), If: Condition(r.Byte())}
 	}

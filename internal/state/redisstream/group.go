@@ -14,6 +14,7 @@ type Group struct {
 	partition      record.PartitionID
 	name           string
 	position       Position
+	missed         Missed
 	consumers      []*Consumer // by number
 	byName         map[string]*Consumer
 	last           uint32 // number of the newest consumer

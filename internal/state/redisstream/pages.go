@@ -27,6 +27,8 @@ const (
 	pagePendingEntries = 'l'
 	pageStream         = 't'
 	pageProducer       = 'p'
+	pageCounting       = 'a' // exists once CountMissed has been applied
+	pageMissed         = 'm'
 )
 
 const keySize = 1 + 8 + 8
@@ -73,6 +75,8 @@ func (s *State) encodePage(dst []byte, k pageKey) ([]byte, bool) {
 	switch k.kind {
 	case pageState:
 		return codec.AppendUvarint(dst, s.last), true
+	case pageCounting:
+		return codec.AppendBool(dst, s.counting), true
 	case pageStream:
 		if st := s.streams[record.PartitionID(k.group)]; st != nil {
 			return st.appendTo(dst), true
@@ -96,6 +100,8 @@ func (g *Group) encodePage(dst []byte, k pageKey) ([]byte, bool) {
 		dst = codec.AppendUvarint(codec.AppendUvarint(appendPosition(dst, g.position), g.last), g.pendingEntries.last)
 		dst = codec.AppendVarint(dst, g.turns)
 		return dst, true
+	case pageMissed:
+		return g.missed.appendTo(dst), true
 	case pageConsumer:
 		c := g.numbered(uint32(k.number))
 		if c == nil {
@@ -124,6 +130,8 @@ func (s *State) RestorePage(key, value []byte) error {
 	switch k.kind {
 	case pageState:
 		s.last = r.Uvarint(math.MaxUint64)
+	case pageCounting:
+		s.counting = r.Bool()
 	case pageStream:
 		s.restoreStream(record.PartitionID(k.group), &r)
 	case pageProducer:
@@ -148,6 +156,8 @@ func (s *State) restoreGroup(k pageKey, r *codec.Reader) {
 		g.partition, g.name = record.PartitionID(r.Uvarint(math.MaxUint64)), r.String(MaxNameLen)
 		g.position, g.last, g.pendingEntries.last = readPosition(r), uint32(r.Uvarint(math.MaxUint32)), r.Uvarint(math.MaxUint64)
 		g.turns, g.whole = r.Varint(0, math.MaxInt64), true
+	case pageMissed:
+		g.missed = readMissed(r)
 	case pageConsumer:
 		c := &Consumer{number: uint32(k.number), name: r.String(MaxNameLen)}
 		c.seen, c.active = readTime(r), readTime(r)

@@ -11,6 +11,10 @@ import (
 // which streams expire are dates that clients have chosen, and stay.
 func (s *State) RewindTime(now record.LogTime) {
 	for _, g := range s.All {
+		if g.missed.At > now {
+			g.touchMissed()
+			g.missed.At = now
+		}
 		for _, c := range g.consumers {
 			g.touchConsumer(c)
 			c.seen, c.active = min(c.seen, now), min(c.active, now)

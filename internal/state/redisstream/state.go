@@ -16,6 +16,7 @@ type State struct {
 	last           uint64 // number of the newest group or producer
 	pendingEntries int    // of all groups
 	unpacked       unpacked
+	counting       bool // CountMissed has been applied
 
 	streams    map[record.PartitionID]*stream
 	expiring   deadline.Queue[*stream]
@@ -98,6 +99,9 @@ func (s *State) index(g *Group) {
 
 func (s *State) remove(g *Group) {
 	g.touch()
+	if g.missed != (Missed{}) {
+		g.touchMissed()
+	}
 	for _, c := range g.consumers {
 		g.touchConsumer(c)
 	}

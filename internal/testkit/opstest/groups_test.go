@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -138,7 +139,14 @@ func (n *node) wantLag(name, stream string, want int64) {
 		n.t.Errorf("the front ends show %v, want four times %v", found, w)
 	}
 	for _, page := range texts(n.page("/group", "name", name, "stream", stream), n.page("/groups", "find", name)) {
-		n.contains(page, fmt.Sprintf(`data-l="records">%d<`, want))
+		var sum int64
+		for _, cell := range regexp.MustCompile(`data-l="records">(\d+)<`).FindAllStringSubmatch(page, -1) {
+			lag, _ := strconv.ParseInt(cell[1], 10, 64) // the pattern admits only digits
+			sum += lag
+		}
+		if n.contains(page, `data-l="records">`); sum != want {
+			n.t.Errorf("the console shows a lag of %d, want %d:\n%.8000s", sum, want, page)
+		}
 	}
 }
 

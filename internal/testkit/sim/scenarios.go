@@ -83,6 +83,7 @@ var scenarios = []scenario{
 	{"slow-upgrade-from-2", func(o *Options) { oldPrograms(o); o.Level = memberstate.Level2 }, (*world).upgradeSlowly},
 	{"grow-and-shrink", sized(3, 0, 25*time.Second), (*world).growAndShrink},
 	{"repair", sized(6, 4, 15*time.Second), (*world).loseOneOfSix},
+	{"missed-records", withRemoteCoordinator, (*world).overtakeGroup},
 	{"away-and-back", manualMoves, (*world).moveAwayAndBack},
 	{"lost-target", manualMoves, (*world).loseTargetOfMove},
 	{"returning-replica", manualMoves, (*world).restartWhileAway},

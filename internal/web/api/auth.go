@@ -35,8 +35,7 @@ const monitorPermission = "the tag monitoring or administrator"
 // certificate, and users with the tag monitoring or administrator.
 func RequireMonitor(n ops.Node, h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		certified := r.TLS != nil && len(r.TLS.VerifiedChains) > 0
-		if !certified && !n.Trusts(listen.Peer(r.RemoteAddr)) {
+		if !certified(r) && !n.Trusts(listen.Peer(r.RemoteAddr)) {
 			if err := authorizeMonitor(n, r); err != nil {
 				w.Header().Set("WWW-Authenticate", `Basic realm="Polylog"`)
 				fail(w, err)
@@ -46,6 +45,9 @@ func RequireMonitor(n ops.Node, h http.Handler) http.Handler {
 		h.ServeHTTP(w, r)
 	})
 }
+
+// certified reports whether a request's client has a verified certificate.
+func certified(r *http.Request) bool { return r.TLS != nil && len(r.TLS.VerifiedChains) > 0 }
 
 // authorizeMonitor checks that a request comes from a user with at least the role ops.Monitoring.
 func authorizeMonitor(n ops.Node, r *http.Request) error {

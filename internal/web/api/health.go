@@ -12,6 +12,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
 func healthRoutes() []endpoint {
@@ -40,15 +41,50 @@ func Health(s ops.Node, m *ops.Meter, failed int) http.Handler {
 		}
 		ctx, cancel := context.WithTimeout(r.Context(), ops.CheckupTime)
 		defer cancel()
-		switch report, err := m.Health(ctx, s, asked); {
-		case err != nil:
+		report, err := m.Health(ctx, s, asked)
+		if err != nil {
 			fail(w, wrong("%v", err))
-		case report.Healthy:
+			return
+		}
+		if err := limitToLogin(s, r, asked.Name, &report); err != nil {
+			fail(w, err)
+		} else if report.Healthy {
 			writeJSON(w, http.StatusOK, report)
-		default:
+		} else {
 			writeJSON(w, failed, report)
 		}
 	}))
+}
+
+// limitToLogin judges a local client that sends credentials by those, as the rest of the API does. Unless they
+// allow monitoring, the report keeps its statuses but names no object, and a check of one object needs the
+// right to describe it.
+func limitToLogin(n ops.Node, r *http.Request, object string, report *apitypes.Health) error {
+	if r.Header.Get("Authorization") == "" || certified(r) || n.State() == ops.Starting || n.Broker() == nil {
+		return nil
+	}
+	who, err := n.Identify(r)
+	if err == nil && ops.RoleOf(n.Broker(), who) >= ops.Monitoring {
+		return nil
+	}
+	if object != "" {
+		if err != nil {
+			return ops.Errorf(ops.Unauthenticated, "%w", err)
+		}
+		op, err := ops.NewOperator(n, who, "")
+		if err == nil && op.Authorize(access.Describe, access.Group, object) != nil {
+			err = op.Authorize(access.Describe, access.Topic, object)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	for i := range report.Checks {
+		if c := &report.Checks[i]; c.Status != apitypes.StatusOK {
+			c.Message = "the details need " + monitorPermission
+		}
+	}
+	return nil
 }
 
 func readCheckup(query url.Values) (ops.Checkup, error) {

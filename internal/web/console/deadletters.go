@@ -31,6 +31,7 @@ type deadPage struct {
 	To         []string // the possible redrive destinations
 	Fresh      int
 	Denied     bool
+	Limits     []string      // the queues that remove dead letters by themselves, each with its limit
 	Shares     []*groupTrack // share groups that have dead letters
 }
 
@@ -62,6 +63,9 @@ func deadLetters(q *request) (*view, error) {
 		}
 		p.Total += ready
 		p.Queues++
+		if limit := keptFor(t.queue); limit != "" {
+			p.Limits = append(p.Limits, t.queue.Name()+" keeps them "+limit)
+		}
 		if int64(x.looked) < ready {
 			p.Looked += x.looked
 		}

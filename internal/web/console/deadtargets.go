@@ -11,6 +11,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/lease"
 )
 
 // deadTarget is a queue that dead letters go to.
@@ -36,6 +37,37 @@ type deadLetterTrack struct {
 	Count       int64 // dead letters since the time First
 	// Why and Target are set only in the copy that recentDeadLetters returns for one user.
 	Why, Target string
+}
+
+// kept returns a sentence that says where the dead letters are kept, and for how long.
+func (d *deadLetterTrack) kept() string {
+	if limit := keptFor(d.reason.target); limit != "" {
+		return "They are kept in " + d.Target + " " + limit + "."
+	}
+	return "They are kept in " + d.Target + "."
+}
+
+// keptFor says what limits the time that a dead-letter target keeps a message, or returns "" if nothing does.
+func keptFor(target *queues.Queue) string {
+	s := target.Settings()
+	if s == nil {
+		s = new(target.OwnSettings())
+	}
+	limit := s.MessageTTL
+	if s.Age > 0 && (limit < 0 || s.Age < limit) {
+		limit = s.Age
+	}
+	switch {
+	case target.IsStream() || target.Definition() == nil:
+		return "until its retention removes them"
+	case limit >= 0:
+		return "for at most " + millis(limit)
+	case s.Expires > 0:
+		return "until it has been unused for " + millis(s.Expires)
+	case s.Overflow == lease.DropHead && (s.MaxLength >= 0 || s.MaxBytes >= 0):
+		return "until it is full"
+	}
+	return ""
 }
 
 // deadLetterReason says why a message was dead-lettered.

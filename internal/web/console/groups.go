@@ -70,7 +70,7 @@ func (h *history) row(g *groupTrack) *groupRow {
 
 // say writes the headline: the groups that need attention, or that all is well.
 func (p *groupsPage) say(all []*groupRow) {
-	var unknown, stalled, behind, idle []string
+	var unknown, missed, stalled, silent, behind, idle []string
 	reading := 0
 	for _, r := range all {
 		if r.Members > 0 {
@@ -79,6 +79,10 @@ func (p *groupsPage) say(all []*groupRow) {
 		switch {
 		case r.Unknown:
 			unknown = append(unknown, r.FullName)
+		case r.Verdict.Word == "Missed records":
+			missed = append(missed, r.FullName)
+		case r.Verdict.Word == "No commit":
+			silent = append(silent, r.FullName)
 		case r.Verdict.Mark == "bad":
 			stalled = append(stalled, r.FullName)
 		case r.Verdict.Mark == "warn":
@@ -98,8 +102,14 @@ func (p *groupsPage) say(all []*groupRow) {
 	if unknown != nil {
 		said = append(said, verb(unknown, "has an unknown lag", "have an unknown lag"))
 	}
+	if missed != nil {
+		said = append(said, verb(missed, "has missed records", "have missed records"))
+	}
 	if stalled != nil {
 		said = append(said, verb(stalled, "has stalled", "have stalled"))
+	}
+	if silent != nil {
+		said = append(said, verb(silent, "has committed nothing", "have committed nothing"))
 	}
 	if behind != nil {
 		said = append(said, verb(behind, "is falling behind", "are falling behind"))
@@ -175,11 +185,15 @@ func groupView(q *request) (*view, error) {
 // judge returns the status of a group's progress on a partition.
 func (g *groupTrack) judge(p *partTrack) status {
 	switch {
+	case p.BelowStart:
+		return status{Mark: "bad", Word: "Missed records"}
+	case p.NoCommit && p.Lag > 0 && p.Behind < behindTime:
+		return status{Word: "No commit"}
 	case p.Lag == 0 || p.Behind < behindTime:
 		return status{Word: "Keeping up"}
 	case len(g.Members) == 0:
 		return status{Mark: "off", Word: "No members"}
-	case g.At.Sub(p.Moved) >= stallTime:
+	case g.stalledAt(p):
 		return status{Mark: "bad", Word: "Stalled"}
 	}
 	return status{Mark: "warn", Word: "Behind"}
@@ -188,6 +202,11 @@ func (g *groupTrack) judge(p *partTrack) status {
 // explain returns a one-sentence headline for a group's status, and the reason.
 func (g *groupTrack) explain(v status) (headline, why string) {
 	switch v.Word {
+	case "Missed records":
+		headline, why = g.explainMissed()
+	case "No commit":
+		headline = "No commit yet."
+		why = capital(count(g.Lag, "record")) + " unread. Its consumers have just started, are stuck at their first record, or do not commit."
 	case "Stalled":
 		p := g.stalled()
 		headline = fmt.Sprintf("Stalled at one record for %s.", span(time.Since(p.Moved)))
@@ -208,15 +227,9 @@ func (g *groupTrack) explain(v status) (headline, why string) {
 			return headline, capital(count(g.Lag, "record")) + " unread, and its consumers are not reading. Check that they are running."
 		}
 		why = fmt.Sprintf("It consumes %s of the %s records/s that are written.", rate(float64(g.handled)), rate(float64(g.written)))
-		if most := len(g.Parts); g.Kind != ops.Kafka {
-			why += " More consumers can share the work."
-		} else if len(g.Members) < most {
-			why += fmt.Sprintf(" It has %s; %d can share the work.", count(len(g.Members), "member"), most)
-		} else {
-			why += " Every partition has its own member. Add partitions before adding consumers."
-		}
+		why += g.advice()
 	case "Behind":
-		headline, why = fmt.Sprintf("%s behind, and not catching up.", capital(span(g.Behind))), "It consumes only as fast as records are written."
+		headline, why = fmt.Sprintf("%s behind, and not catching up.", capital(span(g.Behind))), "It consumes only as fast as records are written."+g.advice()
 	case "Catching up":
 		headline = fmt.Sprintf("%s behind, and catching up: %s.", capital(span(g.Behind)), v.Why)
 	case "No members":
@@ -231,6 +244,27 @@ func (g *groupTrack) explain(v status) (headline, why string) {
 		headline = "Keeping up."
 	}
 	return headline, why
+}
+
+// advice returns a sentence, after a space, that says how the group can get faster.
+func (g *groupTrack) advice() string {
+	switch most := len(g.Parts); {
+	case g.Kind != ops.Kafka:
+		return " More consumers can share the work."
+	case len(g.Members) < most:
+		return fmt.Sprintf(" It has %s for %d partitions: add consumers.", count(len(g.Members), "member"), most)
+	}
+	return " Every partition has its own member. Add partitions before adding consumers."
+}
+
+// explainMissed is explain for a group that has missed records. It also says how the group does now.
+func (g *groupTrack) explainMissed() (headline, why string) {
+	why = "Retention or a trim has removed them. Lengthen the retention, or consume sooner."
+	if g.Kind == ops.Kafka {
+		why += " A consumer may have fetched some before that."
+	}
+	now, detail := g.explain(g.progress())
+	return fmt.Sprintf("Missed %s: %s.", count(g.Missed, "record"), g.MissedReason()), strings.TrimSpace(why + " " + now + " " + detail)
 }
 
 // behindChart returns a chart of the group's time lag that compares the partition furthest

@@ -62,23 +62,35 @@ var checkMarks = map[string]string{apitypes.StatusWarning: "warn", apitypes.Stat
 // checkPages has the page with the details of a check. The default is this node's page.
 var checkPages = map[string]string{
 	"placement": "cluster", "tier": "storage", "backup": "storage", "schemas": "schemas", "queries": "sql-queries", "lag": "groups", "dead-letters": "dead-letters",
-	"connectors": "connectors", "clock": "cluster",
+	"connectors": "connectors", "clock": "cluster", "losses": "groups", "queues": "queues", "redrives": "dead-letters", "mirrors": "mirrors",
+	"shovels": "shovels", "federation": "upstreams",
 }
 
+// administratorPages are those of checkPages that a monitoring user may not open.
+var administratorPages = []string{"storage", "cluster", "shovels", "upstreams"}
+
 // withFailedChecks adds a problem for each check that has not passed, unless the list already names
-// an object that the check is about.
+// an object that the check is about, and that is harmed as much. Loss and stopped flow cannot wait.
 func (q *request) withFailedChecks(needs []want, checks []checkRow) []want {
 	for _, c := range checks {
-		if c.Mark == "" || slices.ContainsFunc(needs, func(n want) bool { return n.check == c.Name }) {
+		if c.Mark == "" || slices.ContainsFunc(needs, func(n want) bool { return n.check == c.Name && n.harm.Compare(c.Harm) >= 0 }) {
 			continue
 		}
 		page, ok := checkPages[c.Name]
-		if !ok || (page == "storage" || page == "cluster") && !q.all {
+		if !ok || slices.Contains(administratorPages, page) && !q.all {
 			page = "node"
 		}
-		n := want{Mark: c.Mark, Word: c.Word, Rank: 1, Title: "Health check: " + c.Title, Text: c.Message, Href: q.link(page), Do: "View details"}
-		if c.Mark == "bad" {
-			n.Rank = -1 // before any queue or group
+		n := want{Mark: c.Mark, Word: c.Word, Rank: 1, Title: "Health check: " + c.Title, Text: c.Message, Href: q.link(page), Do: "View details", harm: c.Harm}
+		switch {
+		case c.Mark == "bad": // the whole server is concerned
+			n.Rank = -1
+			if c.Harm != apitypes.HarmLoss {
+				n.harm = apitypes.HarmStopped
+			}
+		case c.Harm == apitypes.HarmLoss:
+			n.Mark, n.Word = "bad", "Loss"
+		case c.Harm == apitypes.HarmStopped:
+			n.Mark, n.Word = "bad", "Stopped"
 		}
 		needs = append(needs, n)
 	}

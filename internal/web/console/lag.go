@@ -21,7 +21,9 @@ type groupTrack struct {
 	Left    time.Time // when the last member left; zero if no sample saw it leave
 	handled float32   // records/s
 	written float32
-	trace   *trace // series: time lag (s), lag in records, written/s, handled/s
+	// busy has the members that have committed within stallTime in a partition that still has lag.
+	busy  map[string]bool
+	trace *trace // series: time lag (s), lag in records, written/s, handled/s
 }
 
 // partTrack is a group's progress on one partition.
@@ -117,7 +119,7 @@ func (g *groupTrack) shownTo(q *request) *groupTrack {
 
 // newGroupTrack combines a measurement with the group's previous state, which may be nil.
 func newGroupTrack(now *ops.Group, old *groupTrack) *groupTrack {
-	g := &groupTrack{Group: *now, At: time.Now(), trace: &trace{slow: true}}
+	g := &groupTrack{Group: *now, At: time.Now(), trace: &trace{slow: true}, busy: map[string]bool{}}
 	var past map[*shard.Partition]*partTrack
 	if old != nil {
 		g.Left, g.trace, g.written, g.handled, past = old.Left, old.trace, old.written, old.handled, old.byLog()
@@ -125,9 +127,12 @@ func newGroupTrack(now *ops.Group, old *groupTrack) *groupTrack {
 	for i := range g.Positions {
 		p := &partTrack{Position: &g.Positions[i], Moved: g.At}
 		if was := past[p.Log]; was != nil {
-			if p.trace = was.trace; was.At == p.At && was.Lag > 0 {
+			if p.trace = was.trace; (was.At == p.At || p.NoCommit) && was.Lag > 0 {
 				p.Moved = was.Moved
 			}
+		}
+		if !p.NoCommit && p.Lag > 0 && g.At.Sub(p.Moved) < stallTime {
+			g.busy[p.Member] = true
 		}
 		g.Parts = append(g.Parts, p)
 	}
@@ -152,7 +157,9 @@ func (g *groupTrack) speeds(old *groupTrack) {
 	for _, p := range g.Parts {
 		if was := past[p.Log]; was != nil {
 			g.written += float32(max(p.End-was.End, 0)) / seconds
-			g.handled += float32(max(p.At-was.At, 0)) / seconds
+			if !p.NoCommit { // otherwise retention has moved it
+				g.handled += float32(max(p.At-was.At, 0)) / seconds
+			}
 		}
 	}
 }
@@ -194,11 +201,20 @@ const (
 // not stalled.
 func (g *groupTrack) stalled() (worst *partTrack) {
 	for _, p := range g.Parts {
-		if p.Lag > 0 && g.At.Sub(p.Moved) >= stallTime && p.Behind >= stallTime && (worst == nil || p.Moved.Before(worst.Moved)) {
+		if g.stalledAt(p) && (worst == nil || p.Moved.Before(worst.Moved)) {
 			worst = p
 		}
 	}
 	return worst
+}
+
+// stalledAt reports whether records have waited in a partition for stallTime without progress. A partition
+// without a commit only waits for its turn while its member works through another backlog.
+func (g *groupTrack) stalledAt(p *partTrack) bool {
+	if p.Lag == 0 || g.At.Sub(p.Moved) < stallTime || p.Behind < stallTime {
+		return false
+	}
+	return !p.NoCommit || !g.busy[p.Member]
 }
 
 // status returns a group's status. It reads the trace, which history.mu guards.
@@ -206,6 +222,14 @@ func (g *groupTrack) status() status {
 	if g.Unknown {
 		return unknownStatus
 	}
+	if g.MissedRecently(g.At) {
+		return status{"bad", "Missed records", count(g.Missed, "record") + " " + g.MissedReason(), -1}
+	}
+	return g.progress()
+}
+
+// progress is status without regard to missed records.
+func (g *groupTrack) progress() status {
 	if len(g.Members) == 0 && !g.Rebalancing {
 		why := "inactive"
 		if !g.Left.IsZero() {
@@ -215,6 +239,12 @@ func (g *groupTrack) status() status {
 	}
 	if p := g.stalled(); p != nil {
 		return status{"bad", "Stalled", "one record for " + span(time.Since(p.Moved)), 0}
+	}
+	if g.Lag > 0 && !slices.ContainsFunc(g.Parts, func(p *partTrack) bool { return !p.NoCommit }) {
+		if g.Behind < behindTime {
+			return status{"", "No commit", "it has just started", 3}
+		}
+		return status{"warn", "No commit", "it has committed nothing", 1}
 	}
 	if g.Behind < behindTime {
 		return status{"", "Keeping up", "", 4}

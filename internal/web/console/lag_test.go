@@ -25,6 +25,8 @@ func TestGroupVerdicts(t *testing.T) {
 	part := func(lag int64, behind, still time.Duration) *partTrack {
 		return &partTrack{Position: &ops.Position{Topic: "t", Lag: lag, Behind: behind, Member: "worker-1"}, Moved: now.Add(-still)}
 	}
+	uncommitted := func(p *partTrack) *partTrack { p.NoCommit = true; return p }
+	overtaken := &partTrack{Position: &ops.Position{Topic: "t", Missed: 90, BelowStart: true}}
 	for _, c := range []struct {
 		want, said string
 		g          groupTrack
@@ -33,6 +35,16 @@ func TestGroupVerdicts(t *testing.T) {
 		{"Stalled", "Stalled at one record for 10 min.", groupTrack{Group: ops.Group{Members: members}, Parts: []*partTrack{part(3, 10*time.Minute, 10*time.Minute)}}},
 		{"Falling behind", "1 min behind, and the lag is growing", groupTrack{Group: ops.Group{Members: members}, Parts: []*partTrack{part(3, time.Minute, 0)}, trace: trend(10, 20, 40, 60)}},
 		{"Catching up", "done in 10 s", groupTrack{Group: ops.Group{Members: members}, Parts: []*partTrack{part(100, time.Minute, 0)}, handled: 20, written: 10, trace: trend(90, 80, 70, 60)}},
+		{"No commit", "stuck at their first record", groupTrack{Group: ops.Group{Members: members}, Parts: []*partTrack{uncommitted(part(3, time.Second, 0))}}},
+		{"Stalled", "not committing", groupTrack{Group: ops.Group{Members: members}, Parts: []*partTrack{uncommitted(part(3, time.Hour, time.Hour))}}},
+		{"Behind", "1 member for 2 partitions: add consumers", groupTrack{
+			Group: ops.Group{Members: members}, busy: map[string]bool{"worker-1": true},
+			Parts: []*partTrack{part(3, time.Hour, 0), uncommitted(part(3, time.Hour, time.Hour))},
+		}},
+		{"Behind", "Add partitions", groupTrack{Group: ops.Group{Members: members}, Parts: []*partTrack{part(3, time.Hour, 0)}}},
+		{"Missed records", "Missed 90 records: deleted before commit.", groupTrack{
+			Group: ops.Group{Missed: 90, Positions: []ops.Position{*overtaken.Position}}, Parts: []*partTrack{overtaken},
+		}},
 		{"No members", "left 5 min ago", groupTrack{Parts: []*partTrack{part(3, time.Hour, time.Hour)}, Left: now.Add(-5 * time.Minute)}},
 	} {
 		c.g.At, c.g.Kind, c.g.Lag, c.g.Behind = now, ops.Kafka, c.g.Parts[0].Lag, c.g.Parts[0].Behind
@@ -40,9 +52,9 @@ func TestGroupVerdicts(t *testing.T) {
 			c.g.trace = trend()
 		}
 		v := c.g.status()
-		headline, _ := c.g.explain(v)
-		if v.Word != c.want || !strings.Contains(headline, c.said) {
-			t.Errorf("%s: %+v, %s", c.want, v, headline)
+		headline, why := c.g.explain(v)
+		if v.Word != c.want || !strings.Contains(headline+why, c.said) {
+			t.Errorf("%s: %+v, %s", c.want, v, headline+why)
 		}
 	}
 }

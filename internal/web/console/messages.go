@@ -191,6 +191,8 @@ func (p *messagesPage) describe(q *request, parts []*queues.Queue) {
 	switch {
 	case newest == 0 && p.Records > 0:
 		p.Headline = fmt.Sprintf("The time of the newest %s is unknown.", word)
+	case newest == 0 && slices.ContainsFunc(parts, wasWritten):
+		p.Headline = fmt.Sprintf("It is empty: all its %ss have been removed.", word)
 	case newest == 0:
 		p.Headline = "No messages have been written."
 	case p.In >= 1:
@@ -236,6 +238,12 @@ func newestOf(parts []*queues.Queue) (newest int64) {
 		}
 	}
 	return newest
+}
+
+// wasWritten reports whether a partition has ever had a record.
+func wasWritten(x *queues.Queue) bool {
+	bounds, _ := x.Partition().LastBounds()
+	return bounds.High > 0
 }
 
 // browsing parses the request's start position and filter.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 )
 
 // overviewPage shows the problems that need attention, and the node's status.
@@ -31,6 +32,7 @@ type want struct {
 	Href, Do    string
 	Rank        int
 	Count       int64 // the problem's size; larger ones sort first
+	harm        apitypes.Harm
 	// check names the health check that reports the same problem, if there is one.
 	check string
 }
@@ -62,7 +64,7 @@ func overview(q *request) (*view, error) {
 	for _, x := range q.failedQueries() {
 		p.Needs = append(p.Needs, want{
 			Mark: "bad", Word: "Failed", Title: x.ID + ": the SQL query has stopped", Text: capital(x.Failure) + ".",
-			Href: q.link("sql-query", "name", x.ID), Do: "View query", check: "queries",
+			Href: q.link("sql-query", "name", x.ID), Do: "View query", check: "queries", harm: apitypes.HarmStopped,
 		})
 	}
 	var err error
@@ -70,8 +72,8 @@ func overview(q *request) (*view, error) {
 		return nil, err
 	}
 	p.Needs = q.withFailedChecks(p.Needs, p.Checks)
-	slices.SortStableFunc(p.Needs, func(a, b want) int {
-		return cmp.Or(cmp.Compare(a.Rank, b.Rank), cmp.Compare(b.Count, a.Count))
+	slices.SortStableFunc(p.Needs, func(a, b want) int { // the mark bad comes before warn
+		return cmp.Or(cmp.Compare(a.Mark, b.Mark), b.harm.Compare(a.harm), cmp.Compare(a.Rank, b.Rank), cmp.Compare(b.Count, a.Count))
 	})
 	topics := 0
 	for t := range q.b.Metadata.TopicsOf(q.vhost) {
@@ -155,10 +157,15 @@ func (q *request) needOfQueue(x *queueRow) *want {
 		return nil
 	}
 	n := &want{Mark: x.Verdict.Mark, Word: x.Verdict.Word, Rank: x.Verdict.rank, Href: q.link("queue", "name", x.Name), Do: "View queue"}
-	n.Title, n.Text = x.Name+": "+x.Verdict.Why, x.Explain
-	if x.Dies != nil {
+	n.Title, n.Text, n.harm = x.Name+": "+x.Verdict.Why, x.Explain, apitypes.HarmLag
+	switch {
+	case x.Verdict.Word == "Stalled":
+		n.harm = apitypes.HarmStopped
+	case x.Verdict.Word == "Full":
+		n.harm, n.check = x.overflow.Harm, "queues"
+	case x.Dies != nil:
 		n.Title = fmt.Sprintf("%s: %s", x.Name, count(x.Dies.Count, "dead letter"))
-		n.Text = fmt.Sprintf("Since %s: %s. They are kept in %s.", clock(x.Dies.First), strings.TrimSuffix(x.Dies.Why, "."), x.Dies.Target)
+		n.Text = fmt.Sprintf("Since %s: %s. %s", clock(x.Dies.First), strings.TrimSuffix(x.Dies.Why, "."), x.Dies.kept())
 		n.Href, n.Do, n.Count = q.link("dead-letters"), "Inspect and redrive", x.Dies.Count
 		n.check = "dead-letters"
 	}
@@ -181,12 +188,20 @@ func (q *request) needOfGroup(g *groupTrack) *want {
 		return &want{
 			Mark: "warn", Word: "Dead letters", Rank: 1, Title: g.Name + ": " + count(g.Archived, "dead letter"), Count: g.Archived,
 			Text: "The share group rejected these records, or they reached its delivery limit.", Href: g.Href(), Do: "View group", check: "dead-letters",
+			harm: apitypes.HarmLag,
 		}
 	}
-	return &want{
+	n := &want{
 		Mark: v.Mark, Word: v.Word, Rank: v.rank, Title: g.String() + ": " + strings.ToLower(headline[:1]) + strings.TrimSuffix(headline[1:], "."),
-		Text: text, Href: g.Href(), Do: "View group", check: "lag",
+		Text: text, Href: g.Href(), Do: "View group", check: "lag", harm: apitypes.HarmLag,
 	}
+	switch v.Word {
+	case "Missed records":
+		n.harm, n.check, n.Count = apitypes.HarmLoss, "losses", g.Missed
+	case "Stalled":
+		n.harm = apitypes.HarmStopped
+	}
+	return n
 }
 
 // describeNode fills in the node's status.

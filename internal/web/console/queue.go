@@ -127,8 +127,10 @@ func (p *queuePage) explain() {
 	switch {
 	case v.Word == "Stalled", v.Word == "Read-only mirror":
 		p.Headline, p.Why = v.Word+": "+v.Why+".", p.Explain
+	case v.Word == "Full":
+		p.Headline, p.Why = capital(v.Why)+".", p.Explain
 	case p.Dies != nil:
-		p.Headline, p.Why = count(p.Dies.Count, "dead letter")+".", capital(p.Dies.Why)+". They are kept in "+p.Dies.Target+"."
+		p.Headline, p.Why = count(p.Dies.Count, "dead letter")+".", capital(p.Dies.Why)+". "+p.Dies.kept()
 	case p.Dead:
 		p.Headline = "Holds " + count(p.Ready+p.Unacked, "dead letter") + "."
 	case v.Word == "Keeping up" && p.Ready == 0:

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/ops"
 )
 
 // queueRow is a queue as lists show it.
@@ -23,6 +24,8 @@ type queueRow struct {
 	Href    string
 	queue   *queues.Queue
 	past    queueTrack
+	// overflow is set if the queue is full.
+	overflow ops.Overflow
 }
 
 // died returns the number of recently dead-lettered messages.
@@ -98,6 +101,7 @@ func (q *request) judge(x *queues.Queue) *queueRow {
 	h.mu.Lock()
 	r.Dead = h.dead[x.ID()] != nil
 	h.mu.Unlock()
+	r.overflow, _ = ops.OverflowOf(x, r.QueueStats)
 	r.Verdict, r.Explain = r.status()
 	return r
 }
@@ -110,6 +114,8 @@ func (r *queueRow) status() (v status, explain string) {
 		return status{"bad", "Stalled", "its messages in object storage cannot be read", 0}, capital(failed.Err.Error()) + "."
 	case r.queue.IsMirror():
 		return status{"off", "Read-only mirror", "it follows another cluster", 5}, "It opens for clients when its mirror is promoted or fails over."
+	case r.overflow.Effect != "":
+		return status{"bad", "Full", "it is full and " + r.overflow.Effect, -1}, "Add consumers, or raise its max length."
 	case r.Dies != nil:
 		return status{"bad", "Dead-lettering", count(r.Dies.Count, "dead letter"), 0}, r.Dies.Why
 	case r.Dead:
@@ -150,8 +156,8 @@ func (p *queuesPage) say(all []*queueRow) {
 	}
 	p.Headline = worst.Name + ": " + worst.Verdict.Why + "."
 	p.Rest = worst.Explain
-	if worst.Dies != nil {
-		p.Rest = capital(worst.Explain) + ". They are kept in " + worst.Dies.Target + "."
+	if worst.Verdict.Word == "Dead-lettering" {
+		p.Rest = capital(worst.Explain) + ". " + worst.Dies.kept()
 	}
 	if others > 1 {
 		p.Rest += " " + capital(count(others-1, "other queue")) + map[bool]string{true: " needs", false: " need"}[others == 2] + " attention too."

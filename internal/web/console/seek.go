@@ -16,6 +16,8 @@ type seekPlan struct {
 	To, Topic, Part, Time, Shift string
 	Skipped, Repeated            int64
 	Effect, Shell                string
+	// Changes is set if any offset changes, even if no record is skipped or repeated.
+	Changes bool
 	// One is the offset change that the page illustrates.
 	One *move
 }
@@ -47,8 +49,9 @@ func (q *request) plan(g *groupTrack, dryRun bool) (*seekPlan, error) {
 		from := max(m.From, m.Start)
 		p.Skipped += max(m.To-from, 0)
 		p.Repeated += max(from-m.To, 0)
-		if p.One == nil || m.To != m.From && p.One.Target == p.One.From {
-			p.One = &move{m.Topic, m.Partition, m.Start, m.End, m.From, m.To}
+		p.Changes = p.Changes || m.To != m.From
+		if p.One == nil || m.To != from && p.One.Target == p.One.From {
+			p.One = &move{m.Topic, m.Partition, m.Start, m.End, from, m.To}
 		}
 	}
 	p.describe(g)
@@ -122,7 +125,9 @@ func (p *seekPlan) describe(g *groupTrack) {
 		effects = append(effects, count(p.Repeated, "record")+" will be consumed again.")
 	}
 	p.Effect = strings.Join(effects, " ")
-	if effects == nil {
+	if effects == nil && p.Changes {
+		p.Effect = "No record is skipped or repeated."
+	} else if effects == nil {
 		p.Effect = "Nothing changes: the group is already at that position."
 	}
 	if g.Archived > 0 && effects != nil {

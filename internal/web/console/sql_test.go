@@ -96,7 +96,7 @@ func TestOverviewShowsWhatHealthReports(t *testing.T) {
 			t.Errorf("the overview lacks the check %+v", c)
 		}
 	}
-	w.see("?vhost=empty", "One issue is worth a look", "Health check: Queries")
+	w.see("?vhost=empty", "One issue needs attention now", "Health check: Queries")
 
 	w.logIn("ann", "/", ".*")
 	w.see("", menu, problem)

@@ -135,6 +135,33 @@ groups:
         annotations:
           summary: "{{ $labels.group }} is {{ $value | humanizeDuration }} behind on {{ $labels.topic }}."
           description: The group's page in the console says whether it is stalled, too slow or has no members.
+      - alert: PolylogGroupMissedRecords
+        expr: sum by (job, vhost, group, topic) (polylog_group_missed_records and polylog_group_missed_age_seconds < 3600) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} records of {{ $labels.topic }} were deleted before {{ $labels.group }} had consumed them."
+          description: Lengthen the retention or add consumers. Delete the group if it is unused.
+      - alert: PolylogQueueFull
+        expr: max by (job, vhost, queue) (polylog_queue_full) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The queue {{ $labels.queue }} is full."
+          description: It refuses new messages or removes old ones; 'polylog check queues' says which. Add consumers, or raise its max length.
+      - alert: PolylogShovelStopped
+        expr: max by (job, vhost, shovel) (polylog_shovel_stopped) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "The shovel {{ $labels.shovel }} moves no messages."
+          description: Run 'polylog check shovels', which names the error.
+      - alert: PolylogFederationLinkStopped
+        expr: max by (job, vhost, name, upstream) (polylog_federation_link_stopped) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.name }} gets no messages from the upstream {{ $labels.upstream }}."
+          description: Run 'polylog check federation', which names the error.
       - alert: PolylogQueueBehind
         expr: max by (job, vhost, queue) (polylog_queue_oldest_message_age_seconds unless polylog_queue_dead_letters) > 900
         for: 5m

@@ -68,6 +68,7 @@ var all = []dashboard{
 		},
 		graphs: []panel{
 			perGroup("Lag in time", "s", "max", "polylog_group_lag_seconds"+group),
+			perGroup("Missed records", "short", "sum", "polylog_group_missed_records"+group),
 			perGroup("Lag in records", "short", "sum", "polylog_group_lag_records"+group),
 			{"Records written per second", "short", top("sum", "topic", "deriv(polylog_partition_end_offset"+topic+"[$__rate_interval])"), "{{topic}}"},
 			perGroup("Records read per second", "short", "sum", "clamp_min(deriv(polylog_group_offset"+group+"[$__rate_interval]), 0)"),

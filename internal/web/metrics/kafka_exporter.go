@@ -35,12 +35,14 @@ func writeKafkaExporter(s *scrape) {
 	groups, _ := s.groups(func(g *ops.Group) bool { return g.Kind == ops.Kafka })
 	newTable(s, groups, func(g *ops.Group) labels { return label("consumergroup", g.Name) }).
 		ints(gauge, "kafka_consumergroup_members", "Members of a group.", members)
-	each := newTable(s, positionsOf(groups), func(p position) labels {
+	byPartition := func(p position) labels {
 		return label("consumergroup", p.group.Name, "partition", number(p.Number), "topic", p.Topic)
-	})
-	each.ints(gauge, "kafka_consumergroup_current_offset", "Committed offset.", position.offset)
-	each.ints(gauge, "kafka_consumergroup_lag", "Lag of a group, in records.", position.lag)
-	sums := newTable(s, sumByTopic(groups...), func(p position) labels { return label("consumergroup", p.group.Name, "topic", p.Topic) })
-	sums.ints(untyped, "kafka_consumergroup_current_offset_sum", "Sum of a group's committed offsets in a topic.", position.offset)
-	sums.ints(untyped, "kafka_consumergroup_lag_sum", "Lag of a group in a topic, in records.", position.lag)
+	}
+	byTopic := func(p position) labels { return label("consumergroup", p.group.Name, "topic", p.Topic) }
+	all, committed := positionsOf(groups), committedOf(groups...)
+	newTable(s, committed, byPartition).ints(gauge, "kafka_consumergroup_current_offset", "Committed offset.", position.offset)
+	newTable(s, all, byPartition).ints(gauge, "kafka_consumergroup_lag", "Lag of a group, in records.", position.lag)
+	newTable(s, sumByTopic(committed), byTopic).
+		ints(untyped, "kafka_consumergroup_current_offset_sum", "Sum of a group's committed offsets in a topic.", position.offset)
+	newTable(s, sumByTopic(all), byTopic).ints(untyped, "kafka_consumergroup_lag_sum", "Lag of a group in a topic, in records.", position.lag)
 }

@@ -3,6 +3,7 @@ package metrics
 import (
 	"slices"
 
+	"github.com/polylog-mq/polylog/internal/bridge/shovel"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/ops"
 )
@@ -17,6 +18,7 @@ func writeObjects(s *scrape) {
 	writeEachJob(s)
 	writeEachMirror(s)
 	writeEachConnector(s)
+	writeEachLink(s)
 	writeRabbit(s, queues, true)
 }
 
@@ -28,6 +30,10 @@ func writeEachQueue(s *scrape, queues []*queue) {
 	t.ints(gauge, "polylog_queue_consumers", "Connected consumers; polling clients are not counted.", func(q *queue) int64 { return q.Consumers })
 	t.floats(gauge, "polylog_queue_oldest_message_age_seconds", "Age of the oldest message that is ready or held by a connected consumer.", func(q *queue) float64 {
 		return s.meter.OldestMessage(s.request.Context(), q.Queue).Seconds()
+	})
+	t.floats(gauge, "polylog_queue_full", "1 while the queue is at its max length.", func(q *queue) float64 {
+		_, full := ops.OverflowOf(q.Queue, q.QueueStats)
+		return truth(full)
 	})
 	t.ints(counter, "polylog_queue_published_total", "Messages written to the queue.", func(q *queue) int64 { return q.Published })
 	t.ints(counter, "polylog_queue_delivered_total", "Deliveries, repeated ones included.", func(q *queue) int64 { return q.Delivered })
@@ -68,11 +74,49 @@ func writeEachGroup(s *scrape) {
 	shares := slices.DeleteFunc(ofKafka, func(g *ops.Group) bool { return g.Kind != ops.Share })
 	newTable(s, shares, func(g *ops.Group) labels { return label("group", g.Name) }).
 		ints(gauge, "polylog_group_archived_records", "Records that a share `group` has archived and can redrive.", func(g *ops.Group) int64 { return g.Archived })
-	t := newTable(s, positionsOf(groups), func(p position) labels {
+	byPartition := func(p position) labels {
 		return label("group", p.group.Name, "kind", string(p.group.Kind), "partition", number(p.Number), "topic", p.Topic, "vhost", p.group.Tenant)
-	})
-	t.ints(gauge, "polylog_group_offset", "Offset from which a group continues.", position.offset)
+	}
+	newTable(s, committedOf(groups...), byPartition).ints(gauge, "polylog_group_offset", "Offset from which a group continues.", position.offset)
+	t := newTable(s, positionsOf(groups), byPartition)
 	t.ints(gauge, "polylog_group_lag_records", "Lag of a group, in records.", position.lag)
 	t.floats(gauge, "polylog_group_lag_seconds", "How long the group's oldest unread record has waited.", func(p position) float64 { return p.Behind.Seconds() })
 	t.ints(gauge, "polylog_group_pending_records", "Records that were delivered and not acknowledged; 0 for groups that commit offsets.", func(p position) int64 { return p.Pending })
+	writeMissed(s, groups, byPartition)
+}
+
+// writeMissed has series only for the positions that are concerned, because there are few.
+func writeMissed(s *scrape, groups []*ops.Group, byPartition func(position) labels) {
+	newTable(s, slices.DeleteFunc(positionsOf(groups), func(p position) bool { return !p.NoCommit }), byPartition).
+		ints(gauge, "polylog_group_no_commit", "1 for an assigned partition without a commit, whose lag is all its records.", func(position) int64 { return 1 })
+	t := newTable(s, slices.DeleteFunc(positionsOf(groups), func(p position) bool { return p.Missed == 0 }), byPartition)
+	t.ints(gauge, "polylog_group_missed_records", "Records that were deleted before the group committed or read them; absent if none.", func(p position) int64 { return p.Missed })
+	t.floats(gauge, "polylog_group_missed_age_seconds", "Time since the group moved past missed records; 0 while it is below the log start offset.", func(p position) float64 {
+		if p.BelowStart {
+			return 0
+		}
+		return max(s.meter.Now().Sub(p.MissedAt), 0).Seconds()
+	})
+}
+
+// writeEachLink writes the shovels and federation links, which run at the controller.
+func writeEachLink(s *scrape) {
+	var shovels, federated []ops.LinkStatus
+	for _, l := range ops.LocalLinks(s.node) {
+		if l.Component == shovel.Component {
+			shovels = append(shovels, l)
+		} else {
+			federated = append(federated, l)
+		}
+	}
+	stopped := func(l ops.LinkStatus) float64 { return truth(l.Problem() != "") }
+	newTable(s, shovels, func(l ops.LinkStatus) labels { return label("shovel", l.Name, "vhost", l.Vhost) }).
+		floats(gauge, "polylog_shovel_stopped", "1 if a shovel has failed or is blocked.", stopped)
+	newTable(s, federated, func(l ops.LinkStatus) labels {
+		kind := "exchange"
+		if l.Queue {
+			kind = "queue"
+		}
+		return label("kind", kind, "name", l.Federated, "upstream", l.Name, "vhost", l.Vhost)
+	}).floats(gauge, "polylog_federation_link_stopped", "1 if the link of an exchange or queue has failed or is blocked.", stopped)
 }

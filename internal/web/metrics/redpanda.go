@@ -20,8 +20,8 @@ func writeRedpanda(s *scrape) {
 	groups, _ := s.groups(func(g *ops.Group) bool { return g.Kind == ops.Kafka && s.coordinates(g) })
 	t := newTable(s, groups, func(g *ops.Group) labels { return label("redpanda_group", g.Name) })
 	t.ints(gauge, "redpanda_kafka_consumer_group_consumers", "Members of a group.", members)
-	t.ints(gauge, "redpanda_kafka_consumer_group_topics", "Topics for which the group has committed offsets.", func(g *ops.Group) int64 { return int64(len(sumByTopic(g))) })
-	newTable(s, positionsOf(groups), func(p position) labels {
+	t.ints(gauge, "redpanda_kafka_consumer_group_topics", "Topics for which the group has committed offsets.", func(g *ops.Group) int64 { return int64(len(sumByTopic(committedOf(g)))) })
+	newTable(s, committedOf(groups...), func(p position) labels {
 		return label("redpanda_group", p.group.Name, "redpanda_partition", number(p.Number), "redpanda_topic", p.Topic)
 	}).ints(gauge, "redpanda_kafka_consumer_group_committed_offset", "Committed offset.", position.offset)
 }

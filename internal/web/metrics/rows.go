@@ -146,9 +146,14 @@ func positionsOf(groups []*ops.Group) (all []position) {
 	return all
 }
 
+// committedOf returns the groups' positions that have an offset.
+func committedOf(groups ...*ops.Group) []position {
+	return slices.DeleteFunc(positionsOf(groups), func(p position) bool { return p.NoCommit })
+}
+
 // sumByTopic returns one position for each group and topic, with the sums of offset and lag.
-func sumByTopic(groups ...*ops.Group) (sums []position) {
-	for _, p := range positionsOf(groups) {
+func sumByTopic(positions []position) (sums []position) {
+	for _, p := range positions {
 		if n := len(sums); n == 0 || sums[n-1].group != p.group || sums[n-1].Topic != p.Topic {
 			sums = append(sums, position{&ops.Position{Topic: p.Topic}, p.group})
 		}

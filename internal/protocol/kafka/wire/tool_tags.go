@@ -12,6 +12,7 @@ const (
 	appendTimeTag = groupDetailsTag + 1 // in a partition of ListOffsets
 	kafkaNamesTag = groupDetailsTag + 2 // in a Metadata request
 	mirrorTag     = groupDetailsTag + 3 // in a Metadata request, and in the topics of its response
+	missedTag     = groupDetailsTag + 4 // in a group of a DescribeGroups response
 )
 
 // SetAppendTime sets the append time field of a partition of ListOffsets. In a request the value

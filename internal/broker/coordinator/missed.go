@@ -1,0 +1,139 @@
+package coordinator
+
+import (
+	"slices"
+
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/lib/codec"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/replica"
+	"github.com/polylog-mq/polylog/internal/state/group"
+	"github.com/polylog-mq/polylog/internal/state/member"
+)
+
+// A committed offset below the log start offset shows that the group has missed records, until a commit
+// replaces it. So the leader compares each replaced offset with its partition's log start offset, and logs
+// a group.Missed. Commits never wait for that. If another node leads the partition, this node's bounds may be
+// old, so it checks again up to missedCheckDelay later, and then ignores a removal that may have followed the
+// commit. A change of leader in between loses the increment.
+
+// missedWatch is the leader's state for counting missed records. The shard's loop owns it.
+type missedWatch struct {
+	replaced []group.Missed // reused for each command
+	remote   []remoteCommit // waiting for the next check
+}
+
+// remoteCommit is a replaced offset in a partition that another node leads.
+type remoteCommit struct {
+	group.Missed
+	partition *shard.Partition
+	at        record.LogTime
+}
+
+// watchMissed must be called before a command is applied. It ignores an earlier leader's entries, because
+// their partitions may have lost records since.
+func (g *groups) watchMissed(e *replica.Entry, c group.Command) {
+	n, w := g.all.node, &g.missed
+	if !g.s.Leads() || e.Term != g.s.Term() || n.FeatureLevel() < member.Level3 {
+		return
+	}
+	w.replaced = g.state.AppendReplaced(w.replaced[:0], c)
+	for _, m := range w.replaced {
+		t := n.Topics.ByID(m.Topic)
+		if t == nil || m.Partition < 0 || int(m.Partition) >= len(t.Partitions) {
+			continue
+		}
+		p := t.Partitions[m.Partition]
+		if bounds, known := p.LastBounds(); known {
+			g.logMissed(m, bounds.Start)
+		}
+		if p.Leader() != n.ID {
+			g.checkLater(remoteCommit{m, p, e.Now})
+		}
+	}
+}
+
+// logMissed proposes m if the log starts above its first offset.
+func (g *groups) logMissed(m group.Missed, start record.Offset) {
+	if start > m.From {
+		g.proposeOwn(&group.Missed{Group: m.Group, Topic: m.Topic, Partition: m.Partition, From: m.From, To: start})
+	}
+}
+
+func (g *groups) checkLater(c remoteCommit) {
+	w := &g.missed
+	switch w.remote = append(w.remote, c); len(w.remote) {
+	case 1:
+		g.all.node.Clock.AfterFunc(missedCheckDelay, func() { g.s.Post(g.checkRemoteCommits) })
+	case missedCheckBatch:
+		g.checkRemoteCommits()
+	}
+}
+
+// checkRemoteCommits sends one query to each shard that the waiting commits refer to.
+func (g *groups) checkRemoteCommits() {
+	byShard := map[record.ShardID][]remoteCommit{}
+	for _, c := range g.missed.remote {
+		byShard[c.partition.Shard()] = append(byShard[c.partition.Shard()], c)
+	}
+	g.missed.remote = nil
+	for _, id := range shard.SortedKeys(byShard) {
+		commits, q := byShard[id], new(logStartsQuery)
+		for _, c := range commits {
+			q.ids = append(q.ids, c.partition.ID())
+		}
+		slices.Sort(q.ids)
+		q.ids = slices.Compact(q.ids)
+		g.all.node.Query(id, q, shard.Fresh, func(err error) {
+			if err == nil && len(q.starts) == len(q.ids) {
+				g.s.Post(func() { g.logRemoteMissed(commits, q) })
+			}
+		})
+	}
+}
+
+func (g *groups) logRemoteMissed(commits []remoteCommit, q *logStartsQuery) {
+	for _, c := range commits {
+		i, _ := slices.BinarySearch(q.ids, c.partition.ID())
+		if start := q.starts[i]; start.since+missedClockMargin <= c.at && g.s.Leads() {
+			g.logMissed(c.Missed, start.offset)
+		}
+	}
+}
+
+// logStartsQuery asks for the log start offsets of some partitions of a shard. It needs feature level 3.
+type logStartsQuery struct {
+	ids    []record.PartitionID // sorted
+	starts []logStart           // zero for a partition that the shard does not have
+}
+
+// logStart is the result of shard.Partition.LogStartSince.
+type logStart struct {
+	offset record.Offset
+	since  record.LogTime
+}
+
+func (*logStartsQuery) Kind() shard.QueryKind { return shard.QueryLogStarts }
+
+func (q *logStartsQuery) Request(f *codec.Fields) {
+	codec.List(f, &q.ids, missedCheckBatch, codec.Uint)
+}
+
+func (q *logStartsQuery) Reply(f *codec.Fields) {
+	codec.List(f, &q.starts, missedCheckBatch, func(f *codec.Fields, s *logStart) {
+		codec.Int(f, &s.offset)
+		codec.Int(f, &s.since)
+	})
+}
+
+func (q *logStartsQuery) Answer(s *shard.Shard, done func(error)) {
+	s.AnswerOnLoop(done, func() error {
+		q.starts = make([]logStart, len(q.ids))
+		for i, id := range q.ids {
+			if p := s.Partition(id); p != nil {
+				q.starts[i].offset, q.starts[i].since = p.LogStartSince()
+			}
+		}
+		return nil
+	})
+}

@@ -1,0 +1,81 @@
+package ops
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/polylog-mq/polylog/internal/bridge/federation"
+	"github.com/polylog-mq/polylog/internal/bridge/shovel"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/state/member"
+)
+
+// linksOf returns the links of one component in all vhosts. If known is false, only the controller can
+// report them, because the upgrade is not finished.
+func (c *checkup) linksOf(component string) (links []LinkStatus, known bool, err error) {
+	b := c.node.Broker()
+	if !slices.ContainsFunc(b.Metadata.Parameters(), func(p metadata.Parameter) bool { return p.Component == component }) {
+		return nil, true, nil
+	}
+	if b.FeatureLevel() < member.Level3 && b.Metadata.Controller() != b.NodeID() {
+		return nil, false, nil
+	}
+	all, err := c.links()
+	return slices.DeleteFunc(slices.Clone(all), func(l LinkStatus) bool { return l.Component != component }), true, err
+}
+
+// describeLinks returns the message of a check without findings.
+func describeLinks(links []LinkStatus, known bool) string {
+	if !known {
+		return "until the upgrade is finished, only the metadata's leader knows which have stopped"
+	}
+	paused := 0
+	for i := range links {
+		if links[i].Paused {
+			paused++
+		}
+	}
+	return fmt.Sprintf("%d running, %d paused", len(links)-paused, paused)
+}
+
+// checkShovels warns of the shovels that move no messages, unless they are paused.
+func checkShovels(_ context.Context, c *checkup) report {
+	links, known, err := c.linksOf(shovel.Component)
+	if err != nil {
+		return reportWarning("checking shovels: %v", err)
+	}
+	var found []finding
+	for i := range links {
+		if l := &links[i]; l.Problem() != "" {
+			found = append(found, finding{harm: stoppedFlow, text: fmt.Sprintf("%q in vhost %q has stopped (%s)", l.Name, l.Vhost, l.Problem())})
+		}
+	}
+	return reportFindings(found, describeLinks(links, known))
+}
+
+// checkFederation warns of the links that may not run, have failed or are blocked.
+func checkFederation(ctx context.Context, c *checkup) report {
+	links, known, err := c.linksOf(federation.Upstream)
+	refused := federation.Refused(ctx, c.node.Broker())
+	if err = cmp.Or(err, ctx.Err()); err != nil && len(refused) == 0 {
+		return reportWarning("checking federation links: %v", err)
+	}
+	var found []finding
+	add := func(name, vhost, upstream, reason string) {
+		f := finding{harm: stoppedFlow, text: fmt.Sprintf("%q in vhost %q is not federated from %q (%s)", name, vhost, upstream, reason)}
+		if !slices.Contains(found, f) { // a refused link is terminated too
+			found = append(found, f)
+		}
+	}
+	for _, s := range refused {
+		add(s.Name, s.Vhost, s.Upstream, s.Reason)
+	}
+	for i := range links {
+		if l := &links[i]; l.Problem() != "" {
+			add(l.Federated, l.Vhost, l.Name, l.Problem())
+		}
+	}
+	return reportFindings(found, describeLinks(links, known))
+}

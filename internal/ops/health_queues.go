@@ -1,0 +1,117 @@
+package ops
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/state/lease"
+)
+
+// Overflow says what a full queue does with each new message.
+type Overflow struct {
+	Harm apitypes.Harm
+	// Effect completes a sentence that begins with "it".
+	Effect string
+}
+
+// OverflowOf reports whether a queue has reached its max length, in messages or bytes, and what follows.
+func OverflowOf(q *queues.Queue, stats queues.QueueStats) (o Overflow, full bool) {
+	s := q.Settings()
+	if s == nil || q.IsStream() || q.IsMirror() || !isFull(s, stats) {
+		return o, false
+	}
+	switch {
+	case s.Overflow != lease.DropHead:
+		return Overflow{stoppedFlow, "refuses new messages"}, true
+	case s.DeadLetter:
+		return Overflow{stoppedFlow, "dead-letters its oldest message for each new one"}, true
+	}
+	return Overflow{loss, "drops its oldest message for each new one"}, true
+}
+
+// isFull estimates the bytes of the ready messages from the average size, since the stats have only the total.
+func isFull(s *queues.QueueSettings, stats queues.QueueStats) bool {
+	if stats.Ready <= 0 {
+		return false
+	}
+	average := float64(stats.Bytes) / float64(stats.Ready+stats.Unacked+stats.Scheduled+stats.DeadLettering)
+	bytes := average * float64(stats.Ready)
+	overBytes := bytes >= float64(s.MaxBytes)
+	if s.Overflow == lease.DropHead { // such a queue stays below its limit
+		overBytes = bytes+average > float64(s.MaxBytes)
+	}
+	return s.MaxLength >= 0 && stats.Ready >= s.MaxLength || s.MaxBytes >= 0 && overBytes
+}
+
+// countedQueues returns the queues that keep selects, with current stats. It fails if a silent shard
+// hides one of them.
+func (c *checkup) countedQueues(ctx context.Context, keep func(*queues.Queue) bool) (all []*queues.Queue, _ error) {
+	b := c.node.Broker()
+	for tenant := range b.Metadata.Tenants() {
+		for q := range b.ListQueues(tenant) {
+			if !keep(q) {
+				continue
+			}
+			if err := c.silent().Of(q.Partition()).Err(); err != nil {
+				return nil, err
+			}
+			all = append(all, q)
+		}
+	}
+	return all, Recount(ctx, all)
+}
+
+// checkQueues warns of full queues.
+func checkQueues(ctx context.Context, c *checkup) report {
+	if c.Name != "" && !c.hasQueue() {
+		return reportWarning("there is no queue %q", c.Name)
+	}
+	limited, err := c.countedQueues(ctx, func(q *queues.Queue) bool {
+		// A node without a replica learns the settings with the first counts.
+		return (c.Name == "" || q.Name() == c.Name) && !q.IsStream() && (q.Partition().Limited() || q.Settings() == nil)
+	})
+	if err != nil {
+		return reportWarning("the lengths of the queues are unknown: %v", err)
+	}
+	var found []finding
+	for _, q := range limited {
+		stats := q.Stats()
+		if o, full := OverflowOf(q, stats); full {
+			found = append(found, finding{o.Harm, stats.Ready, fmt.Sprintf("%q in vhost %q is full and %s", q.Name(), q.Tenant(), o.Effect)})
+		}
+	}
+	return reportFindings(found, "none is full")
+}
+
+// hasQueue reports whether any vhost has a queue with the checkup's name.
+func (c *checkup) hasQueue() bool {
+	b := c.node.Broker()
+	for tenant := range b.Metadata.Tenants() {
+		if b.Queue(tenant, c.Name) != nil {
+			return true
+		}
+	}
+	return false
+}
+
+// checkRedrives warns of a queue whose latest operation at this node has failed and is still listed, and of
+// a shard's drain that cannot go on, whichever node has started it.
+func checkRedrives(ctx context.Context, c *checkup) report {
+	draining, err := c.countedQueues(ctx, func(q *queues.Queue) bool { s := q.Settings(); return s != nil && s.Drain.Below > 0 })
+	if err != nil {
+		return reportWarning("checking redrives: %v", err)
+	}
+	failures := c.node.Operations().failures()
+	for _, q := range draining {
+		if q.Draining() == queues.DrainStuck && failures[q] == "" {
+			failures[q] = "its destination was deleted, or refuses the next message"
+		}
+	}
+	var found []finding
+	for q, why := range failures {
+		found = append(found, finding{harm: stoppedFlow, text: fmt.Sprintf("moving messages out of %q in vhost %q has stopped (%s)", q.Name(), q.Tenant(), why)})
+	}
+	return reportFindings(found, "none has failed")
+}

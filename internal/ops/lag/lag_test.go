@@ -1,0 +1,25 @@
+package lag
+
+import "testing"
+
+func TestProgress(t *testing.T) {
+	for name, c := range map[string]struct {
+		p    Partition
+		read bool
+		want Progress
+	}{
+		"behind":                  {Partition{Committed: 10, End: 100}, true, Progress{Next: 10, Lag: 90}},
+		"ahead of the end":        {Partition{Committed: 120, End: 100}, true, Progress{Next: 120}},
+		"assigned without commit": {Partition{Committed: NoCommit, Assigned: true, Start: 30, End: 100}, true, Progress{Next: 30, Lag: 70}},
+		"not used":                {Partition{Committed: NoCommit, End: 100}, false, Progress{Lag: 100}},
+		"retention has passed":    {Partition{Committed: 10, Start: 100, End: 100}, true, Progress{Next: 100, Missed: 90, BelowStart: true}},
+		"committed since":         {Partition{Committed: 100, Start: 100, End: 105, Counted: 90, CountedTo: 100}, true, Progress{Next: 100, Lag: 5, Missed: 90}},
+		"partly counted": {
+			Partition{Committed: 50, Start: 120, End: 120, Counted: 90, CountedTo: 100}, true, Progress{Next: 120, Missed: 110, BelowStart: true},
+		},
+	} {
+		if got := c.p.Progress(); got != c.want || c.p.Read() != c.read {
+			t.Errorf("%s: %+v, read %t", name, got, c.p.Read())
+		}
+	}
+}

@@ -1,0 +1,162 @@
+package group
+
+import (
+	"maps"
+	"math"
+	"slices"
+
+	"github.com/polylog-mq/polylog/internal/lib/codec"
+	"github.com/polylog-mq/polylog/internal/record"
+)
+
+// Missed counts offsets that were deleted before a group committed them. The shard's leader proposes it
+// when a commit replaces an offset that was below the log start offset, because the loss could not be
+// seen afterwards. It ignores offsets that are already counted, and a partition in which the group has
+// no committed offset. It needs feature level 3.
+type Missed struct {
+	Group     string
+	Topic     record.TopicID
+	Partition int32
+	// From and To delimit the deleted offsets [From, To).
+	From, To record.Offset
+}
+
+// MissedRecords is the result of all Missed commands for one partition. It is deleted together with the
+// committed offset.
+type MissedRecords struct {
+	Topic     record.TopicID
+	Name      string // as in Offset
+	Partition int32
+	Count     int64
+	// CountedTo is the offset below which nothing more is counted. At is when Count last rose.
+	CountedTo record.Offset
+	At        record.LogTime
+}
+
+// missedCount is the stored part of MissedRecords.
+type missedCount struct {
+	count     int64
+	countedTo record.Offset
+	at        record.LogTime
+}
+
+// AppendTo implements Command.
+func (c *Missed) AppendTo(dst []byte) []byte {
+	dst = codec.AppendUvarint(codec.AppendBytes(append(dst, kindMissed), c.Group), c.Topic)
+	return codec.AppendVarint(codec.AppendVarint(codec.AppendVarint(dst, c.Partition), c.From), c.To)
+}
+
+func decodeMissed(r *reader) *Missed {
+	return &Missed{Group: r.name(), Topic: r.topic(), Partition: r.int32(), From: r.offset(), To: r.offset()}
+}
+
+func (s *State) countMissed(now record.LogTime, c *Missed) {
+	if _, committed := s.Offset(c.Group, c.Topic, c.Partition); !committed {
+		return
+	}
+	g := s.groups[c.Group]
+	was := g.missed[c.Topic][c.Partition]
+	if n := int64(c.To - max(c.From, was.countedTo)); n > 0 {
+		s.touchMissed(g, c.Topic)
+		g.setMissed(c.Topic, c.Partition, missedCount{was.count + min(n, math.MaxInt64-was.count), c.To, now})
+	}
+}
+
+func (g *group) setMissed(t record.TopicID, partition int32, m missedCount) {
+	if g.missed == nil {
+		g.missed = map[record.TopicID]map[int32]missedCount{}
+	}
+	if g.missed[t] == nil {
+		g.missed[t] = map[int32]missedCount{}
+	}
+	g.missed[t][partition] = m
+}
+
+// changeMissed edits the count of an offset's partition, if there is one.
+func (s *State) changeMissed(g *group, o *offset, edit func(*missedCount)) {
+	if m, ok := g.missed[o.topic.id][o.partition]; ok {
+		s.touchMissed(g, o.topic.id)
+		edit(&m)
+		g.missed[o.topic.id][o.partition] = m
+	}
+}
+
+// eraseMissed deletes the count of an offset's partition, if there is one.
+func (s *State) eraseMissed(g *group, o *offset) {
+	t := o.topic.id
+	if _, ok := g.missed[t][o.partition]; !ok {
+		return
+	}
+	s.touchMissed(g, t)
+	if delete(g.missed[t], o.partition); len(g.missed[t]) == 0 {
+		delete(g.missed, t)
+	}
+}
+
+// touchMissed must be called before a change of a group's counts for a topic.
+func (s *State) touchMissed(g *group, t record.TopicID) {
+	s.pages.Touch(pageKey{kind: pageMissed, group: g.id, number: uint64(t)})
+}
+
+// missedRecords returns the group's counts, ordered by topic id and partition.
+func (g *group) missedRecords() (all []MissedRecords) {
+	if len(g.missed) == 0 {
+		return nil
+	}
+	for _, o := range g.sortedOffsets() {
+		if m, ok := g.missed[o.topic.id][o.partition]; ok {
+			all = append(all, MissedRecords{o.topic.id, o.topic.name, o.partition, m.count, m.countedTo, m.at})
+		}
+	}
+	return all
+}
+
+// AppendReplaced appends a Missed for each committed offset that a client's commit, which has not been
+// applied yet, may replace. From is the lowest offset that is neither committed nor counted. The caller
+// sets To.
+func (s *State) AppendReplaced(dst []Missed, c Command) []Missed {
+	switch c := c.(type) {
+	case *Commit:
+		g := s.groups[c.Group]
+		for i := 0; g != nil && i < len(c.Topics); i++ {
+			for _, p := range c.Topics[i].Partitions {
+				dst = g.appendReplaced(dst, c.Topics[i].Topic, p.Partition)
+			}
+		}
+	case *Resolve:
+		if g := s.groups[c.Group]; g != nil && c.Commit && g.txns[c.Producer] != nil {
+			for _, p := range g.txns[c.Producer].offsets {
+				dst = g.appendReplaced(dst, p.topic, p.Partition)
+			}
+		}
+	}
+	return dst
+}
+
+func (g *group) appendReplaced(dst []Missed, id record.TopicID, partition int32) []Missed {
+	t := g.topics[id]
+	if t == nil {
+		return dst
+	}
+	o := t.parts[partition]
+	if o == nil || o.offset < 0 {
+		return dst
+	}
+	return append(dst, Missed{Group: g.id, Topic: id, Partition: partition, From: max(o.offset, g.missed[id][partition].countedTo)})
+}
+
+func appendMissedPage(dst []byte, counts map[int32]missedCount) []byte {
+	for _, partition := range slices.Sorted(maps.Keys(counts)) {
+		m := counts[partition]
+		dst = codec.AppendVarint(codec.AppendVarint(dst, partition), m.count)
+		dst = codec.AppendVarint(codec.AppendVarint(dst, m.countedTo), m.at)
+	}
+	return dst
+}
+
+func (g *group) loadMissed(t record.TopicID, r *reader) {
+	for r.Len() > 0 && r.Err() == nil {
+		partition := r.int32()
+		g.setMissed(t, partition, missedCount{r.Varint(0, math.MaxInt64), r.offset(), r.time()})
+	}
+}
