@@ -58,6 +58,8 @@ type target struct {
 	name string
 	// tolerant allows a source to skip a record that the topic refuses.
 	tolerant bool
+	// codec compresses a source's records.
+	codec record.Codec
 	// outputs has an element for each partition, and is nil until a step has checked the owner's right.
 	outputs []*job.Output
 }

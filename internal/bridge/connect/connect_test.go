@@ -17,6 +17,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/bridge/connect"
 	"github.com/polylog-mq/polylog/internal/bridge/connect/data"
+	"github.com/polylog-mq/polylog/internal/bridge/connect/httpsink"
 	"github.com/polylog-mq/polylog/internal/bridge/connect/plugin"
 	"github.com/polylog-mq/polylog/internal/bridge/connect/rest"
 	"github.com/polylog-mq/polylog/internal/bridge/connect/s3sink"
@@ -27,6 +28,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/budget"
 	"github.com/polylog-mq/polylog/internal/lib/clock"
+	"github.com/polylog-mq/polylog/internal/lib/egress"
 	"github.com/polylog-mq/polylog/internal/lib/properties"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/group"
@@ -56,7 +58,11 @@ func (s source) RunSource(ctx context.Context, task plugin.SourceTask) error {
 		return plugin.Temporary(errors.New("refused " + password))
 	}
 	task.Report(nil)
-	next, _ := strconv.ParseInt(string(task.Committed()), 10, 64)
+	padding := ""
+	if s.config.Bool("hold") { // commits leave out this unchanged part of the position
+		padding = strings.Repeat(" and a long tail", 100)
+	}
+	next, _ := strconv.ParseInt(strings.TrimSuffix(string(task.Committed()), padding), 10, 64)
 	for ; next < s.config.Int("count"); next++ {
 		row := data.Datum{Schema: rowSchema, Value: data.Struct([]data.Value{data.Int(next), data.String("x")})}
 		if _, err := task.Ready(ctx, time.Hour); err != nil {
@@ -65,7 +71,7 @@ func (s source) RunSource(ctx context.Context, task plugin.SourceTask) error {
 		if err := task.Emit(ctx, &plugin.Record{Topic: "rows", Value: row}); err != nil {
 			return err
 		}
-		task.Advance(fmt.Append(nil, next+1))
+		task.Advance(fmt.Append(nil, next+1, padding))
 	}
 	return task.Sleep(ctx, time.Hour)
 }
@@ -141,9 +147,10 @@ func startOn(t *testing.T, b *broker.Broker) *cluster {
 		Secrets: secret.Resolver{
 			EnvPrefixes: []secret.Setting{{Name: "connect.env-prefix", Value: "CONNECTOR_"}}, Dir: secret.Setting{Name: "connect.secrets-dir", Value: c.secrets},
 		},
+		Dial:     new(egress.Dialer).DialContext,
 		SpoolDir: func() (string, error) { return "", nil },
 		Classes: []*plugin.Class{
-			webhook.Class(), s3sink.ClassWith(openEmptyBucket), pickyClass(&c.forgotten), c.recorder.class(),
+			webhook.Class(), httpsink.ConfluentClass(), s3sink.ClassWith(openEmptyBucket), pickyClass(&c.forgotten), c.recorder.class(),
 			{Names: []string{"Source"}, Settings: settings, New: func(x *plugin.Config, _ *plugin.Host) (plugin.Connector, error) { return source{numbers{x}}, nil }},
 			{Names: []string{"Sink"}, Sink: true, Settings: settings, New: func(x *plugin.Config, _ *plugin.Host) (plugin.Connector, error) { return sink{numbers{x}}, nil }},
 			{Names: []string{"Keeper"}, Sink: true, Stores: true, New: func(*plugin.Config, *plugin.Host) (plugin.Connector, error) { return keeper{}, nil }},
@@ -348,7 +355,7 @@ func TestSettingsAndSecrets(t *testing.T) {
 	c.must(os.Symlink(outside, filepath.Join(c.secrets, "link")))
 	t.Setenv("OTHER_SECRET", "elsewhere")
 	for settings, want := range map[string]string{
-		"cuont=1": "cuont: is not a setting", "count=x": "count: must be a whole number", "topic.creation.groups=a": "topic.creation.groups: is not supported",
+		"cuont=1": "cuont: is not a setting", "count=x": "count: must be a whole number", "topic.creation.groups=a": "topic.creation.a.include: is required",
 		"password=${env:OTHER_SECRET}": "connect.env-prefix", "password=${file:" + outside + ":key}": "not in the server's connect.secrets-dir",
 		"password=${file:link:key}": "in connect.secrets-dir", "transforms=a": "transforms.a.type: must be one of", "password=[hidden]": "give its value",
 	} {

@@ -12,7 +12,7 @@ import (
 // Validate, because a class shows that it applies a setting by reading it.
 func (u *setup) checkEffect() {
 	if !u.class.Receives {
-		newPipeline(u, nil) // the converters read their settings
+		newPipeline(u, nil, nil) // the converters read their settings
 	}
 	common := CommonSettings(u.class.Sink)
 	for _, p := range u.parts {
@@ -43,7 +43,7 @@ func (u *setup) checkSinkEffect() {
 		u.warn(offsetResetName, "has no effect on queues")
 	}
 	needsFields := func(s step) bool {
-		return strings.HasSuffix(s.class, "$Value") || strings.HasSuffix(s.class, ".ValueToKey")
+		return strings.HasSuffix(s.class, "$Value") && !strings.Contains(s.class, ".HoistField$") || strings.HasSuffix(s.class, ".ValueToKey")
 	}
 	if i := slices.IndexFunc(u.steps, needsFields); i >= 0 && u.partAt("value.converter.").class == convert.ByteArrayClass {
 		u.refuse("value.converter", "is ByteArrayConverter, by default or as given, but %s needs the value's fields: "+

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"maps"
 	"net"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -21,7 +22,8 @@ import (
 // samples has values for the settings that a class must accept before it reads others.
 var samples = map[string]string{
 	"connection.url": "jdbc:postgresql://127.0.0.1/db", "url": "http://127.0.0.1/", "s3.bucket.name": "bucket", "store.url": "http://127.0.0.1",
-	"signing.secret": "whsec_MDEyMzQ1Njc4OWFiY2RlZg==", "renames": "a:b", "timezone": "Europe/Berlin", "path.format": "HH", "tls.ca.file": "ca.pem",
+	"signing.secret": "whsec_MDEyMzQ1Njc4OWFiY2RlZg==", "renames": "a:b", "http.api.url": "http://127.0.0.1/", "spec": "int8", "key.field.regex": "a",
+	"timezone": "Europe/Berlin", "path.format": "HH", "tls.ca.file": "ca.pem",
 	"table.fields.additional.placement": "a:header", "message.key.columns": "a.b:c",
 }
 
@@ -94,6 +96,7 @@ func TestEveryClassReadsItsSettings(t *testing.T) {
 		Dial: func(context.Context, string, string) (net.Conn, error) { return nil, offline }, ReadFile: func(string) ([]byte, error) { return nil, offline },
 		Logger: slog.New(slog.DiscardHandler),
 	}
+	host.Through = func(*url.URL) plugin.Dial { return host.Dial }
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
 	for _, class := range builtIn() {

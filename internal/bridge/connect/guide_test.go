@@ -25,7 +25,7 @@ var rewrite = flag.Bool("rewrite", false, "write the tables of settings in docs/
 var generated = regexp.MustCompile(`(?s)<!-- settings: (\S+) -->.*?<!-- end of settings -->`)
 
 func builtIn() []*plugin.Class {
-	return []*plugin.Class{pgcdc.Class(nil), pgsink.Class(nil), s3sink.Class(), httpsink.Class(), webhook.Class()}
+	return []*plugin.Class{pgcdc.Class(nil), pgsink.Class(nil), s3sink.Class(), httpsink.Class(), httpsink.ConfluentClass(), webhook.Class()}
 }
 
 // TestGuide generates what the manual has between <!-- settings: NAME --> and <!-- end of settings -->.

@@ -10,7 +10,7 @@ const (
 	// maxTransforms bounds the transforms of a connector, and also its predicates.
 	maxTransforms = 64
 	// maxStateBytes bounds the state that a sink stores for one partition.
-	maxStateBytes = 4 << 10
+	maxStateBytes = 32 << 10
 	// maxRejected bounds the rejected offsets at or above its position that a sink's task remembers. The
 	// dead letter of one that it has forgotten is repeated if the record is read again.
 	maxRejected = 100_000

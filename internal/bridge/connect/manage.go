@@ -64,6 +64,9 @@ func (s *Service) Put(ctx context.Context, r *Request) (Stored, error) {
 	if err := cmp.Or(ctx.Err(), u.err()); err != nil {
 		return Stored{}, err
 	}
+	if err := s.allowRegistries(ctx, u); err != nil {
+		return Stored{}, err
+	}
 	if old != nil && (s.Class(old.spec.Config[className]) != u.class || !exists && s.keptFor(old) <= 0) {
 		if exists {
 			return Stored{}, fmt.Errorf("%w: the class of a connector cannot change: delete it first, or choose another name", ErrInvalid)
@@ -75,7 +78,7 @@ func (s *Service) Put(ctx context.Context, r *Request) (Stored, error) {
 	}
 	stored := Stored{Created: !exists, Warnings: u.messages(true)}
 	if old == nil {
-		if stored.Connector, err = s.create(ctx, r, config); err == nil && stored.spec.Starts != nil {
+		if stored.Connector, err = s.create(ctx, r, config, u.outsideRegistries); err == nil && stored.spec.Starts != nil {
 			stored.Warnings = append(stored.Warnings, fmt.Sprintf(
 				"the sink continues from the offsets of the group %q: to read from the start, stop it and reset its offsets", groupOf(stored.job)))
 		}
@@ -85,6 +88,7 @@ func (s *Service) Put(ctx context.Context, r *Request) (Stored, error) {
 		if c.spec.Deleted != old.spec.Deleted || r.Based != nil && !maps.Equal(c.spec.Config, old.spec.Config) {
 			return ErrChanged
 		}
+		c.spec.OutsideRegistries = u.outsideRegistries
 		if c.spec.Config, next.Owner = config, metadata.OwnerOf(r.Owner); exists {
 			return nil
 		}
@@ -128,7 +132,7 @@ func (s *Service) Definition(owner access.Principal, tenant string, config rest.
 	return cmd
 }
 
-func (s *Service) create(ctx context.Context, r *Request, config rest.Config) (*Connector, error) {
+func (s *Service) create(ctx context.Context, r *Request, config rest.Config, outsideRegistries []string) (*Connector, error) {
 	cmd := s.Definition(r.Owner, r.Tenant, config)
 	if err := s.jobs.Admit(ctx, &cmd.Job); err != nil {
 		return nil, err
@@ -143,6 +147,7 @@ func (s *Service) create(ctx context.Context, r *Request, config rest.Config) (*
 	if sp.Stopped = r.State == rest.Stopped; r.paused() {
 		cmd.State = jobstate.Paused
 	}
+	sp.OutsideRegistries = outsideRegistries
 	cmd.Spec = sp.encode()
 	j, err := s.change(ctx, cmd)
 	if errors.Is(err, jobstate.ErrExists) {

@@ -42,10 +42,15 @@ type recordError struct {
 func (e *recordError) Error() string { return e.err.Error() }
 func (e *recordError) Unwrap() error { return e.err }
 
-func newPipeline(u *setup, schemas convert.Registry) *pipeline {
+// newPipeline gives the converters the built-in registry, except those that outside lists.
+func newPipeline(u *setup, builtIn convert.Registry, outside []string) *pipeline {
 	of := func(side, stage string) converter {
 		p := u.partAt(side + ".converter.")
-		return converter{p.converter.New(p.config, convert.Side{Key: side == "key", Registry: schemas}), stage, p.class}
+		use := convert.Side{Key: side == "key", Registry: builtIn}
+		if slices.Contains(outside, side) {
+			use.Outside = u.host
+		}
+		return converter{p.converter.New(p.config, use), stage, p.class}
 	}
 	return &pipeline{
 		key: of("key", "KEY_CONVERTER"), value: of("value", "VALUE_CONVERTER"), header: of("header", "HEADER_CONVERTER"),

@@ -90,8 +90,11 @@ func (r *run) once(ctx context.Context) (err error) {
 	} else if err != nil {
 		return err
 	}
+	if err := r.registryProblem(r.task.spec.OutsideRegistries); err != nil {
+		return err
+	}
 	if !r.class.Receives {
-		r.pipeline = newPipeline(r.setup, registryOf(r.task))
+		r.pipeline = newPipeline(r.setup, registryOf(r.task), r.task.spec.OutsideRegistries)
 	}
 	switch connector := r.connector.(type) {
 	case plugin.Sink:

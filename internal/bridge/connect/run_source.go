@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -13,6 +12,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
@@ -29,24 +29,24 @@ func (r sourceRun) Committed() []byte {
 func (r sourceRun) Emit(ctx context.Context, emitted *plugin.Record) error {
 	p, bytes, headers := r.pipeline, len(r.open.bytes), len(r.open.headers)
 	p.arena.Reset()
-	record := &p.record
-	*record = *emitted
-	record.Headers = slices.Clip(record.Headers)
-	keep, err := p.transform(record)
+	own := &p.record
+	*own = *emitted
+	own.Headers = slices.Clip(own.Headers)
+	keep, err := p.transform(own)
 	if !keep && err == nil {
 		return nil
 	}
 	var c change
 	var to *target
 	if err == nil {
-		to, err = r.target(ctx, record.Topic)
+		to, err = r.target(ctx, own.Topic)
 	}
 	if err == nil {
-		c, err = p.encode(ctx, record, &r.open)
+		c, err = p.encode(ctx, own, &r.open)
 	}
 	if c.target = to; err == nil {
 		r.open.list = append(r.open.list, c)
-		emitted.IsMessage = record.IsMessage
+		emitted.IsMessage = own.IsMessage
 		return nil
 	}
 	r.open.bytes, r.open.headers = r.open.bytes[:bytes], r.open.headers[:headers]
@@ -118,6 +118,9 @@ func (r *run) target(ctx context.Context, name string) (*target, error) {
 		return nil, fmt.Errorf("the stream %q has been resharded, so a connector cannot write to it", name)
 	}
 	r.targets[name] = &target{id: t.ID, name: name, tolerant: r.pipeline.tolerant}
+	if !r.class.Sink {
+		r.targets[name].codec, _ = record.ParseCodec(r.config.String(compressionName)) // the table lists the codecs
+	}
 	return r.targets[name], nil
 }
 
@@ -142,18 +145,4 @@ func (r *run) createTopic(ctx context.Context, name string) (*shard.Topic, error
 		return nil, plugin.Temporary(err)
 	}
 	return nil, err
-}
-
-// newTopic describes a topic of a source, or the dead-letter topic of a sink.
-func (u *setup) newTopic(tenant, name string) metadata.NewTopic {
-	t := metadata.NewTopic{Tenant: tenant, Name: name, Partitions: 1, Replication: -1}
-	if u.class.Sink {
-		return t
-	}
-	t.Partitions = int32(u.config.Int(creationPrefix + "partitions"))
-	settings := u.config.Matching(creationPrefix + "*")
-	for _, setting := range slices.Sorted(maps.Keys(settings)) {
-		t.Config = append(t.Config, metadata.Config{Name: strings.TrimPrefix(setting, creationPrefix), Value: settings[setting]})
-	}
-	return t
 }

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
+	"net/url"
 	"slices"
 	"strings"
 	"sync"
@@ -46,7 +46,8 @@ type Options struct {
 	Secrets    secret.Resolver
 
 	// The remaining fields supply the plugin.Host. SpoolDir creates the folder when it is first needed.
-	Dial            func(ctx context.Context, network, address string) (net.Conn, error)
+	Dial            plugin.Dial
+	Through         func(proxy *url.URL) plugin.Dial
 	SpoolDir        func() (string, error)
 	NodeCredentials bool
 	Version         string
@@ -118,7 +119,7 @@ func (s *Service) host(tenant, connector string) (*plugin.Host, error) {
 		return nil, fmt.Errorf("creating the folder for temporary files: %w", err)
 	}
 	return &plugin.Host{
-		Dial: o.Dial, ReadFile: o.Secrets.ReadFile, SpoolDir: spool, NodeCredentials: o.NodeCredentials, Version: o.Version,
+		Dial: o.Dial, Through: o.Through, ReadFile: o.Secrets.ReadFile, SpoolDir: spool, NodeCredentials: o.NodeCredentials, Version: o.Version,
 		Tenant: tenant, Logger: o.Logger.With("connector", connector),
 	}, nil
 }

@@ -10,17 +10,19 @@ import (
 
 // The names of common settings that several files use.
 const (
-	nameName          = "name"
-	className         = "connector.class"
-	topicsName        = "topics"
-	topicsRegexName   = "topics.regex"
-	queuesName        = "queues"
-	deadLettersName   = "errors.deadletterqueue.topic.name"
-	letterHeadersName = "errors.deadletterqueue.context.headers.enable"
-	toleranceName     = "errors.tolerance"
-	tasksName         = "tasks.max"
-	offsetResetName   = "consumer.override.auto.offset.reset"
-	creationPrefix    = "topic.creation.default."
+	nameName           = "name"
+	className          = "connector.class"
+	topicsName         = "topics"
+	topicsRegexName    = "topics.regex"
+	queuesName         = "queues"
+	deadLettersName    = "errors.deadletterqueue.topic.name"
+	letterHeadersName  = "errors.deadletterqueue.context.headers.enable"
+	toleranceName      = "errors.tolerance"
+	tasksName          = "tasks.max"
+	offsetResetName    = "consumer.override.auto.offset.reset"
+	creationPrefix     = "topic.creation.default."
+	creationGroupsName = "topic.creation.groups"
+	compressionName    = "producer.override.compression.type"
 )
 
 // The groups of the common settings.
@@ -50,6 +52,10 @@ func CommonSettings(sink bool) []plugin.Setting {
 		{Name: "errors.log.include.messages", Support: plugin.Ignored, Doc: "The data of records is never logged."},
 		{Name: "errors.retry.*", Support: plugin.Ignored, Doc: "Temporary errors are retried without a limit."},
 		{Name: "tasks.max.enforce", Aliases: []string{"config.action.reload", "connector.plugin.version"}, Support: plugin.Ignored},
+		{Name: "_*", Aliases: []string{"comment", "description"}, Type: plugin.Password, Support: plugin.Ignored, Doc: "It is taken for a comment."},
+		{Name: "confluent.topic*", Aliases: []string{"confluent.license"}, Type: plugin.Password, Support: plugin.Ignored, Doc: "No licence is needed."},
+		{Name: "schemas.enable", Aliases: []string{"schema.registry.url"}, Support: plugin.Ignored, Doc: "A converter's settings start with `key.converter.` or `value.converter.`."},
+		{Name: "reporter.*", Type: plugin.Password, Support: plugin.Ignored},
 	}
 	if sink {
 		return slices.Concat(all, sinkSettings(), clientSettings())
@@ -83,7 +89,16 @@ func sourceSettings() []plugin.Setting {
 		{Name: creationPrefix + "partitions", Group: groupTopics, Type: plugin.Int, Min: -1, Max: 1 << 20, Default: "-1", Doc: "The partitions of a new topic. -1 is the server's default."},
 		{Name: creationPrefix + "replication.factor", Support: plugin.Ignored},
 		{Name: creationPrefix + "*", Group: groupTopics, Doc: "A setting of new topics, such as `topic.creation.default.cleanup.policy`."},
-		{Name: "topic.creation.*", Support: plugin.Refused, Doc: "Create the topics that need other settings beforehand."},
+		{Name: creationGroupsName, Group: groupTopics, Type: plugin.List, Doc: "Groups of topics with other settings. A topic belongs to the first group that matches."},
+		{Name: "topic.creation.*.replication.factor", Support: plugin.Ignored},
+		{
+			Name: "topic.creation.*", Group: groupTopics,
+			Doc: "`GROUP.include` and `GROUP.exclude` list regular expressions for a group's topics. `GROUP.partitions` and `GROUP.SETTING` replace those of `default`.",
+		},
+		{
+			Name: compressionName, Group: groupTopics, Default: "none", Values: []string{"none", "gzip", "snappy", "lz4", "zstd"},
+			Doc: "Compresses the records. A topic's `max.message.bytes` then applies to the compressed size.",
+		},
 		{Name: "exactly.once.support", Aliases: []string{"offsets.storage.topic"}, Support: plugin.Ignored, Doc: "Records and offsets are always committed together."},
 		{Name: "transaction.boundary*", Support: plugin.Refused, Default: "poll", Doc: "A source does not write in Kafka transactions."},
 		{Name: "producer.override.partitioner.*", Support: plugin.Refused},

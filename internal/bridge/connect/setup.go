@@ -36,6 +36,8 @@ type part struct {
 	transform *plugin.TransformClass
 	// config is set by Service.setUp.
 	config *plugin.Config
+	// unresolved is the error for a placeholder in one of the part's conditional settings.
+	unresolved error
 }
 
 // literalNames are the settings that allow no placeholder, as do all that name a class: they are read
@@ -177,6 +179,11 @@ type setup struct {
 	steps     []step
 	// unresolved is set if a placeholder could not be resolved.
 	unresolved bool
+	host       *plugin.Host
+	// topicGroups belong to a source.
+	topicGroups []topicGroup
+	// outsideRegistries is the value for spec.OutsideRegistries. Only Service.validate sets it.
+	outsideRegistries []string
 }
 
 // step is a transform with its condition.
@@ -207,10 +214,12 @@ func (s *Service) setUp(tenant string, config rest.Config) *setup {
 	if u.err() != nil {
 		return u
 	}
-	u.createSteps()
-	host, err := s.host(tenant, config[nameName])
-	if err == nil {
-		u.connector, err = u.class.New(u.config, host)
+	if u.createSteps(); !u.class.Sink && !u.class.Receives {
+		u.readTopicGroups()
+	}
+	var err error
+	if u.host, err = s.host(tenant, config[nameName]); err == nil {
+		u.connector, err = u.class.New(u.config, u.host)
 	}
 	u.addError(u.parts[0], err)
 	return u
@@ -235,6 +244,8 @@ func (u *setup) resolve(config rest.Config, secrets secret.Resolver) map[*part]m
 		value, found, err := secrets.Expand(config[name])
 		if row := u.setting(name); err != nil && row != nil && row.Support != plugin.Supported {
 			value = config[name] // its value is not needed
+		} else if err != nil && row != nil && row.Conditional {
+			value, p.unresolved = "", fmt.Errorf("%s: %w", name, err)
 		} else if err != nil {
 			u.unresolved = true
 			u.refuse(name, "%v", err)

@@ -25,6 +25,8 @@ type spec struct {
 	// Config is as the user gave it.
 	Config rest.Config `json:"config"`
 	Sink   bool        `json:"sink,omitempty"`
+	// OutsideRegistries lists the converters, such as "value", that use the registry at their schema.registry.url.
+	OutsideRegistries []string `json:"outsideRegistries,omitempty"`
 	// Stopped tells the state STOPPED from PAUSED. The job is paused in both.
 	Stopped bool `json:"stopped,omitempty"`
 	// Changed is when a user last changed the connector, and Deleted when a user deleted it. Both are in

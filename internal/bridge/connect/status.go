@@ -59,6 +59,7 @@ func (s *Service) Status(ctx context.Context, c *Connector) rest.Status {
 		return st
 	}
 	s.addTasks(&st, p)
+	s.showRegistries(&st, c)
 	if c.State() != rest.Deleted {
 		s.addLag(ctx, &st, p)
 	}

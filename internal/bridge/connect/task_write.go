@@ -156,7 +156,9 @@ func (t *task) outputOf(c *change, key []byte) (_ *job.Output, err error) {
 		number = int(t.sticky % count)
 	}
 	if to.outputs[number] == nil {
-		to.outputs[number], err = t.env.Sink(to.id, number)
+		if to.outputs[number], err = t.env.Sink(to.id, number); err == nil {
+			to.outputs[number].Compress(to.codec)
+		}
 	}
 	return to.outputs[number], err
 }

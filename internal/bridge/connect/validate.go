@@ -39,6 +39,7 @@ func (s *Service) validate(ctx context.Context, owner access.Principal, tenant s
 		return u
 	}
 	s.checkClaim(u, tenant, config[nameName], config)
+	s.chooseRegistries(ctx, u, tenant, config)
 	ctx, cancel := context.WithTimeout(ctx, validateTimeout)
 	defer cancel()
 	if u.class.Sink {
@@ -48,10 +49,9 @@ func (s *Service) validate(ctx context.Context, owner access.Principal, tenant s
 		if name := u.config.String(deadLettersName); name != "" {
 			u.refuseIf(deadLettersName, cmp.Or(s.authorize(owner, tenant, access.Produce, name), s.checkNewTopic(ctx, u.newTopic(tenant, name))))
 		}
+		s.checkReports(ctx, u, owner, tenant, config)
 	} else if !u.class.Receives {
-		if sample := u.newTopic(tenant, "connect-validation"); sample.Config != nil || sample.Partitions != -1 {
-			u.refuseIf(creationPrefix+"partitions", s.checkNewTopic(ctx, sample))
-		}
+		s.checkNewTopics(ctx, u, tenant)
 	}
 	for _, p := range u.connector.Validate(ctx) {
 		p.Message = u.redact(p.Message)

@@ -28,6 +28,53 @@ type Output struct {
 	batchLimit int
 	// derived is set by MarkDerived.
 	derived bool
+	// codec is set by Compress.
+	codec record.Codec
+}
+
+// Compress makes the output compress its batches as a producer would, so that the topic's limit applies to
+// their compressed size. It has no effect on a queue.
+func (o *Output) Compress(codec record.Codec) { o.codec = codec }
+
+// compressed returns a batch with the output's codec, unless that makes it no smaller. A topic that has its own
+// compression.type compresses its batches itself, so only one that is too large without that is changed.
+func (o *Output) compressed(batch []byte) ([]byte, error) {
+	if o.codec == record.None || o.partition == nil {
+		return batch, nil
+	}
+	s, codec := o.partition.Settings(), o.codec
+	if t := o.partition.Topic(); s == nil && t != nil { // this node has no replica
+		s = t.Settings
+	}
+	switch {
+	case s == nil || s.Lease != "" || s.Recompress && len(batch) <= o.partition.MaxPublishBytes():
+		return batch, nil
+	case s.Recompress:
+		codec = s.Codec
+	}
+	smaller, err := record.Recompress(nil, batch, codec, codec.DefaultLevel())
+	if err != nil || len(smaller) >= len(batch) {
+		return batch, err
+	}
+	return smaller, nil
+}
+
+// checkCompressed is Partition.CheckRecord for a record that is too large without compression.
+func (o *Output) checkCompressed(r *record.Record) error {
+	scratch := &o.env.scratch
+	scratch.Reset(record.Template(record.None))
+	scratch.Add(*r)
+	batch, err := scratch.Batch()
+	if err == nil {
+		batch, err = o.compressed(batch)
+	}
+	if err == nil {
+		err = o.partition.CheckCopy(batch)
+	}
+	if err != nil {
+		return err
+	}
+	return o.partition.CheckSchemas(batch, shard.LocalSchemas)
 }
 
 // derivedEpoch is the producer epoch in the batches of MarkDerived. They have no producer id, so the field
@@ -63,6 +110,9 @@ func (o *Output) Check(r *record.Record) error {
 	}
 	e := o.env
 	err := o.partition.CheckRecord(r, e.stepTime, &e.scratch)
+	if o.codec != record.None && errors.Is(err, broker.ErrTooLarge) {
+		err = o.checkCompressed(r)
+	}
 	if err != nil && errors.Is(err, shard.ErrSchemaUnconfirmed) && !e.schemas.pass(e.runner) {
 		return ErrNotYet
 	}
@@ -105,6 +155,9 @@ func (o *Output) endBatch() {
 		return
 	}
 	batch, err := o.builder.Batch()
+	if o.builderBytes = max(o.builderBytes, len(batch)); err == nil {
+		batch, err = o.compressed(batch)
+	}
 	o.batches = withRoom(o.batches, len(batch))
 	switch {
 	case err != nil:
@@ -116,7 +169,6 @@ func (o *Output) endBatch() {
 	if err != nil {
 		o.env.broken = fmt.Errorf("building a batch: %w", err)
 	}
-	o.builderBytes = max(o.builderBytes, len(batch))
 	o.builder.Reset(batchTemplate(o.derived))
 }
 

@@ -47,9 +47,13 @@ func (l AllowList) allows(host string, ip netip.Addr) bool {
 	if len(l.names) == 0 && len(l.networks) == 0 {
 		return true
 	}
+	return slices.ContainsFunc(l.networks, func(n netip.Prefix) bool { return n.Contains(ip) }) || l.hasName(host)
+}
+
+// hasName reports whether one of the list's names or patterns matches a host.
+func (l AllowList) hasName(host string) bool {
 	host = canonicalName(host)
-	return slices.ContainsFunc(l.networks, func(n netip.Prefix) bool { return n.Contains(ip) }) ||
-		slices.ContainsFunc(l.names, func(name string) bool { return name == host || name[0] == '.' && strings.HasSuffix(host, name) })
+	return slices.ContainsFunc(l.names, func(name string) bool { return name == host || name[0] == '.' && strings.HasSuffix(host, name) })
 }
 
 func canonicalName(host string) string { return strings.ToLower(strings.TrimSuffix(host, ".")) }

@@ -86,6 +86,7 @@ func TestFormatOfTasks(t *testing.T) {
 			Key: key, Epoch: 1, Sequence: 1, Checkpoint: Checkpoint{[]record.Offset{40, 41}, []byte("at"), []int64{6, 7}, 8, "why", 1},
 			Consumed: []Consumed{{1, 1}}, Changelog: batches, ChangelogStart: 1, Outputs: []Output{{sink, true, batches}},
 		},
+		"short":  &Commit{Key: key, Epoch: 1, Sequence: 2, Checkpoint: Checkpoint{Position: []byte("c!")}, Kept: Kept{From: 0, Length: 2, At: 1}},
 		"trim":   &Trim{key, []Confirmed{{sink, 1}}},
 		"retire": &Retire{key, 6},
 	}

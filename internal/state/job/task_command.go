@@ -33,6 +33,8 @@ type Commit struct {
 	Key             Key
 	Epoch, Sequence uint64
 	Checkpoint
+	// Kept is a part of the position that Checkpoint leaves out. It needs feature level 3, unless it is zero.
+	Kept Kept
 	// Consumed trims the task's inboxes.
 	Consumed []Consumed
 	// Changelog is appended to the changelog, and then the records below ChangelogStart are removed.
@@ -121,6 +123,7 @@ const (
 	tagTrim
 	tagFlush
 	tagRetire
+	tagShortCommit
 )
 
 // AppendTo implements TaskCommand.
@@ -131,7 +134,12 @@ func (c *Claim) AppendTo(dst []byte) []byte {
 
 // AppendTo implements TaskCommand.
 func (c *Commit) AppendTo(dst []byte) []byte {
-	dst = codec.AppendUvarint(codec.AppendUvarint(c.Key.appendTo(append(dst, tagCommit)), c.Epoch), c.Sequence)
+	if c.Kept == (Kept{}) {
+		dst = append(dst, tagCommit)
+	} else {
+		dst = c.Kept.appendTo(append(dst, tagShortCommit))
+	}
+	dst = codec.AppendUvarint(codec.AppendUvarint(c.Key.appendTo(dst), c.Epoch), c.Sequence)
 	dst = codec.AppendUvarint(c.Checkpoint.appendTo(dst), uint(len(c.Consumed)))
 	for _, in := range c.Consumed {
 		dst = codec.AppendVarint(codec.AppendVarint(dst, in.Sender), in.Offset)
@@ -179,6 +187,10 @@ func DecodeTaskCommand(b []byte) (TaskCommand, error) {
 		cmd = &Claim{readKey(&r), readNumber(&r), r.Bool(), readInt64(&r)}
 	case tagCommit:
 		cmd = readCommit(&r, len(b))
+	case tagShortCommit:
+		kept := readKept(&r)
+		c := readCommit(&r, len(b))
+		c.Kept, cmd = kept, c
 	case tagDeliver:
 		cmd = &Deliver{readKey(&r), readPartition(&r), readOffset(&r), readTarget(&r), r.Varint(-1, math.MaxInt64), readBatches(&r, len(b))}
 	case tagTrim:

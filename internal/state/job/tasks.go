@@ -150,8 +150,13 @@ func (s *Tasks) commit(c *Commit, logs Logs) error {
 	if p == nil || p.Retired || (c.Epoch != p.Epoch || c.Sequence != p.Sequence+1) && !fault.On(fault.IgnoreEpoch) {
 		return fmt.Errorf("%w: commit %d of epoch %d is not the next one of task %s", ErrFenced, c.Sequence, c.Epoch, c.Key)
 	}
+	position, fits := c.Kept.restore(c.Position, p.Position)
+	if !fits {
+		return fmt.Errorf("%w: commit %d of epoch %d does not follow the position of task %s", ErrFenced, c.Sequence, c.Epoch, c.Key)
+	}
 	p = s.edit(c.Key)
 	p.Sequence, p.Checkpoint = c.Sequence, c.Checkpoint
+	p.Position = position
 	for _, in := range c.Consumed {
 		if i, ok := p.findInbox(in.Sender); ok {
 			logs.Trim(p.Inboxes[i].Partition, in.Offset)

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"math"
 	"net/http"
 	"net/url"
@@ -143,32 +144,44 @@ func (b *s3) explain(verb, key string, err error) error {
 	return fmt.Errorf("%s s3://%s/%s%s: %w: %w", verb, b.name, b.prefix, key, kind, err)
 }
 
-// Put sends a CRC-32C, which a store that has verified it repeats in its response. At any other
-// store Put sends the object again, and all later ones, with a Content-MD5 header. All stores verify
-// that, but MD5 takes thirty times as long. The signature covers either header, so the body needs no
-// second hash.
 func (b *s3) Put(ctx context.Context, key string, data []byte) error {
 	if err := CheckKey(key); err != nil {
 		return err
 	}
+	return b.explain("writing", key, b.upload(ctx, key, io.NewSectionReader(bytes.NewReader(data), 0, int64(len(data))), nil))
+}
+
+// upload sends a CRC-32C, which a store that has verified it repeats in its response. At any other
+// store it sends the object again, and all later ones, with a Content-MD5 header. All stores verify
+// that, but MD5 takes thirty times as long. The signature covers either header, so the body needs no
+// second hash.
+func (b *s3) upload(ctx context.Context, key string, content *io.SectionReader, metadata map[string]string) error {
+	whole := func() io.Reader { return io.NewSectionReader(content, 0, content.Size()) }
 	put := func(contentMD5 string, headers map[string]string) (minio.UploadInfo, error) {
-		return b.client.PutObject(ctx, b.name, b.prefix+key, bytes.NewReader(data), int64(len(data)), contentMD5, "",
+		maps.Copy(headers, metadata)
+		return b.client.PutObject(ctx, b.name, b.prefix+key, whole(), content.Size(), contentMD5, "",
 			minio.PutObjectOptions{DisableContentSha256: true, UserMetadata: headers})
 	}
 	if !b.needsMD5.Load() {
-		crc := minio.ChecksumCRC32C.ChecksumBytes(data).Encoded()
-		info, err := put("", map[string]string{minio.ChecksumCRC32C.Key(): crc})
+		crc, err := minio.ChecksumCRC32C.ChecksumReader(whole())
+		if err != nil {
+			return err
+		}
+		info, err := put("", map[string]string{minio.ChecksumCRC32C.Key(): crc.Encoded()})
 		status := minio.ToErrorResponse(err).StatusCode
-		if err == nil && info.ChecksumCRC32C == crc || err != nil && status != http.StatusBadRequest && status != http.StatusNotImplemented {
-			return b.explain("writing", key, err)
+		if err == nil && info.ChecksumCRC32C == crc.Encoded() || err != nil && status != http.StatusBadRequest && status != http.StatusNotImplemented {
+			return err
 		}
 	}
-	sum := md5.Sum(data)
-	_, err := put(base64.StdEncoding.EncodeToString(sum[:]), nil)
+	sum := md5.New()
+	if _, err := io.Copy(sum, whole()); err != nil {
+		return err
+	}
+	_, err := put(base64.StdEncoding.EncodeToString(sum.Sum(nil)), map[string]string{})
 	if err == nil {
 		b.needsMD5.Store(true)
 	}
-	return b.explain("writing", key, err)
+	return err
 }
 
 func (b *s3) Get(ctx context.Context, key string, offset, length int64) ([]byte, error) {

@@ -24,6 +24,8 @@ type TargetOptions struct {
 	// Endpoint is http://HOST[:PORT] or https://HOST[:PORT]; empty means Amazon's. Region may be empty.
 	Endpoint, Region string
 	Credentials      Credentials
+	// NoDualStack chooses Amazon's hosts that have only IPv4 addresses, as private endpoints may require.
+	NoDualStack bool
 	// Transport carries all requests but those for a role's keys.
 	Transport http.RoundTripper
 }
@@ -38,6 +40,7 @@ func OpenTarget(o TargetOptions) (*Target, error) {
 	if err != nil {
 		return nil, err
 	}
+	b.client.SetS3EnableDualstack(!o.NoDualStack)
 	return &Target{b}, nil
 }
 
@@ -52,15 +55,7 @@ type Upload struct {
 // Upload stores an object of at most 5 GiB, or replaces it. Readers never see a part of it. An
 // Upload that has failed may still take effect later.
 func (t *Target) Upload(ctx context.Context, u Upload) error {
-	sum, err := minio.ChecksumCRC32C.ChecksumReader(io.NewSectionReader(u.Content, 0, u.Content.Size()))
-	if err == nil {
-		_, err = t.s3.client.PutObject(ctx, t.s3.name, u.Key, io.NewSectionReader(u.Content, 0, u.Content.Size()), u.Content.Size(), "", "",
-			minio.PutObjectOptions{
-				DisableContentSha256: true,
-				UserMetadata:         map[string]string{tagHeader: u.Tag, minio.ChecksumCRC32C.Key(): sum.Encoded()},
-			})
-	}
-	return t.s3.explain("writing", u.Key, err)
+	return t.s3.explain("writing", u.Key, t.s3.upload(ctx, u.Key, u.Content, map[string]string{tagHeader: u.Tag}))
 }
 
 // Tag returns an object's tag, or "" if it has none or does not exist.

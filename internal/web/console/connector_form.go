@@ -64,6 +64,12 @@ func openConnectorForm(q *request, c *ops.Connectors) (*view, error) {
 			return nil, err
 		}
 		f.draft, f.Based = f.masked, f.fingerprint()
+	} else if class := c.Class(f.draft[classSetting]); class != nil {
+		for _, row := range class.Settings {
+			if row.Suggested != "" {
+				f.draft[row.Name] = row.Suggested
+			}
+		}
 	}
 	return f.view(), nil
 }

@@ -167,7 +167,7 @@ func (f *connectorForm) place(prefix string, row *plugin.Setting) {
 func (f *connectorForm) input(row *plugin.Setting) settingInput {
 	value, result := f.draft[row.Name], f.results[row.Name]
 	in := settingInput{
-		Name: row.Name, Value: value, Default: row.Default, Doc: row.Doc, Required: row.Required && row.Default == "",
+		Name: row.Name, Value: value, Default: row.Default, Doc: row.Doc, Required: row.Required && row.Default == "" && f.draft[row.Fallback] == "",
 		Secret: row.Type == plugin.Password, Reshapes: isConverter(row.Name), Errors: result.Errors, Warnings: result.Warnings,
 	}
 	if f.masked[row.Name] == rest.Hidden {

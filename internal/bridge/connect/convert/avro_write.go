@@ -3,6 +3,7 @@ package convert
 import (
 	"cmp"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"math"
 	"strconv"
@@ -119,7 +120,10 @@ var avroTypes = map[data.Type]string{
 	data.TypeFloat64: "double", data.TypeBoolean: "boolean", data.TypeString: "string", data.TypeBytes: "bytes",
 }
 
-var avroLogicalTypes = map[string]string{data.DateName: "date", data.TimeName: "time-millis", data.TimestampName: "timestamp-millis"}
+var avroLogicalTypes = map[string]string{
+	data.DateName: "date", data.TimeName: "time-millis", data.TimestampName: "timestamp-millis",
+	data.AvroMicrosName: "timestamp-micros", data.AvroLocalMicrosName: "local-timestamp-micros",
+}
 
 func (p *avroPrinter) write(text string) { p.text = append(p.text, text...) }
 
@@ -238,4 +242,24 @@ func sameFields(a, b *data.Schema) bool {
 		return string(text)
 	}
 	return a == b || describe(a) == describe(b)
+}
+
+// avroOfFiles replaces invalid names, since a sink's schemas may come from JSON.
+var avroOfFiles = &avro{writeOptions{scrub: true}}
+
+// AvroSchema returns the Avro schema for the results of AppendAvro. It fails for nil.
+func AvroSchema(s *data.Schema) (string, error) {
+	if s == nil {
+		return "", errors.New("an Avro file needs a schema, and the value has none: check value.converter")
+	}
+	source, _, err := avroOfFiles.describe(s)
+	if err == nil { // two names may have become equal
+		_, err = schema.Compile(source, schema.Options{})
+	}
+	return source.Text, err
+}
+
+// AppendAvro appends a value that has a schema in Avro's binary encoding.
+func AppendAvro(dst []byte, d data.Datum) ([]byte, error) {
+	return avroOfFiles.append(dst, d.Schema, d.Value)
 }

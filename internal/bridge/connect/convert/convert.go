@@ -1,5 +1,5 @@
 // Package convert has Kafka Connect's converters, which translate between the bytes of a record and
-// the values of package data. Avro, Protobuf and JSON Schema use the built-in schema registry.
+// the values of package data. Avro, Protobuf and JSON Schema use a schema registry.
 //
 // A null value is always null bytes, whatever its schema. No error quotes a record's data.
 package convert
@@ -41,6 +41,8 @@ type Side struct {
 	// Key is set for keys.
 	Key      bool
 	Registry Registry
+	// Outside, if not nil, is the way to the registry that the converter's settings name, which replaces Registry.
+	Outside *plugin.Host
 }
 
 // Registry is the schema registry, as a connector's owner may use it. Its methods may block. An error
@@ -71,12 +73,15 @@ func (f Fatal) Unwrap() error { return f.Err }
 
 // Classes returns all converters.
 func Classes() []*Class {
+	bytes := plainClass(ByteArrayClass, "The bytes as they are.", bytesConverter{})
+	// Debezium's are the same unless they have a delegate, whose settings are refused.
+	bytes.Names = append(bytes.Names, "io.debezium.converters.BinaryDataConverter", "io.debezium.converters.ByteBufferConverter")
 	return []*Class{
 		jsonClass(),
 		plainClass("org.apache.kafka.connect.storage.StringConverter", "UTF-8 text.", stringConverter{}, plugin.Setting{
 			Name: "converter.encoding", Aliases: []string{"encoding"}, Support: plugin.Refused, Values: []string{"UTF-8", "UTF8"},
 		}),
-		plainClass(ByteArrayClass, "The bytes as they are.", bytesConverter{}),
+		bytes,
 		plainClass("org.apache.kafka.connect.converters.IntegerConverter", "An integer of 4 bytes.", numberConverter{4, optional(data.TypeInt32)}),
 		plainClass("org.apache.kafka.connect.converters.LongConverter", "An integer of 8 bytes.", numberConverter{8, optional(data.TypeInt64)}),
 		plainClass(HeaderClass, "For headers: text as it is, bytes in Base64, and everything else as JSON.", headerConverter{}),

@@ -20,7 +20,7 @@ var optionalString, optionalBytes = optional(data.TypeString), optional(data.Typ
 // plainClass returns the class of a converter that has no state.
 func plainClass(name, doc string, c Converter, settings ...plugin.Setting) *Class {
 	return &Class{
-		Names: []string{name}, Doc: doc, Settings: append(settings, ignoredSchemasSetting()),
+		Names: []string{name}, Doc: doc, Settings: append(settings, ignoredSchemasSetting(), plugin.Setting{Name: RegistryURLName, Support: plugin.Ignored}),
 		New: func(*plugin.Config, Side) Converter { return c },
 	}
 }

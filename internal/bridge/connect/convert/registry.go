@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/polylog-mq/polylog/internal/bridge/connect/data"
@@ -28,29 +29,30 @@ type reader func(payload []byte, arena *data.Arena) (data.Datum, error)
 const strategyPackage = "io.confluent.kafka.serializers.subject."
 
 func registryClass(name, title string, newFormat func(*plugin.Config) format, own ...plugin.Setting) *Class {
-	const builtIn = "The built-in schema registry is used."
 	strategies := []string{strategyPackage + "TopicNameStrategy", strategyPackage + "RecordNameStrategy", strategyPackage + "TopicRecordNameStrategy"}
-	settings := append([]plugin.Setting{
+	settings := slices.Concat(outsideSettings(), []plugin.Setting{
 		{Name: "auto.register.schemas", Type: plugin.Boolean, Default: "true", Doc: "A source registers its schemas. Otherwise they must exist."},
 		{Name: "key.subject.name.strategy", Default: strategies[0], Values: strategies, Doc: "Names the subjects of keys."},
 		{Name: "value.subject.name.strategy", Default: strategies[0], Values: strategies, Doc: "Names the subjects of values."},
 		{Name: "ignore.default.for.nullables", Type: plugin.Boolean, Default: "true", Doc: "A source writes null, not the default, for a null field that has a default. Confluent's default is `false`."},
 		{Name: "scrub.invalid.names", Type: plugin.Boolean, Default: "false", Doc: "Replaces the characters that Avro and Protobuf do not allow in names by `_`."},
-		{Name: "schema.registry.url", Support: plugin.Ignored, Doc: builtIn},
-		{Name: "schema.registry.*", Type: plugin.Password, Support: plugin.Ignored, Doc: builtIn},
-		{Name: "basic.auth.*", Type: plugin.Password, Support: plugin.Ignored, Doc: builtIn},
-		{Name: "bearer.auth.*", Type: plugin.Password, Support: plugin.Ignored, Doc: builtIn},
+		{Name: "schema.registry.*", Type: plugin.Password, Support: plugin.Ignored},
+		{Name: "basic.auth.*", Type: plugin.Password, Support: plugin.Ignored},
+		{Name: "bearer.auth.*", Type: plugin.Password, Support: plugin.Ignored},
 		{Name: "schemas.cache.config", Aliases: []string{"schemas.cache.size", "max.schemas.per.subject"}, Support: plugin.Ignored},
 		{Name: "use.latest.version", Default: "false", Support: plugin.Refused},
 		{Name: "normalize.schemas", Default: "false", Support: plugin.Refused},
 		{Name: "connect.meta.data", Default: "true", Support: plugin.Refused},
 		{Name: "enhanced.*.schema.support", Default: "false", Support: plugin.Refused},
 		ignoredSchemasSetting(),
-	}, own...)
+	}, own)
 	return &Class{
-		Names: []string{name}, Doc: title + ", with the schema in the built-in registry.", Settings: settings,
+		Names: []string{name}, Doc: title + ", with the schema in a registry.", Settings: settings,
 		New: func(config *plugin.Config, side Side) Converter {
 			c := &registryConverter{Side: side, title: title, format: newFormat(config), register: config.Bool("auto.register.schemas"), part: "value"}
+			if address := addressOf(config); side.Outside != nil {
+				c.Registry = address.open(side.Outside)
+			}
 			if side.Key {
 				c.part = "key"
 			}

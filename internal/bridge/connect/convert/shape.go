@@ -57,6 +57,7 @@ var narrowTypes = map[string]data.Type{"int8": data.TypeInt8, "int16": data.Type
 var logicalNames = map[[2]string]string{
 	{"bytes", "decimal"}: data.DecimalName, {"fixed", "decimal"}: data.DecimalName, {"int", "date"}: data.DateName,
 	{"int", "time-millis"}: data.TimeName, {"long", "timestamp-millis"}: data.TimestampName,
+	{"long", "timestamp-micros"}: data.AvroMicrosName, {"long", "local-timestamp-micros"}: data.AvroLocalMicrosName,
 }
 
 var errUntyped = errors.New("a value may have any of several types")

@@ -8,7 +8,9 @@ import (
 )
 
 // Transforms returns the classes of the transforms.
-func Transforms() []*plugin.TransformClass { return []*plugin.TransformClass{unwrapClass, outboxClass} }
+func Transforms() []*plugin.TransformClass {
+	return []*plugin.TransformClass{unwrapClass, outboxClass, routerClass}
+}
 
 // Operation returns the field "op" of a change event, or "" for any other value. An event is known by
 // the name of its schema, or without a schema by its fields.

@@ -36,6 +36,11 @@ type answer struct {
 	cause error
 	// after is the least pause that the endpoint has asked for.
 	after time.Duration
+	// status is 0 without a response. body is the start of the response's, if the client keeps it, and cut says
+	// that there is more.
+	status int
+	body   []byte
+	cut    bool
 }
 
 // client holds the connections that a node's tasks of one connector share.
@@ -45,6 +50,9 @@ type client struct {
 	// free has an element for each further request that may be in flight. A request's time limit starts
 	// when it has taken one.
 	free chan struct{}
+	// keepsBodies sets answer.body.
+	keepsBodies bool
+	unanswered  unanswered
 }
 
 // Close implements io.Closer.
@@ -72,12 +80,12 @@ func (c *connector) start(ctx context.Context, task plugin.Task) (*client, error
 }
 
 func (c *connector) newClient() *client {
-	own := &client{scheduler: c.scheduler, transport: c.fake, free: make(chan struct{}, c.connections)}
+	own := &client{scheduler: c.scheduler, transport: c.fake, free: make(chan struct{}, c.connections), keepsBodies: c.confluent.reports()}
 	for range c.connections {
 		own.free <- struct{}{}
 	}
 	if c.fake == nil {
-		t := egress.Transport(c.host.Dial)
+		t := egress.Transport(c.dial)
 		t.TLSClientConfig, t.MaxIdleConnsPerHost, t.DisableCompression = c.tls.Clone(), c.connections, true
 		t.MaxResponseHeaderBytes, own.transport = maxResponseBytes, t
 	}
@@ -103,8 +111,13 @@ func (c *client) do(ctx context.Context, timeout time.Duration, build func(conte
 		return failure(request.URL.Host, err, connected.Load() && ctx.Err() == nil, timeout)
 	}
 	defer response.Body.Close()
-	_, _ = io.CopyN(io.Discard, response.Body, maxResponseBytes) // the status has decided
-	a := answer{outcome: outcomeOf(response.StatusCode)}
+	a := answer{outcome: outcomeOf(response.StatusCode), status: response.StatusCode}
+	if c.keepsBodies {
+		a.body, err = io.ReadAll(io.LimitReader(response.Body, maxResponseBytes+1))
+		a.cut = err != nil || len(a.body) > maxResponseBytes
+	} else {
+		_, _ = io.CopyN(io.Discard, response.Body, maxResponseBytes) // the status has decided
+	}
 	if a.outcome != delivered {
 		a.cause = fmt.Errorf("%s answered %d %s", request.URL.Host, response.StatusCode, http.StatusText(response.StatusCode))
 		a.after = retryAfter(response.Header.Get("Retry-After"), c.scheduler.Now())
@@ -133,7 +146,8 @@ func outcomeOf(status int) outcome {
 		return delivered
 	case status >= 500, status == http.StatusRequestTimeout:
 		return failed
-	case status < 400, status == http.StatusUnauthorized, status == http.StatusForbidden, status == http.StatusNotFound, status == http.StatusTooManyRequests:
+	case status < 400, status == http.StatusUnauthorized, status == http.StatusForbidden, status == http.StatusNotFound, status == http.StatusTooManyRequests,
+		status == http.StatusTooEarly:
 		return outage
 	}
 	return refused

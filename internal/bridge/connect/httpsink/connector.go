@@ -54,6 +54,7 @@ func ClassWith(scheduler clock.Scheduler, fake Endpoint) *plugin.Class {
 			{Name: headerPrefix + "*", Type: plugin.Password, Group: endpoint, Doc: "A header of every request, such as `header.Authorization`."},
 			{Name: "signing.secret", Type: plugin.Password, Common: true, Group: endpoint, Doc: "Signs each request as Standard Webhooks specifies: `whsec_` and a key in base64."},
 			{Name: "tls.ca.file", Group: endpoint, Doc: "A PEM file with the authorities to trust instead of the system's."},
+			{Name: "proxy.url", Group: endpoint, Doc: "An HTTP proxy, such as `http://USER:PASSWORD@proxy:3128`."},
 			{Name: "format", Default: formatValue, Values: []string{formatValue, formatRecords}, Common: true, Group: requests, Doc: "A request's body: one record's value, or a JSON array of records with their keys and headers."},
 			{Name: "batch.size", Type: plugin.Int, Min: 1, Max: maxBatchRecords, Default: "1", Common: true, Group: requests, Doc: "The most records in a request. More than one needs the format `records`."},
 			{Name: "timeout.ms", Type: plugin.Int, Min: 1, Max: time.Hour.Milliseconds(), Default: "30000", Group: requests, Doc: "How long to wait for an answer."},
@@ -65,12 +66,18 @@ type connector struct {
 	scheduler clock.Scheduler
 	fake      Endpoint
 
-	host   *plugin.Host
-	url    *url.URL
-	method string
-	header http.Header
-	key    signature.Key // nil if requests are not signed
-	tls    *tls.Config
+	// confluent is nil unless the connector has Confluent's class.
+	confluent *confluent
+
+	host *plugin.Host
+	dial plugin.Dial
+	// urlName is the setting that has the URL.
+	urlName string
+	url     *url.URL
+	method  string
+	header  http.Header
+	key     signature.Key // nil if requests are not signed
+	tls     *tls.Config
 
 	asRecords              bool
 	batchSize, connections int
@@ -78,15 +85,14 @@ type connector struct {
 }
 
 func newConnector(config *plugin.Config, host *plugin.Host, scheduler clock.Scheduler, fake Endpoint) (plugin.Connector, error) {
-	c := &connector{
-		scheduler: scheduler, fake: fake,
-		host: host, method: config.String("method"), asRecords: config.String("format") == formatRecords, timeout: config.Millis("timeout.ms"),
-		batchSize: int(config.Int("batch.size")), connections: int(min(max(config.Int("tasks.max"), 1), maxConnections)),
-		header: http.Header{"User-Agent": {"Polylog/" + host.Version}}, tls: &tls.Config{MinVersion: tls.VersionTLS12},
-	}
-	problems := []error{c.setURL(config.String("url")), c.trust(config.String("tls.ca.file"))}
+	c := baseConnector(config, host, scheduler, "url")
+	c.fake, c.method, c.timeout = fake, config.String("method"), config.Millis("timeout.ms")
+	c.asRecords, c.batchSize = config.String("format") == formatRecords, int(config.Int("batch.size"))
+	var proxyErr error
+	c.dial, proxyErr = host.Proxied("proxy.url", config.String("proxy.url"), "", "")
+	problems := []error{c.setURL(config.String("url")), c.trust("tls.ca.file", config.String("tls.ca.file")), proxyErr}
 	for setting, value := range config.Matching(headerPrefix + "*") {
-		problems = append(problems, c.setHeader(setting, strings.TrimSpace(value)))
+		problems = append(problems, c.setHeader(setting, strings.TrimPrefix(setting, headerPrefix), strings.TrimSpace(value)))
 	}
 	if secret := config.String("signing.secret"); secret != "" {
 		var err error
@@ -100,19 +106,27 @@ func newConnector(config *plugin.Config, host *plugin.Host, scheduler clock.Sche
 	return c, errors.Join(problems...)
 }
 
+// baseConnector returns a connector with what both classes have in common.
+func baseConnector(config *plugin.Config, host *plugin.Host, scheduler clock.Scheduler, urlName string) *connector {
+	return &connector{
+		scheduler: scheduler, host: host, urlName: urlName, connections: int(min(max(config.Int("tasks.max"), 1), maxConnections)),
+		header: http.Header{"User-Agent": {"Polylog/" + host.Version}}, tls: &tls.Config{MinVersion: tls.VersionTLS12},
+	}
+}
+
 func (c *connector) setURL(text string) (err error) {
 	c.url, err = url.Parse(text)
 	switch {
 	case err != nil || c.url.Scheme != "http" && c.url.Scheme != "https" || c.url.Hostname() == "":
-		return plugin.Invalid("url", "must be a URL that starts with http:// or https://")
+		return plugin.Invalid(c.urlName, "must be a URL that starts with http:// or https://")
 	case c.url.User != nil:
-		return plugin.Invalid("url", "must not contain a login: set header.Authorization")
+		return plugin.Invalid(c.urlName, "must not contain a login: set header.Authorization")
 	}
 	return nil
 }
 
-func (c *connector) setHeader(setting, value string) error {
-	name := http.CanonicalHeaderKey(strings.TrimPrefix(setting, headerPrefix))
+func (c *connector) setHeader(setting, name, value string) error {
+	name = http.CanonicalHeaderKey(name)
 	notInName := func(r rune) bool { return r <= ' ' || r >= 0x7f || strings.ContainsRune(`"(),/:;<=>?@[\]{}`, r) }
 	switch {
 	case name == "" || strings.ContainsFunc(name, notInName):
@@ -127,16 +141,16 @@ func (c *connector) setHeader(setting, value string) error {
 	return nil
 }
 
-func (c *connector) trust(file string) error {
+func (c *connector) trust(setting, file string) error {
 	if file == "" {
 		return nil
 	}
 	text, err := c.host.ReadFile(file)
 	if err != nil {
-		return plugin.Invalid("tls.ca.file", "%v", err)
+		return plugin.Invalid(setting, "%v", err)
 	}
 	if c.tls.RootCAs = x509.NewCertPool(); !c.tls.RootCAs.AppendCertsFromPEM(text) {
-		return plugin.Invalid("tls.ca.file", "has no certificate in PEM form")
+		return plugin.Invalid(setting, "has no certificate in PEM form")
 	}
 	return nil
 }
@@ -144,7 +158,7 @@ func (c *connector) trust(file string) error {
 // Validate implements plugin.Connector.
 func (c *connector) Validate(ctx context.Context) []plugin.Problem {
 	if err := c.probe(ctx); err != nil {
-		return []plugin.Problem{plugin.Invalid("url", "%v", err)}
+		return []plugin.Problem{plugin.Invalid(c.urlName, "%v", err)}
 	}
 	return nil
 }
@@ -160,7 +174,7 @@ func (c *connector) probe(ctx context.Context) error {
 	if port == "" {
 		port = map[string]string{"http": "80", "https": "443"}[c.url.Scheme]
 	}
-	conn, err := c.host.Dial(ctx, "tcp", net.JoinHostPort(c.url.Hostname(), port))
+	conn, err := c.dial(ctx, "tcp", net.JoinHostPort(c.url.Hostname(), port))
 	if err == nil {
 		defer func() { _ = conn.Close() }() // nothing was sent
 		if c.url.Scheme == "https" {

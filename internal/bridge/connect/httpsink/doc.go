@@ -7,7 +7,8 @@
 //	2xx                               done                     acknowledged
 //	timeout, 408, 5xx                 sent again               a failed attempt, by the queue's rules
 //	no connection, 3xx, 401, 403,     sent again               returned without counting
-//	404, 429
+//	404, 425, 429, and 409 after a
+//	request without an answer
 //	any other                         errors.tolerance         dead-lettered
 //
 // The third row is an outage, which says nothing about the records: an expired token must not empty a

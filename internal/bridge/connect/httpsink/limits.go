@@ -20,6 +20,8 @@ const (
 	minRetryPause = time.Second
 	maxRetryPause = time.Minute
 	maxRetryAfter = time.Hour
+	// conflictTime is how long after a request without an answer the status 409 is retried.
+	conflictTime = 15 * time.Minute
 
 	// pollRecords is how many records a task reads at once, and pollWait how long it waits for them.
 	pollRecords = 1000

@@ -42,6 +42,9 @@ type payload struct {
 // payloadOf encodes the first of the given records, and as many of the others as fit. An error is the
 // first record's fault.
 func (c *connector) payloadOf(from origin, records []*plugin.SinkRecord) (payload, error) {
+	if c.confluent != nil {
+		return c.confluent.payloadOf(from, records)
+	}
 	if !c.asRecords {
 		body, contentType, err := contentOf(records[0].Value)
 		// The transport may still read a body after the response, when the record's memory is reused.
@@ -146,7 +149,7 @@ func (c *connector) request(ctx context.Context, p *payload, from origin, first 
 	if c.key != nil {
 		h.Set(signature.Header, c.key.Sign(p.id, timestamp, p.body))
 	}
-	if !c.asRecords {
+	if !c.asRecords && c.batchSize == 1 {
 		h.Set("Polylog-Topic", url.PathEscape(first.Topic))
 		h.Set("Polylog-Partition", strconv.Itoa(int(from.partition)))
 		h.Set("Polylog-Offset", strconv.FormatInt(int64(first.Raw.Offset), 10))

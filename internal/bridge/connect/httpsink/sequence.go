@@ -3,6 +3,7 @@ package httpsink
 import (
 	"context"
 	"net/http"
+	"slices"
 	"sync/atomic"
 
 	"github.com/polylog-mq/polylog/internal/bridge/connect/plugin"
@@ -47,23 +48,32 @@ type sequence struct {
 	// answer for the next unsent records.
 	sent, unsent int
 	last         answer
+	// results has the answer for each delivered record, if the connector reports them.
+	results []answer
 }
 
 // turn sends a sequence's records until one is not delivered, or for about turnTime.
 func (c *connector) turn(ctx context.Context, client *client, s *sequence) {
-	s.sent, s.unsent, s.last = 0, 0, answer{}
+	s.sent, s.unsent, s.last, s.results = 0, 0, answer{}, nil
 	size := c.batchSize
 	for end := c.scheduler.Now().Add(turnTime); s.sent < len(s.records) && (s.sent == 0 || c.scheduler.Now().Before(end)); {
 		next := s.records[s.sent:]
+		if c.confluent.skips(next[0]) {
+			s.sent, s.results = s.sent+1, append(s.results, answer{})
+			continue
+		}
 		p, err := c.payloadOf(s.from, next[:min(size, len(next))])
 		if err != nil {
 			s.unsent, s.last = 1, answer{outcome: refused, cause: err}
 			return
 		}
 		a := client.do(ctx, c.timeout, func(ctx context.Context) *http.Request { return c.request(ctx, &p, s.from, next[0]) })
+		a.outcome = client.unanswered.judge(requestKey{s.from, next[0].Raw.Offset}, a, c.scheduler.Now())
 		switch {
 		case a.outcome == delivered:
-			s.sent += p.records
+			if s.sent += p.records; client.keepsBodies {
+				s.results = append(s.results, slices.Repeat([]answer{a}, p.records)...)
+			}
 		case a.outcome == refused && p.records > 1:
 			size = p.records / 2
 		default:

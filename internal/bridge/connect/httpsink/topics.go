@@ -75,7 +75,7 @@ func (r *topicRun) round(ctx context.Context) (more bool, err error) {
 	for i := range r.inputs {
 		in := &r.inputs[i]
 		if len(in.records) > 0 {
-			err = cmp.Or(err, r.settle(i))
+			err = cmp.Or(err, r.settle(ctx, i))
 		} else if !in.paused {
 			r.task.Advance(i, r.task.Polled(i))
 		}
@@ -88,8 +88,11 @@ func (r *topicRun) round(ctx context.Context) (more bool, err error) {
 }
 
 // settle records the result of a partition's turn.
-func (r *topicRun) settle(i int) error {
+func (r *topicRun) settle(ctx context.Context, i int) error {
 	in := &r.inputs[i]
+	if err := r.reportResults(ctx, i); err != nil {
+		return err
+	}
 	if in.records = in.records[in.sent:]; in.sent > 0 {
 		in.backoff = backoff{}
 	}
@@ -100,6 +103,9 @@ func (r *topicRun) settle(i int) error {
 	case forbidden:
 		return in.last.cause
 	case refused:
+		if err := r.reportRefusal(ctx, in); err != nil {
+			return err
+		}
 		if err := r.task.Reject(in.records[0], in.last.cause); err != nil {
 			return err
 		}

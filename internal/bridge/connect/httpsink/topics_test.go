@@ -82,7 +82,7 @@ func TestFormatRecords(t *testing.T) {
 
 // TestAnswers gives one answer, twice, to the second of three records.
 func TestAnswers(t *testing.T) {
-	for status, retried := range map[int]bool{307: true, 401: true, 403: true, 404: true, 408: true, 429: true, 500: true, 0: true, 400: false, 422: false} {
+	for status, retried := range map[int]bool{307: true, 401: true, 403: true, 404: true, 408: true, 425: true, 429: true, 409: false, 500: true, 0: true, 400: false, 422: false} {
 		task := sinktest.NewTask(1)
 		for n := range 3 {
 			task.Add(0, plugin.Record{Value: bytesOf(fmt.Sprint(n))})
@@ -165,5 +165,23 @@ func TestRefusedSettings(t *testing.T) {
 		if _, err := sinktest.Connector(t, Class(), settings); err == nil || !strings.HasPrefix(err.Error(), c[0]+": ") {
 			t.Errorf("%q: %v", c, err)
 		}
+	}
+}
+
+// An endpoint answers 409 while it still works on the request whose answer the sink has not waited for.
+func TestConflictAfterNoAnswer(t *testing.T) {
+	task := sinktest.NewTask(1)
+	task.Add(0, plugin.Record{Value: bytesOf("a")})
+	task.Add(0, plugin.Record{Value: bytesOf("b")})
+	var seen string
+	send(t, task, nil, func(w http.ResponseWriter, _ *http.Request, body string) {
+		if seen += body; seen == "a" {
+			panic(http.ErrAbortHandler)
+		} else if seen != "aaaa" {
+			w.WriteHeader(http.StatusConflict)
+		}
+	})
+	if seen != "aaaab" || !slices.Equal(task.Rejected[0], []int64{1}) {
+		t.Errorf("sent %s, rejected %v", seen, task.Rejected)
 	}
 }

@@ -29,15 +29,15 @@ var supported = []plugin.Setting{
 	{Name: "database.sslcert", Group: connection, Doc: "A PEM file with a client certificate."},
 	{Name: "database.sslkey", Group: connection, Doc: "A file with the client certificate's unencrypted key."},
 	{Name: "slot.name", Default: "debezium", Common: true, Group: connection, Doc: "The replication slot. Each connector needs its own."},
-	{Name: "plugin.name", Default: "pgoutput", Values: []string{"pgoutput"}, Group: connection, Doc: "The output plug-in."},
+	{Name: "plugin.name", Default: "pgoutput", Values: []string{"pgoutput"}, Tolerated: []string{"decoderbufs", "wal2json"}, Group: connection, Doc: "The output plug-in."},
 
-	{Name: "topic.prefix", Required: true, Group: tables, Doc: "A table's topic is `PREFIX.SCHEMA.TABLE`."},
-	{Name: "table.include.list", Common: true, Group: tables, Doc: "Regular expressions for the whole of `SCHEMA.TABLE`, separated by commas. The default is all tables."},
-	{Name: "table.exclude.list", Group: tables, Doc: "The tables to leave out."},
-	{Name: "schema.include.list", Group: tables, Doc: "The schemas to capture."},
-	{Name: "schema.exclude.list", Group: tables, Doc: "The schemas to leave out."},
-	{Name: "column.include.list", Group: tables, Doc: "The columns to capture, as `SCHEMA.TABLE.COLUMN`. Keys keep all their columns."},
-	{Name: "column.exclude.list", Group: tables, Doc: "The columns to leave out."},
+	{Name: "topic.prefix", Fallback: "database.server.name", Required: true, Group: tables, Doc: "A table's topic is `PREFIX.SCHEMA.TABLE`. Without it, Debezium 1's `database.server.name` is used."},
+	{Name: "table.include.list", Aliases: []string{"table.whitelist"}, Common: true, Group: tables, Doc: "Regular expressions for the whole of `SCHEMA.TABLE`, separated by commas. The default is all tables."},
+	{Name: "table.exclude.list", Aliases: []string{"table.blacklist"}, Group: tables, Doc: "The tables to leave out."},
+	{Name: "schema.include.list", Aliases: []string{"schema.whitelist"}, Group: tables, Doc: "The schemas to capture."},
+	{Name: "schema.exclude.list", Aliases: []string{"schema.blacklist"}, Group: tables, Doc: "The schemas to leave out."},
+	{Name: "column.include.list", Aliases: []string{"column.whitelist"}, Group: tables, Doc: "The columns to capture, as `SCHEMA.TABLE.COLUMN`. Keys keep all their columns."},
+	{Name: "column.exclude.list", Aliases: []string{"column.blacklist"}, Group: tables, Doc: "The columns to leave out."},
 	{Name: "message.key.columns", Group: tables, Doc: "Keys other than the primary key: `SCHEMA.TABLE:COLUMN,COLUMN;...`."},
 	{Name: "snapshot.mode", Default: "initial", Values: []string{"initial", "when_needed", "no_data", "never"}, Common: true, Group: tables, Doc: "`initial` first reads the rows that each table already has. `when_needed` also reads them again if the slot is missing or ahead. The others read only tables that are created later or have had a gap."},
 	{Name: "publication.name", Default: "dbz_publication", Group: tables, Doc: "The publication."},
@@ -52,7 +52,7 @@ var supported = []plugin.Setting{
 	{Name: "skipped.operations", Type: plugin.List, Default: "t", Values: []string{"c", "u", "d", "t", "none"}, Group: events, Doc: "The operations to leave out: create, update, delete, truncate."},
 	{Name: "skip.messages.without.change", Type: plugin.Boolean, Default: "false", Group: events, Doc: "Leaves out updates that change no captured column. It needs `REPLICA IDENTITY FULL`."},
 	{Name: "provide.transaction.metadata", Type: plugin.Boolean, Default: "false", Group: events, Doc: "Fills the field `transaction`, and writes each transaction's start and end to `PREFIX.transaction`."},
-	{Name: "unavailable.value.placeholder", Default: pgvalue.DefaultPlaceholder, Group: events, Doc: "Stands for a large value that an update has left unchanged. With `hex:` it is given in hexadecimal."},
+	{Name: "unavailable.value.placeholder", Aliases: []string{"toasted.value.placeholder"}, Default: pgvalue.DefaultPlaceholder, Group: events, Doc: "Stands for a large value that an update has left unchanged. With `hex:` it is given in hexadecimal."},
 	{Name: "schema.name.adjustment.mode", Default: "none", Values: adjustments, Group: events, Doc: "`avro` replaces the characters that Avro forbids in the names of schemas."},
 	{Name: "field.name.adjustment.mode", Default: "none", Values: adjustments, Group: events, Doc: "The same for the names of fields."},
 
@@ -71,7 +71,7 @@ var supported = []plugin.Setting{
 
 // refused has the settings that would change the data, as NAME=VALUE with the value that is accepted.
 const refused = `extended.headers.enabled=false include.schema.comments=false slot.drop.on.stop=false table.ignore.builtin=true
-	topic.naming.strategy=io.debezium.schema.SchemaTopicNamingStrategy topic.delimiter=. topic.transaction=transaction
+	topic.naming.strategy=io.debezium.schema.SchemaTopicNamingStrategy topic.delimiter=. after.state.only=false topic.transaction=transaction
 	sourceinfo.struct.maker=io.debezium.connector.postgresql.PostgresSourceInfoStructMaker
 	transaction.metadata.factory=io.debezium.pipeline.txmetadata.DefaultTransactionMetadataFactory
 	event.processing.failure.handling.mode=fail snapshot.query.mode=select_all xmin.fetch.interval.ms=0 flush.lsn.source=true lsn.flush.mode=connector
@@ -86,7 +86,8 @@ const ignored = `max.batch.size max.queue.size max.queue.size.in.bytes poll.inte
 	snapshot.tables.order.by.row.count incremental.snapshot.* signal.poll.interval.ms message.prefix.exclude.list
 	database.tcpKeepAlive database.query.timeout.ms database.server.name database.include.list database.exclude.list database.history.* schema.history.*
 	include.schema.changes event.converting.failure.handling.mode connection.validation.timeout.ms executor.shutdown.timeout.ms
-	custom.metric.tags statistics.metrics.enabled topic.cache.size topic.heartbeat.prefix errors.max.retries`
+	custom.metric.tags statistics.metrics.enabled topic.cache.size topic.heartbeat.prefix errors.max.retries
+	database.server.id database.whitelist database.blacklist internal.advanced.metrics.enable`
 
 func settings() []plugin.Setting {
 	table := slices.Clone(supported)

@@ -27,6 +27,13 @@ type Config struct {
 func Parse(table []Setting, values map[string]string) (*Config, []Problem) {
 	c := &Config{table: table, values: map[string]string{}, read: map[string]*atomic.Bool{}}
 	var problems []Problem
+	values = maps.Clone(values)
+	for i := range table {
+		if s := &table[i]; s.Fallback != "" && values[s.Name] == "" && values[s.Fallback] != "" {
+			values[s.Name] = values[s.Fallback]
+			delete(values, s.Fallback)
+		}
+	}
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		if p := c.set(name, values[name]); p.Message != "" {
 			problems = append(problems, p)
@@ -48,13 +55,15 @@ func (c *Config) set(name, value string) Problem {
 	if s == nil {
 		return Invalid(name, "is not a setting that Polylog knows, and might change the data: check its spelling, or remove it")
 	}
-	if s.Type != Password {
+	if s.Type != Password && !s.Verbatim {
 		value = strings.TrimSpace(value)
 	}
 	switch {
 	case value == "":
 	case s.Support == Ignored:
 		return Problem{Setting: name, Message: strings.TrimSpace("has no effect in Polylog. " + s.Doc), Warning: true}
+	case slices.Contains(s.Tolerated, value):
+		return Problem{Setting: name, Message: "has no effect in Polylog, which uses " + s.Default, Warning: true}
 	case s.Support == Refused:
 		if _, err := choose(append([]string{s.Default}, s.Values...), value); err != nil {
 			return Invalid(name, "%s", strings.TrimSpace("is not supported, and ignoring it would change the data. "+s.Doc))
@@ -82,6 +91,9 @@ func (c *Config) Has(name string) bool {
 	_, given := c.values[name]
 	return given
 }
+
+// IsEmpty reports whether a setting was given with an empty value.
+func (c *Config) IsEmpty(name string) bool { return c.Has(name) && c.values[name] == "" }
 
 // String returns a setting of any type.
 func (c *Config) String(name string) string {

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"io"
 	"log/slog"
-	"net"
+	"net/url"
 	"time"
 )
 
@@ -81,7 +81,9 @@ type Fact struct {
 // Host is a connector's only way to the network and to files.
 type Host struct {
 	// Dial connects to an address if connectors may use it.
-	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+	Dial Dial
+	// Through returns a Dial that connects through an HTTP proxy, under the same rules; see Proxied.
+	Through func(proxy *url.URL) Dial
 	// ReadFile reads a file that a setting names, if it is in the folder that connectors may read.
 	ReadFile func(name string) ([]byte, error)
 	// SpoolDir is an existing folder for temporary files. It is emptied when the node starts.

@@ -42,8 +42,19 @@ type Setting struct {
 	Name string
 	// Aliases are other names for the same setting.
 	Aliases []string
-	Type    Type
-	Default string
+	// Fallback names an older setting, whose value is used if this one has none.
+	Fallback string
+	Type     Type
+	Default  string
+	// Suggested is the value with which the console's form for a new connector starts.
+	Suggested string
+	// Tolerated lists values that cannot change the data. They are accepted with a warning, and mean Default.
+	Tolerated []string
+	// Verbatim keeps the spaces around a value, as a Password does.
+	Verbatim bool
+	// Conditional says that the value is not always used, so a placeholder that cannot be resolved is an error
+	// only when it is.
+	Conditional bool
 	// Required refuses an empty value. Common shows an optional setting in the short form too.
 	Required, Common bool
 	// Values, if not empty, lists the valid values, or the valid items of a List. Case does not matter;

@@ -28,7 +28,7 @@ func Class() *plugin.Class { return ClassWith(openS3) }
 func ClassWith(open func(*plugin.Config, *plugin.Host) (Bucket, error)) *plugin.Class {
 	return &plugin.Class{
 		Names: []string{"io.confluent.connect.s3.S3SinkConnector"},
-		Title: "S3 sink", Doc: "Writes topics to S3 as JSON lines, bytes or Parquet, each record once.",
+		Title: "S3 sink", Doc: "Writes topics to S3 as JSON lines, bytes, Parquet or Avro, each record once.",
 		Sink: true, Stores: true, Unordered: true, Settings: settings(),
 		New: func(c *plugin.Config, host *plugin.Host) (plugin.Connector, error) {
 			layout, layoutErr := layoutOf(c)
@@ -93,9 +93,13 @@ func openS3(c *plugin.Config, host *plugin.Host) (Bucket, error) {
 	if keys.Role = keys == (bucket.Credentials{}); keys.Role && !host.NodeCredentials {
 		return nil, plugin.Invalid("aws.access.key.id", "is required, unless the server's setting connect.node-credentials allows the node's role")
 	}
+	dial, err := host.Proxied("s3.proxy.url", c.String("s3.proxy.url"), c.String("s3.proxy.user"), c.String("s3.proxy.password"))
+	if err != nil {
+		return nil, err
+	}
 	target, err := bucket.OpenTarget(bucket.TargetOptions{
 		Name: c.String("s3.bucket.name"), Endpoint: c.String("store.url"), Region: c.String("s3.region"),
-		Credentials: keys, Transport: egress.Transport(host.Dial),
+		Credentials: keys, Transport: egress.Transport(dial), NoDualStack: !c.Bool("s3.dualstack.enabled"),
 	})
 	if err != nil {
 		return nil, plugin.Invalid("", "check s3.bucket.name, store.url and the keys: %v", err)

@@ -1,4 +1,4 @@
-// Package s3sink is the connector that writes topics to S3 as JSON lines, bytes or Parquet. It takes
+// Package s3sink is the connector that writes topics to S3 as JSON lines, bytes, Parquet or Avro. It takes
 // the settings of Confluent's S3 sink, and gives its files the same names.
 //
 // A partition's records collect in a batch, which has a file for each directory that they belong in.

@@ -15,7 +15,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/bridge/connect/s3sink/parquetfile"
 )
 
-// format says how a file holds its records. It is JSON lines unless it has a Separator or a Codec.
+// format says how a file holds its records. It is JSON lines unless it has a Separator, a Codec or an AvroCodec.
 type format struct {
 	Extension string `json:"extension"`
 	// Separator follows each value in a file of bytes.
@@ -23,11 +23,19 @@ type format struct {
 	// Codec is the compression of a Parquet file.
 	Codec parquetfile.Codec `json:"codec,omitempty"`
 	Gzip  bool              `json:"gzip,omitempty"`
+	// Logical is parquet.logical.types.
+	Logical bool `json:"logical,omitempty"`
+	// AvroCodec is the compression of an Avro file, or "null".
+	AvroCodec string `json:"avro_codec,omitempty"`
 }
 
 func formatOf(c *plugin.Config) (f format, err error) {
+	logical := c.Bool(logicalTypesName) // read for every format, so that the console's suggestion causes no warning
 	switch c.String("format.class") {
+	case formatAvro:
+		return format{Extension: ".avro", AvroCodec: c.String("avro.codec")}, nil
 	case formatParquet:
+		f.Logical = logical
 		f.Codec = parquetfile.Codec(c.String("parquet.codec"))
 		f.Extension = f.Codec.Extension()
 		return f, nil
@@ -48,36 +56,50 @@ func formatOf(c *plugin.Config) (f format, err error) {
 	return f, nil
 }
 
-// table is a Parquet table with the description of its columns.
+// table is a Parquet table with the description of its columns. For Avro it has only columns, which is the schema.
 type table struct {
 	*parquetfile.Table
 	columns string
 }
 
-// tables caches tables by the address of their schema.
-type tables map[*data.Schema]table
+// tables caches tables. A resumed batch may have another format than the later ones.
+type tables map[tableKey]table
 
-func (cache tables) of(schema *data.Schema) (table, error) {
-	if t, ok := cache[schema]; ok {
-		return t, nil
+type tableKey struct {
+	schema        *data.Schema
+	avro, logical bool
+}
+
+func (cache tables) of(schema *data.Schema, f *format) (t table, err error) {
+	key := tableKey{schema, f.AvroCodec != "", f.Logical}
+	if known, ok := cache[key]; ok {
+		return known, nil
 	}
-	t, err := parquetfile.NewTable(schema)
+	if key.avro {
+		t.columns, err = convert.AvroSchema(schema)
+	} else if t.Table, err = parquetfile.NewTable(schema, f.Logical); err == nil {
+		t.columns = t.Columns()
+	}
 	if err != nil {
 		return table{}, err
 	}
 	if len(cache) == maxTables {
 		clear(cache)
 	}
-	cache[schema] = table{t, t.Columns()}
-	return cache[schema], nil
+	cache[key] = t
+	return t, nil
 }
 
-// appendValue appends a value as a spool holds it. The table is zero except for Parquet.
+// appendValue appends a value as a spool holds it. The table is zero except for Parquet and Avro.
 func (f *format) appendValue(dst []byte, value data.Datum, cache tables) (_ []byte, t table, err error) {
 	switch kind := value.Value.Kind(); {
 	case f.Codec != "":
-		if t, err = cache.of(value.Schema); err == nil {
+		if t, err = cache.of(value.Schema, f); err == nil {
 			dst, err = t.AppendRow(dst, value.Value)
+		}
+	case f.AvroCodec != "":
+		if t, err = cache.of(value.Schema, f); err == nil {
+			dst, err = appendAvroRow(dst, value)
 		}
 	case f.Separator == "":
 		dst, err = convert.AppendJSON(dst, value)
@@ -91,7 +113,7 @@ func (f *format) appendValue(dst []byte, value data.Datum, cache tables) (_ []by
 }
 
 // encodes reports whether a file differs from its spool.
-func (f *format) encodes() bool { return f.Codec != "" || f.Gzip }
+func (f *format) encodes() bool { return f.Codec != "" || f.AvroCodec != "" || f.Gzip }
 
 // encoderBytes estimates the memory of encode and of its result, for a spool of the given size.
 func (f *format) encoderBytes(spooled int64) int {
@@ -106,6 +128,9 @@ func (f *format) encoderBytes(spooled int64) int {
 func (f *format) encode(dst io.Writer, spooled io.Reader, t table) error {
 	if f.Codec != "" {
 		return t.Write(dst, bufio.NewReaderSize(spooled, 64<<10), f.Codec)
+	}
+	if f.AvroCodec != "" {
+		return writeAvro(dst, bufio.NewReader(spooled), t.columns, f.AvroCodec)
 	}
 	compressed := gzip.NewWriter(dst)
 	_, err := io.Copy(compressed, spooled)

@@ -32,6 +32,8 @@ type layout struct {
 	Zone      string `json:"zone"`
 	TimeOf    string `json:"time_of"`
 	TimeField string `json:"time_field,omitempty"`
+	// Units is false in an intent of a release that took the integers of TimeField for milliseconds.
+	Units bool `json:"units,omitempty"`
 
 	pattern timePattern
 	zone    *time.Location
@@ -81,7 +83,7 @@ func (l *layout) setTime(c *plugin.Config) {
 		l.TimeOf = c.String("timestamp.extractor")
 	}
 	if l.TimeOf == timeOfField {
-		l.TimeField = c.String("timestamp.field")
+		l.TimeField, l.Units = c.String("timestamp.field"), true
 	}
 	if l.Pattern != "" || l.TimeOf == timeOfField || c.Int("rotate.schedule.interval.ms") > 0 {
 		l.Zone = c.String("timezone")
@@ -117,6 +119,8 @@ func (l *layout) timeOf(r *plugin.SinkRecord, clock int64) (int64, error) {
 	}
 	field, _ := nestedField(r.Value, l.TimeField)
 	switch {
+	case field.Value.Kind() == data.KindInt && l.Units:
+		return l.millisOf(field.Value.Int(), field.Schema.Temporal())
 	case field.Value.Kind() == data.KindInt && field.Schema != nil && field.Schema.Name == data.DateName:
 		return field.Value.Int() * (24 * time.Hour).Milliseconds(), nil
 	case field.Value.Kind() == data.KindInt:
@@ -128,6 +132,29 @@ func (l *layout) timeOf(r *plugin.SinkRecord, clock int64) (int64, error) {
 		}
 	}
 	return 0, fmt.Errorf("the value has no field %q (timestamp.field) with milliseconds or ISO 8601 text", l.TimeField)
+}
+
+// The first and the last time that a directory can have, in Unix milliseconds: the years 1 and 9999, in any zone.
+const firstMillis, lastMillis = -62135596800000 + 24*3600_000, 253402300799999 - 24*3600_000
+
+// millisOf returns the time in an integer field, in Unix milliseconds. A date starts at midnight in the layout's zone.
+func (l *layout) millisOf(n int64, t data.Temporal) (int64, error) {
+	switch {
+	case t.OfDay:
+		return 0, fmt.Errorf("the field %q (timestamp.field) is a time without a date", l.TimeField)
+	case t.Unit == data.Day:
+		n = time.Date(1970, 1, 1+int(n), 0, 0, 0, 0, l.zone).UnixMilli()
+	case t.Unit != 0:
+		n = t.Millis(n)
+	default:
+		// JSON without a schema has lost its unit. A time that no calendar has is in a finer one.
+		for range 2 {
+			if n > lastMillis+data.Day.Milliseconds() || n < firstMillis-data.Day.Milliseconds() {
+				n /= 1000
+			}
+		}
+	}
+	return min(max(n, firstMillis), lastMillis), nil
 }
 
 // nestedField returns the field with the given name, or else the one that its dots lead to.

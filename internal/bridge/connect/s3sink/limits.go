@@ -4,10 +4,10 @@ import "time"
 
 const (
 	// maxBatchFiles bounds the open files of a partition, and so the size of an intent.
-	maxBatchFiles = 100
+	maxBatchFiles = 1000
 	// maxTaskFiles and maxSpoolBytes bound the open files of a task, and their size before
 	// compression. At either limit the task closes its largest batch.
-	maxTaskFiles  = 1000
+	maxTaskFiles  = 5000
 	maxSpoolBytes = 256 << 20
 	// maxBufferedBytes is how much of its open files a task keeps in memory, and unreservedBytes how much of
 	// that may be outside the memory budget.
@@ -23,6 +23,8 @@ const (
 	maxListings = 1000
 	// maxKeyBytes is S3's limit for the name of an object.
 	maxKeyBytes = 1024
+	// avroBlockBytes is the size at which a block of an Avro file ends, before compression.
+	avroBlockBytes = 64 << 10
 	// maxTables bounds the schemas whose Parquet tables a task remembers.
 	maxTables = 100
 

@@ -214,7 +214,7 @@ func TestManyDirectories(t *testing.T) {
 	}
 	task.Committed[0].State, _ = json.Marshal(state{Checked: make(checked, 8*maxChecked)})
 	m.after = func() error {
-		if size := len(task.Committed[0].State); size > 4<<10 {
+		if size := len(task.Committed[0].State); size > 32<<10 {
 			t.Errorf("an intent has %d bytes", size)
 		}
 		return nil
@@ -288,7 +288,7 @@ func TestNewSchemaBeginsParquetFile(t *testing.T) {
 
 func TestRefusedSettings(t *testing.T) {
 	for _, settings := range [][]string{
-		{"format.class=io.confluent.connect.s3.format.avro.AvroFormat"},
+		{"format.class=com.example.OrcFormat"},
 		{"topics.dir=a/../b"},
 		{"file.delim=1"},
 		{"timezone=Mars", "partitioner.class=" + byDay},

@@ -139,3 +139,31 @@ func Predicates() []*plugin.TransformClass {
 			}),
 	}
 }
+
+func insertHeaderClass() *plugin.TransformClass {
+	return &plugin.TransformClass{
+		Names: []string{javaPackage + "InsertHeader"}, Doc: "Adds a header.",
+		Settings: []plugin.Setting{{Name: "header", Required: true, Doc: "Its name."}, {Name: "value.literal", Required: true, Doc: "Its text."}},
+		New: func(config *plugin.Config) (plugin.Transform, error) {
+			h := plugin.Header{Name: config.String("header"), Datum: data.Datum{Schema: &data.Schema{Type: data.TypeString}, Value: data.String(config.String("value.literal"))}}
+			return function(func(r *plugin.Record, _ *data.Arena) (bool, error) {
+				r.Headers = append(r.Headers, h)
+				return true, nil
+			}), nil
+		},
+	}
+}
+
+func dropHeadersClass() *plugin.TransformClass {
+	return &plugin.TransformClass{
+		Names: []string{javaPackage + "DropHeaders"}, Doc: "Removes headers.",
+		Settings: []plugin.Setting{{Name: "headers", Type: plugin.List, Required: true, Doc: "Their names."}},
+		New: func(config *plugin.Config) (plugin.Transform, error) {
+			names := config.List("headers")
+			return function(func(r *plugin.Record, _ *data.Arena) (bool, error) {
+				r.Headers = slices.DeleteFunc(slices.Clone(r.Headers), func(h plugin.Header) bool { return slices.Contains(names, h.Name) })
+				return true, nil
+			}), nil
+		},
+	}
+}

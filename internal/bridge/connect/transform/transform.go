@@ -20,8 +20,9 @@ const maxCachedSchemas = 4096
 // Classes returns the general transforms.
 func Classes() []*plugin.TransformClass {
 	return slices.Concat(
-		[]*plugin.TransformClass{routerClass(), valueToKeyClass(), filterClass()},
+		[]*plugin.TransformClass{routerClass(), valueToKeyClass(), filterClass(), timestampRouterClass(), insertHeaderClass(), dropHeadersClass()},
 		extractClasses(), insertClasses(), replaceClasses(), maskClasses(),
+		hoistClasses(), flattenClasses(), metadataClasses(), castClasses(), timestampClasses(),
 	)
 }
 

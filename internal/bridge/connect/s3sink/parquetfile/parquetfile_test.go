@@ -21,7 +21,7 @@ func named(name string, s *data.Schema) data.Field { return data.Field{Name: nam
 
 func write(t *testing.T, schema *data.Schema, values ...data.Value) *bytes.Reader {
 	t.Helper()
-	table, err := NewTable(schema)
+	table, err := NewTable(schema, false)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -83,7 +83,7 @@ func TestColumns(t *testing.T) {
 		"required binary value (DECIMAL(38,2))": decimal(data.Parameter{Name: data.ScaleParameter, Value: "2"}),
 		"required binary value (STRING)":        decimal(data.Parameter{Name: data.PrecisionParameter, Value: "50"}),
 	} {
-		if table, err := NewTable(schema); err != nil || !strings.Contains(table.Columns(), want) {
+		if table, err := NewTable(schema, false); err != nil || !strings.Contains(table.Columns(), want) {
 			t.Errorf("%v, %v; want %s", table.Columns(), err, want)
 		}
 	}
@@ -98,7 +98,7 @@ func TestValuesThatDoNotFit(t *testing.T) {
 		{Schema: &data.Schema{Type: data.TypeString}, Value: data.String("\xff")},
 		{Schema: &data.Schema{Type: data.TypeBytes, Name: data.DecimalName}, Value: data.Bytes(tooLong)},
 	} {
-		table, err := NewTable(structOf(named("f", c.Schema)))
+		table, err := NewTable(structOf(named("f", c.Schema)), false)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -107,7 +107,7 @@ func TestValuesThatDoNotFit(t *testing.T) {
 		}
 	}
 	for _, schema := range []*data.Schema{structOf(), structOf(named("f", structOf())), structOf(named("f", nil), named("f", nil))} {
-		if _, err := NewTable(schema); err == nil {
+		if _, err := NewTable(schema, false); err == nil {
 			t.Errorf("accepted %+v", schema)
 		}
 	}

@@ -98,6 +98,10 @@ func (f *field) appendPlain(dst []byte, v data.Value) ([]byte, error) {
 	if s == nil {
 		return convert.AppendJSON(dst, data.Datum{Value: v})
 	}
+	if f.toMicros != nil {
+		micros, err := f.toMicros(v)
+		return parquet.Int64Value(micros).AppendBytes(dst), err
+	}
 	switch s.Type {
 	case data.TypeInt8, data.TypeInt16, data.TypeInt32:
 		if high := v.Int() >> (bitsOf(s.Type) - 1); high != 0 && high != -1 {

@@ -21,6 +21,7 @@ type Table struct {
 	// root has a child for each top-level column. wrapped means that a value is its only child.
 	root    *field
 	wrapped bool
+	logical bool
 	// kinds and cells have an element for each leaf. cells collects the row that is being appended.
 	kinds []parquet.Kind
 	cells [][]byte
@@ -37,12 +38,15 @@ type field struct {
 	children []*field
 	// bound is 10^precision for a decimal that is stored as one, and nil otherwise.
 	bound *big.Int
+	// toMicros, if not nil, converts a value for a column of timestamps in microseconds.
+	toMicros func(data.Value) (int64, error)
 }
 
 // NewTable returns the table for a schema. A struct has a column for each field. Any other schema has
-// the one column "value", and without a schema that column holds JSON.
-func NewTable(schema *data.Schema) (*Table, error) {
-	t := &Table{wrapped: schema == nil || schema.Type != data.TypeStruct}
+// the one column "value", and without a schema that column holds JSON. With logical, all dates and
+// times get Parquet's types, and otherwise only Connect's own.
+func NewTable(schema *data.Schema, logical bool) (*Table, error) {
+	t := &Table{logical: logical, wrapped: schema == nil || schema.Type != data.TypeStruct}
 	top := &data.Schema{Type: data.TypeStruct, Fields: []data.Field{{Name: valueColumn, Schema: schema}}}
 	if !t.wrapped {
 		top.Fields = schema.Fields
@@ -70,7 +74,12 @@ func (t *Table) compile(name string, s *data.Schema, depth int) (f *field, node 
 			return nil, nil, err
 		}
 	default:
-		node = f.leaf()
+		if t.logical {
+			node = f.temporalLeaf()
+		}
+		if node == nil {
+			node = f.leaf()
+		}
 		t.kinds = append(t.kinds, node.Type().Kind())
 	}
 	if f.end = len(t.kinds); f.optional {

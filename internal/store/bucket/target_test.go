@@ -1,0 +1,51 @@
+package bucket_test
+
+import (
+	"errors"
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/polylog-mq/polylog/internal/store/bucket"
+)
+
+func TestTargetFallsBackToMD5(t *testing.T) {
+	tags := make(chan string, 4)
+	m := startS3(t, func(w http.ResponseWriter, r *http.Request) bool {
+		if r.Header.Get(crcHeader) == "" {
+			tags <- r.Header.Get("X-Amz-Meta-Polylog-Tag")
+			return false
+		}
+		refuse(w, http.StatusBadRequest, "InvalidArgument")
+		return true
+	})
+	target, err := bucket.OpenTarget(bucket.TargetOptions{Name: "logs", Endpoint: m.server.URL, Credentials: staticKeys, Transport: m})
+	if err == nil {
+		err = target.Upload(t.Context(), bucket.Upload{Key: "a", Tag: "mine", Content: io.NewSectionReader(strings.NewReader("one"), 0, 3)})
+	}
+	if err != nil || len(m.objects.Keys()) != 1 || <-tags != "mine" {
+		t.Errorf("the bucket has %v: %v", m.objects.Keys(), err)
+	}
+}
+
+// hostOf is a transport that sends nothing. It takes note of the host, and denies the request.
+type hostOf struct{ host string }
+
+func (h *hostOf) RoundTrip(r *http.Request) (*http.Response, error) {
+	h.host = r.URL.Host
+	return &http.Response{StatusCode: http.StatusForbidden, Body: http.NoBody, Request: r}, nil
+}
+
+func TestTargetWithoutDualStack(t *testing.T) {
+	for _, off := range []bool{false, true} {
+		var got hostOf
+		target, err := bucket.OpenTarget(bucket.TargetOptions{Name: "logs", Region: "eu-west-1", Credentials: staticKeys, Transport: &got, NoDualStack: off})
+		if err == nil {
+			err = target.Check(t.Context(), "")
+		}
+		if !errors.Is(err, bucket.ErrDenied) || strings.Contains(got.host, "dualstack") == off {
+			t.Errorf("with NoDualStack=%t, the host is %s: %v", off, got.host, err)
+		}
+	}
+}
