@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/polylog-mq/polylog/internal/cli/kafkaclient"
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/ops/lag"
 )
 
@@ -53,6 +54,8 @@ type groupDetail struct {
 	SettingsHidden bool `json:"settingsHidden,omitempty" yaml:"settingsHidden,omitempty"`
 	// Pending counts a Redis group's pending entries.
 	Pending int64 `json:"pending,omitempty" yaml:"pending,omitempty"`
+	// Account is set for a share group, if the HTTP API has answered.
+	Account *apitypes.Account `json:"account,omitempty" yaml:"account,omitempty"`
 }
 
 // rebalanceLine says when and why the last rebalance began.
@@ -97,7 +100,10 @@ func (a *App) groupDescribe() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return a.show(d, d.write)
+			if d.Type == "share" {
+				d.Account = a.askAccount(cmd, r.api.base, "groups", d.Name)
+			}
+			return a.show(d, withAccount(d.write, d.Account))
 		},
 	}
 	cmd.ValidArgsFunction = a.completeGroups

@@ -192,7 +192,7 @@ func (a *App) queueDescribe() *cobra.Command {
 			if err := c.ask(cmd.Context(), "GET", c.path("queues", names[0], ""), nil, &q); err != nil {
 				return err
 			}
-			return a.show(q, func(w io.Writer, _ bool) error { return writeQueue(w, &q) })
+			return a.show(q, withAccount(func(w io.Writer, _ bool) error { return writeQueue(w, &q) }, q.Account))
 		},
 	}
 	return a.formatFlag(vhostFlag(a.adminFlags(cmd, &c), &c))
@@ -207,7 +207,7 @@ func writeQueue(w io.Writer, q *apitypes.Queue) error {
 		{"vhost", q.Tenant},
 		{"type", q.Type},
 		{"policies", listed(q.Policies...)},
-		{"features", listed(yes("durable", q.Durable), yes("auto-delete", q.AutoDelete), yes("exclusive", q.Exclusive))},
+		{"features", listed(yes("durable", q.Durable), yes("auto-delete", q.AutoDelete), yes("exclusive", q.Exclusive), yes("at-least-once", q.AtLeastOnce))},
 		{"arguments", words(q.Arguments)},
 	} {
 		t.row(row[0], row[1])
@@ -229,6 +229,9 @@ func writeQueue(w io.Writer, q *apitypes.Queue) error {
 	}
 	if q.Stalled != "" {
 		t.row("stalled", q.Stalled)
+	}
+	if q.DeadLettersStuck != "" {
+		t.row("stuck", q.DeadLettersStuck)
 	}
 	for _, s := range q.Settings {
 		t.row(s.Name, cmp.Or(s.Value, s.Default)+map[string]string{"default": " (default)", "policy": " (by a policy)"}[s.Source])

@@ -88,7 +88,7 @@ func (a *App) streamDescribe() *cobra.Command {
 			if err := c.ask(cmd.Context(), "GET", c.path("streams", args[0], ""), nil, &s); err != nil {
 				return err
 			}
-			return a.show(s, func(w io.Writer, wide bool) error { return writeStream(w, &s, wide) })
+			return a.show(s, withAccount(func(w io.Writer, wide bool) error { return writeStream(w, &s, wide) }, s.Account))
 		},
 	}, &c))
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/polylog-mq/polylog/internal/cli/kafkaclient"
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 )
 
 func (a *App) topicCommand() *cobra.Command {
@@ -149,6 +150,8 @@ type topicDetail struct {
 	SettingsHidden bool `json:"settingsHidden,omitempty" yaml:"settingsHidden,omitempty"`
 	// Warnings explains the settings that have no effect.
 	Warnings []string `json:"warnings,omitempty" yaml:"warnings,omitempty"`
+	// Account is nil unless the HTTP API has answered.
+	Account *apitypes.Account `json:"account,omitempty" yaml:"account,omitempty"`
 }
 
 type settingLine struct {
@@ -170,18 +173,21 @@ type partitionLine struct {
 }
 
 func (a *App) topicDescribe() *cobra.Command {
+	var base string
 	cmd := &cobra.Command{
 		Use: "describe NAME", Short: "Show a topic's partitions, offsets and settings", Args: arguments(1, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.withClient(cmd.Context(), func(c *kafkaclient.Client) error {
 				d, err := describeTopic(cmd.Context(), c, args[0])
 				if d != nil {
-					err = cmp.Or(a.show(d, d.write), err)
+					d.Account = a.askAccount(cmd, base, "topics", d.Name)
+					err = cmp.Or(a.show(d, withAccount(d.write, d.Account)), err)
 				}
 				return about("topic", args[0], err)
 			})
 		},
 	}
+	cmd.Flags().StringVar(&base, "http", a.env(httpEnv, defaultHTTP), "HTTP address of the server, for the counters of removals; also "+httpEnv)
 	cmd.ValidArgsFunction = a.completeTopics
 	return a.formatFlag(a.clientFlags(cmd))
 }

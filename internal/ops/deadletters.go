@@ -157,6 +157,9 @@ func fateOfDeadLetters(q *queues.Queue) string {
 	if q.OwnSettings().ReceiveLimit > 0 {
 		return "messages are delivered again and again until you create it"
 	}
+	if q.AtLeastOnce() {
+		return "dead letters wait in the queue until you create it"
+	}
 	return "dead letters are dropped until you create it"
 }
 

@@ -126,6 +126,9 @@ func (o *Operator) describeQueue(ctx context.Context, q *queues.Queue) (apitypes
 	if target := missingTarget(o.broker, q); target != "" {
 		out.Warnings = []string{"the dead-letter " + target + " does not exist: " + fateOfDeadLetters(q)}
 	}
+	if out.AtLeastOnce = q.AtLeastOnce(); !out.Unknown {
+		out.DeadLettersStuck, out.Account = stuckDeadLetters(ctx, q), o.queueAccount(ctx, q)
+	}
 	if d, _ := sqs.DefinitionOf(q); d != nil {
 		out.Attributes, out.Tags = d.Effective(), d.Tags
 	}
@@ -135,6 +138,7 @@ func (o *Operator) describeQueue(ctx context.Context, q *queues.Queue) (apitypes
 	for _, p := range policies {
 		if p != nil {
 			out.Policies = append(out.Policies, p.Name)
+			out.Warnings = append(out.Warnings, o.ineffectiveStrategy(p)...)
 		}
 	}
 	return out, err

@@ -106,6 +106,7 @@ func (o *Operator) Stream(ctx context.Context, name string) (s apitypes.Stream, 
 	if s, err = o.summarizeStream(ctx, t, silent); err != nil {
 		return s, err
 	}
+	s.Account = o.topicAccount(ctx, t)
 	withGroups, err := silent.partitionsWithGroups(ctx, o.broker)
 	if err != nil {
 		return s, err

@@ -45,7 +45,11 @@ func (o *Operator) Topic(ctx context.Context, name string) (apitypes.Topic, erro
 	if err != nil {
 		return apitypes.Topic{}, err
 	}
-	return o.describeTopic(t, views), nil
+	d := o.describeTopic(t, views)
+	if len(views) == len(t.Partitions) {
+		d.Account = o.topicAccount(ctx, t)
+	}
+	return d, nil
 }
 
 // describeTopic describes a topic. A partition without a view is unknown.

@@ -36,7 +36,7 @@ func (w *world) checkpoint() {
 		if err != nil {
 			return fmt.Errorf("results are wrong:\n%w", err)
 		}
-		return nil
+		return w.checkAccounts(found)
 	})
 	w.workers.stop()
 }

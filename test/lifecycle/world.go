@@ -41,6 +41,7 @@ type world struct {
 	noSmallDisks error
 
 	ledger             judge.Ledger
+	accounts           judge.Accounts
 	judgeDir           string
 	producers, workers group
 	// paymentSchema is the version in which payments are written.

@@ -27,6 +27,8 @@ type Group struct {
 	Settings map[string]string `json:"settings,omitempty" yaml:"settings,omitempty"`
 	// SettingsHidden is set, and Settings omitted, if the user lacks the right describe-configs.
 	SettingsHidden bool `json:"settingsHidden,omitempty" yaml:"settingsHidden,omitempty"`
+
+	Account *Account `json:"account,omitempty" yaml:"account,omitempty" doc:"Where a share group's records went. Lists omit it."`
 }
 
 // GroupMember is a consumer of a group. Pending and LastSeen are set only in Redis groups.

@@ -72,6 +72,10 @@ type Queue struct {
 	NextOffset  int64 `json:"nextOffset" yaml:"nextOffset"`
 	// Stalled says why a reader cannot continue, if a read of tiered records has just failed.
 	Stalled string `json:"stalled,omitempty" yaml:"stalled,omitempty"`
+
+	AtLeastOnce      bool     `json:"atLeastOnce,omitempty" yaml:"atLeastOnce,omitempty" doc:"A dead letter without a target waits in the queue, and counts as dying. Lists of queues omit it."`
+	DeadLettersStuck string   `json:"deadLettersStuck,omitempty" yaml:"deadLettersStuck,omitempty" doc:"Why the dying messages cannot leave, if a target is missing or refuses them. Lists of queues omit it."`
+	Account          *Account `json:"account,omitempty" yaml:"account,omitempty" doc:"Where the messages went. Lists omit it, as does a server below feature level 3 or without an answer from a shard."`
 }
 
 // Count is the number of messages that an operation affected.

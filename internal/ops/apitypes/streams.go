@@ -39,6 +39,8 @@ type Stream struct {
 	FirstID string  `json:"firstId,omitempty" yaml:"firstId,omitempty"`
 	LastID  string  `json:"lastId,omitempty" yaml:"lastId,omitempty"`
 	Groups  []Group `json:"groups,omitempty" yaml:"groups,omitempty"`
+
+	Account *Account `json:"account,omitempty" yaml:"account,omitempty" doc:"Where the messages went. Lists omit it, as does a server below feature level 3 or without an answer from a shard."`
 }
 
 // StreamShard is a shard of a Kinesis stream.

@@ -13,6 +13,8 @@ type Topic struct {
 	SettingsHidden bool `json:"settingsHidden,omitempty" yaml:"settingsHidden,omitempty"`
 	// Warnings explains the settings that have no effect.
 	Warnings []string `json:"warnings,omitempty" yaml:"warnings,omitempty"`
+
+	Account *Account `json:"account,omitempty" yaml:"account,omitempty" doc:"Where the messages went. Lists omit it, as does a server below feature level 3 or without an answer from a shard."`
 }
 
 // Partition is one log of a topic or stream. It holds the offsets [Start, End).

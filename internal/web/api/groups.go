@@ -58,7 +58,9 @@ func describeGroup(c *call) (apitypes.Group, error) {
 	if err != nil {
 		return apitypes.Group{}, err
 	}
-	return c.ops.DescribeGroup(g), nil
+	d := c.ops.DescribeGroup(g)
+	d.Account = c.ops.GroupAccount(c.Context(), g)
+	return d, nil
 }
 
 func listPending(c *call) ([]apitypes.PendingEntry, error) {

@@ -119,6 +119,7 @@ var functions = template.FuncMap{
 	"split":   strings.Split,
 	"odd":     func(n int) bool { return n%2 == 1 },
 	"column":  newHeading,
+	"flow":    drawFlow,
 	"blank": func() map[string]string {
 		return map[string]string{"key": "", "value": "", "headers": "", "as": "", "schema": ""}
 	},

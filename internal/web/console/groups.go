@@ -176,6 +176,7 @@ func groupView(q *request) (*view, error) {
 		p.Seek, err = q.plan(g, true)
 	}
 	p.Described = q.ops.DescribeGroup(&g.Group)
+	p.Described.Account = q.ops.GroupAccount(q.Context(), new(q.ops.VisiblePart(&g.Group)))
 	if g.Kind == ops.Redis && g.Pending > 0 && err == nil {
 		p.PendingEntries, err = q.ops.PendingEntries(q.Context(), q.groupRef(), "", pageRows)
 	}

@@ -112,8 +112,14 @@ func (p *queuePage) look(q *request) error {
 		return err
 	}
 	p.From = bindings
-	if p.Described, err = q.ops.Queue(q.Context(), p.Name); err != nil || p.Scheduled == 0 {
+	if p.Described, err = q.ops.Queue(q.Context(), p.Name); err != nil {
 		return err
+	}
+	if d := &p.Described; d.DeadLettersStuck != "" {
+		p.Headline, p.Why = count(d.Dying, "dead letter")+" cannot be sent.", capital(d.DeadLettersStuck)+"."
+	}
+	if p.Scheduled == 0 {
+		return nil
 	}
 	if p.Delayed, err = q.ops.Scheduled(q.Context(), p.Name, 0, 20); err == nil && len(p.Delayed) > 0 {
 		p.NextDelayed = span(time.Until(time.UnixMilli(p.Delayed[0].At)))

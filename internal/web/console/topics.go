@@ -89,6 +89,7 @@ type topicPage struct {
 	MayAlter       bool
 	MaySeeSettings bool
 	Created        int64
+	Account        *apitypes.Account
 	// TieredBytes and LocalBytes are sums over the partitions.
 	TieredBytes, LocalBytes int64
 }
@@ -133,6 +134,7 @@ func topicView(q *request) (*view, error) {
 		MayAlter: q.may(alterQueue.action, alterQueue.on, name) == nil,
 	}
 	p.describe(q, parts)
+	p.Account = q.ops.TopicAccount(q.Context(), t)
 	for i, part := range t.Partitions {
 		v := &views[i]
 		row := partitionRow{

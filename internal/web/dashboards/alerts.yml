@@ -169,6 +169,21 @@ groups:
         annotations:
           summary: "A message has waited in {{ $labels.queue }} for {{ $value | humanizeDuration }}."
           description: The queue has no consumers, too few, or one that does not acknowledge.
+      - alert: PolylogDeadLettersLost
+        expr: >-
+          time() - max by (job, vhost, queue) (polylog_queue_last_undeliverable_timestamp_seconds) < 3600
+          or time() - max by (job, vhost, group) (polylog_group_last_undeliverable_timestamp_seconds) < 3600
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.queue }}{{ $labels.group }} has dropped dead letters that had no target."
+          description: Create and bind the target. With x-dead-letter-strategy=at-least-once they would have waited.
+      - alert: PolylogDeadLettersWaiting
+        expr: max by (job, vhost, queue) (polylog_queue_dead_lettering_messages) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} dead letters wait in {{ $labels.queue }}."
+          description: Their target is missing or refuses them; 'polylog queue describe' says which.
       - alert: PolylogDeadLetters
         expr: max by (job, vhost, queue) (polylog_queue_dead_letters) > 0
         for: 5m

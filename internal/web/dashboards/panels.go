@@ -91,6 +91,8 @@ var all = []dashboard{
 			perQueue("Published per second", "short", rate("polylog_queue_published_total"+queue)),
 			perQueue("Settled per second", "short", rate("polylog_queue_settled_total"+queue)),
 			perQueue("Redelivered per second", "short", rate("polylog_queue_redelivered_total"+queue)),
+			{"Removed per second, by reason", "short", "sum by (reason) (" + rate("polylog_queue_removed_total"+queue) + ")", "{{reason}}"},
+			perQueue("Being dead-lettered", "short", "polylog_queue_dead_lettering_messages"+queue),
 			perQueue("Dead letters", "short", "polylog_queue_dead_letters"+queue),
 			perQueue("Unacknowledged", "short", "polylog_queue_unacked_messages"+queue),
 			perQueue("Consumers", "none", "polylog_queue_consumers"+queue),

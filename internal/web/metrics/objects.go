@@ -14,6 +14,7 @@ func writeObjects(s *scrape) {
 	writeEachQueue(s, slices.DeleteFunc(slices.Clone(queues), (*queue).IsStream))
 	writeEachPartition(s)
 	writeEachGroup(s)
+	writeAccounts(s)
 	writeEachQuery(s)
 	writeEachJob(s)
 	writeEachMirror(s)
@@ -27,6 +28,7 @@ func writeEachQueue(s *scrape, queues []*queue) {
 	t.ints(gauge, "polylog_queue_ready_messages", "Messages ready for delivery.", func(q *queue) int64 { return q.Ready })
 	t.ints(gauge, "polylog_queue_unacked_messages", "Messages that were delivered and not acknowledged.", func(q *queue) int64 { return q.Unacked })
 	t.ints(gauge, "polylog_queue_delayed_messages", "Messages that are delayed or wait for a retry.", func(q *queue) int64 { return q.QueueStats.Scheduled })
+	t.ints(gauge, "polylog_queue_dead_lettering_messages", "Messages that wait to be moved to their dead-letter target.", func(q *queue) int64 { return q.DeadLettering })
 	t.ints(gauge, "polylog_queue_consumers", "Connected consumers; polling clients are not counted.", func(q *queue) int64 { return q.Consumers })
 	t.floats(gauge, "polylog_queue_oldest_message_age_seconds", "Age of the oldest message that is ready or held by a connected consumer.", func(q *queue) float64 {
 		return s.meter.OldestMessage(s.request.Context(), q.Queue).Seconds()
