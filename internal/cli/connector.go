@@ -23,7 +23,7 @@ func (a *App) connectorCommand() *cobra.Command {
 	return noun("connector", "Run connectors to and from PostgreSQL, S3 and HTTP",
 		a.connectorPlugins(), a.connectorValidate(), a.connectorCreate(), a.connectorAlter(), a.connectorList(), a.connectorStatus(), a.connectorConfig(),
 		a.connectorAction("pause", "PUT", "paused", "Pause a connector"),
-		a.connectorAction("resume", "PUT", "resumed", "Resume a paused, stopped or failed connector"),
+		a.connectorResume(),
 		a.connectorAction("stop", "PUT", "stopped", "Stop a connector, so that its offsets can be changed"),
 		a.connectorAction("restart", "POST", "restarted", "Start a running or failed connector again from its last commit"),
 		a.connectorOffsets(), a.connectorDelete())
@@ -304,6 +304,18 @@ func (a *App) printJSON(call connectCall, path string) error {
 func (a *App) connectorAction(verb, method, done, short string) *cobra.Command {
 	return a.connectorVerb(&cobra.Command{Use: verb + " NAME", Short: short, Args: arguments(1, 1)}, func(call connectCall, args []string) error {
 		return a.reportConnector(args[0], done, call(method, connectorPath(args[0])+"/"+verb, nil, nil))
+	})
+}
+
+func (a *App) connectorResume() *cobra.Command {
+	cmd := &cobra.Command{Use: "resume NAME", Short: "Resume a paused, stopped or failed connector", Args: arguments(1, 1)}
+	accept := cmd.Flags().Bool("accept-rollback", false, "continue although the target holds records that a restore or failover has lost; they stay there")
+	return a.connectorVerb(cmd, func(call connectCall, args []string) error {
+		path := connectorPath(args[0]) + "/resume"
+		if *accept {
+			path += "?acceptRollback=true"
+		}
+		return a.reportConnector(args[0], "resumed", call("PUT", path, nil, nil))
 	})
 }
 

@@ -179,6 +179,11 @@ func (c *Connectors) SetState(ctx context.Context, name, state string) error {
 	return c.change(name, func(x *connect.Connector) error { return c.service.SetState(ctx, x, state) })
 }
 
+// AcceptRollback resumes a connector that has stopped because the cluster or its outside system has lost records.
+func (c *Connectors) AcceptRollback(ctx context.Context, name string) error {
+	return c.change(name, func(x *connect.Connector) error { return c.service.AcceptRollback(ctx, x) })
+}
+
 // Restart starts a connector's tasks again, with onlyFailed only if it has failed.
 func (c *Connectors) Restart(ctx context.Context, name string, onlyFailed bool) error {
 	return c.change(name, func(x *connect.Connector) (err error) {

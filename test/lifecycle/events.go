@@ -33,6 +33,7 @@ var events = []event{
 	{name: "long-stop", run: longStop},
 	{name: "full-disk", run: fullDisk, needsSmallDisks: true},
 	{name: "restore", run: restore},
+	{name: "postgres-failover", run: postgresFailover},
 }
 
 // upgrade takes both sites from the released binary to this build, node by node.

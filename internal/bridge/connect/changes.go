@@ -28,6 +28,8 @@ const (
 	rejectInput
 	// rejectMessage ends the group of a queue's dead letter. A queue's task has no position to change.
 	rejectMessage
+	// confirmOwner changes nothing. Its commit shows that the task is not deposed.
+	confirmOwner
 )
 
 type change struct {

@@ -54,10 +54,13 @@ func (s source) Validate(context.Context) []plugin.Problem {
 }
 
 func (s source) RunSource(ctx context.Context, task plugin.SourceTask) error {
+	accepts := fmt.Sprint("accepts: ", task.AcceptsRollback())
 	if password := s.config.String("password"); password != "" {
+		task.Show(plugin.Fact{Name: "rollback", Text: accepts})
 		return plugin.Temporary(errors.New("refused " + password))
 	}
 	task.Report(nil)
+	task.Show(plugin.Fact{Name: "rollback", Text: fmt.Sprint(accepts, ", then ", task.AcceptsRollback())})
 	padding := ""
 	if s.config.Bool("hold") { // commits leave out this unchanged part of the position
 		padding = strings.Repeat(" and a long tail", 100)

@@ -19,6 +19,9 @@
 // whether it is stopped, and offsets that were set. A task's position (position.go) also holds its
 // problem and a heartbeat, so any node can tell from committed state whether the connector works.
 //
+// A position that an outside system keeps does not go back with a restore or a failover. So it carries the
+// fingerprint of its last record, which the sink has verified before it writes (verify.go, ADR 76).
+//
 // Tasks take their time from Options.Clock and wait only through Options.Scheduler, so the simulator can
 // run them. The methods of Service block, and are for real processes.
 package connect

@@ -186,6 +186,7 @@ func (s *Service) update(ctx context.Context, of *Connector, edit func(*Connecto
 			break
 		}
 		cmd := &jobstate.Update{ID: j.ID, Revision: j.Revision, Owner: j.Owner, Paused: j.State == jobstate.Paused}
+		sp.Accepted = 0 // a restored connector must not accept the next rollback when it is resumed
 		if err := edit(&Connector{j, sp}, cmd); err != nil {
 			return nil, err
 		}

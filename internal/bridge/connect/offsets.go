@@ -181,7 +181,9 @@ func (s *Service) setSinkOffsets(ctx context.Context, c *Connector, offsets []pl
 	sp, inputs := c.spec, s.inputsOf(c.Tenant(), c.spec)
 	var changed []plugin.Partition
 	note := func(in inputPartition, offset int64) {
-		changed = append(changed, plugin.Partition{Topic: in.topic.Name, TopicID: in.topic.UUID, Number: in.Number(), Offset: offset})
+		p := in.describe()
+		p.Offset = offset
+		changed = append(changed, p)
 	}
 	if sp.Reset++; len(offsets) == 0 {
 		sp.Cleared, sp.Starts, sp.Recoveries = sp.Reset, nil, s.recoveries()

@@ -29,6 +29,8 @@ type position struct {
 	inputs []inputPosition
 	// recoveries is the number of the shard's recoveries that the sink's offsets have been checked against.
 	recoveries uint32
+	// evidence is nil below feature level 3.
+	evidence *evidence
 
 	// revision and epoch identify the job and the claim under which the rest was committed.
 	revision, epoch uint64
@@ -80,12 +82,19 @@ func (p *inputPosition) reject(offset int64, limit int) {
 	}
 }
 
-const positionVersion = 1
+// A position with evidence has evidenceVersion.
+const (
+	positionVersion = 1
+	evidenceVersion = 2
+)
 
 func (p *position) fields(f *codec.Fields) {
 	version := uint8(positionVersion)
+	if p.evidence != nil {
+		version = evidenceVersion
+	}
 	codec.Uint(f, &version)
-	f.Require(version == positionVersion, "version")
+	f.Require(version == positionVersion || version == evidenceVersion, "version")
 	for _, n := range []*uint64{&p.reset, &p.topicsReset, &p.revision, &p.epoch} {
 		codec.Uint(f, n)
 	}
@@ -106,6 +115,12 @@ func (p *position) fields(f *codec.Fields) {
 		f.String(&fact.Warning)
 	})
 	codec.Uint(f, &p.recoveries)
+	if version == evidenceVersion {
+		if f.Reading() {
+			p.evidence = new(evidence)
+		}
+		evidenceFields(f, p.evidence)
+	}
 }
 
 func inputFields(f *codec.Fields, in *inputPosition) {

@@ -33,20 +33,32 @@ func (t *task) recoveredEnd(in *input) (end int64, ok bool) {
 	return int64(max(offset, in.log.Start())), ok
 }
 
-// checkRecoveries refuses a poll that would skip records. After a poll that has passed, the sink's offsets
-// come from the shard's present history.
-func (t *task) checkRecoveries(p *poll) error {
-	count := t.env.Recoveries()
-	if t.position.recoveries >= count {
-		return nil
-	}
-	for i, in := range t.inputs {
-		if end, ok := t.recoveredEnd(in); ok && p.next[i] > end {
+// checkOffset refuses an offset that is beyond an input's end, or from before a recovery of its shard.
+func (t *task) checkOffset(in *input, offset int64) error {
+	if t.position.recoveries < t.env.Recoveries() {
+		if end, ok := t.recoveredEnd(in); ok && offset > end {
 			return fmt.Errorf("the offset %d of partition %d of %q is from before the recovery of its shard, after which it continued at %d: "+
-				"stop the connector, and set that offset", p.next[i], in.Number, in.Topic, end)
+				"stop the connector, and set that offset", offset, in.Number, in.Topic, end)
 		}
 	}
-	t.position.recoveries = count
-	t.env.Hold(0)
+	if end := int64(in.log.HighWatermark()); offset > end {
+		return fmt.Errorf("the offset %d is beyond the end of partition %d of %q, which is %d: stop the connector, and set or reset its offsets",
+			offset, in.Number, in.Topic, end)
+	}
+	return nil
+}
+
+// checkOffsets refuses a poll that would skip records. After a poll that has passed, the sink's offsets
+// come from the shard's present history.
+func (t *task) checkOffsets(p *poll) error {
+	for i, in := range t.inputs {
+		if err := t.checkOffset(in, p.next[i]); err != nil {
+			return err
+		}
+	}
+	if count := t.env.Recoveries(); t.position.recoveries < count {
+		t.position.recoveries = count
+		t.env.Hold(0)
+	}
 	return nil
 }

@@ -22,6 +22,8 @@ type run struct {
 	positions []inputPosition
 	// pause is the time between the end of this run and the next.
 	pause time.Duration
+	// hasWorked is set once the connector has reported that the outside system works.
+	hasWorked bool
 	// targets has the topics by name.
 	targets map[string]*target
 
@@ -213,7 +215,7 @@ func (r *run) Report(problem error) {
 	if problem != nil {
 		text = r.describe(problem)
 	} else {
-		r.pause = firstPause
+		r.pause, r.hasWorked = firstPause, true
 	}
 	r.task.mu.Lock()
 	old := r.task.shared.report

@@ -149,6 +149,9 @@ func (q *queueRun) Receive(ctx context.Context, limit int, wait time.Duration) (
 		messages[i], q.held[m] = m, deliveries[i].Lease
 		q.heldBytes += m.Raw.MaxSize()
 	}
+	if err := q.addEntryIDs(ctx, messages); err != nil {
+		return nil, err
+	}
 	q.pipeline.arena = data.Arena{} // earlier messages still use the old one
 	kept := messages[:0]
 	for _, m := range messages {

@@ -22,8 +22,10 @@ type sinkRun struct {
 	letters *target
 	// records is the memory of the latest Poll.
 	records []plugin.SinkRecord
-	// inFlight has an element for each partition.
-	inFlight []inFlight
+	// These have an element for each partition. legacyEnds has the results of task.legacyEnd.
+	inFlight   []inFlight
+	lastRead   []plugin.Fingerprint
+	legacyEnds []int64
 	// format is the value of stream.format. entry is scratch space.
 	format string
 	entry  []byte
@@ -35,7 +37,8 @@ func (r *run) runSink(ctx context.Context, sink plugin.Sink) (err error) {
 	for i, in := range r.task.inputs {
 		p := in.Partition
 		p.Offset, p.State = r.positions[i].offset, r.positions[i].state
-		s.partitions = append(s.partitions, p)
+		s.partitions, s.lastRead = append(s.partitions, p), append(s.lastRead, plugin.Fingerprint{})
+		s.legacyEnds = append(s.legacyEnds, r.task.legacyEnd(in.key))
 		s.SeekTo(i, p.Offset)
 		s.Pause(i, false)
 	}
@@ -69,6 +72,9 @@ func (s *sinkRun) Polled(input int) (offset int64) {
 
 func (s *sinkRun) SeekTo(input int, offset int64) {
 	s.inFlight[input].remove(offset, math.MaxInt64)
+	if s.lastRead[input].Offset >= offset {
+		s.lastRead[input] = plugin.Fingerprint{}
+	}
 	s.withPoll(func(p *poll) { p.next[input] = max(offset, 0) })
 }
 
@@ -111,7 +117,8 @@ func (s *sinkRun) decode() (kept []plugin.SinkRecord, rejected bool, _ error) {
 	kept = s.records[:0]
 	for i := range s.records {
 		r := &s.records[i]
-		if s.positions[r.Input].isRejected(int64(r.Raw.Offset)) {
+		if r.Legacy = int64(r.Raw.Offset) < s.legacyEnds[r.Input]; s.positions[r.Input].isRejected(int64(r.Raw.Offset)) {
+			s.lastRead[r.Input] = r.Fingerprint()
 			continue
 		}
 		keep := false
@@ -132,7 +139,7 @@ func (s *sinkRun) decode() (kept []plugin.SinkRecord, rejected bool, _ error) {
 			}
 			break
 		}
-		if keep {
+		if s.lastRead[r.Input] = r.Fingerprint(); keep {
 			kept = append(kept, *r)
 		}
 	}

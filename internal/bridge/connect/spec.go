@@ -15,6 +15,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/murmur"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
 // KindName is the kind of the jobs that are connectors.
@@ -46,6 +47,8 @@ type spec struct {
 	Left []start `json:"left,omitempty"`
 	// Recoveries has the number of each shard's recoveries at the sink's creation, or when all its offsets were last deleted.
 	Recoveries map[record.ShardID]uint32 `json:"recoveries,omitempty"`
+	// Accepted is the job's revision before the latest change if that has accepted a rollback, and otherwise 0.
+	Accepted uint64 `json:"accepted,omitempty"`
 	// TopicsReset counts the requests to forget the topics that a source has written.
 	TopicsReset uint64 `json:"topicsReset,omitempty"`
 }
@@ -62,6 +65,11 @@ type start struct {
 // setStart makes a partition's task continue at an offset, as part of the change that Reset counts.
 func (s *spec) setStart(key partitionKey, offset int64, recoveries uint32) {
 	s.Starts = append(slices.DeleteFunc(s.Starts, func(old start) bool { return old.partitionKey == key }), start{key, offset, s.Reset, recoveries})
+}
+
+// isChosen reports whether a user has ever set or reset a partition's offset.
+func (s *spec) isChosen(key partitionKey) bool {
+	return s.Cleared > 0 || slices.ContainsFunc(s.Starts, func(at start) bool { return at.partitionKey == key && at.Reset > 0 })
 }
 
 // followGroup prepares a deleted sink to run again, given its group's offsets. Where someone has moved or
@@ -162,6 +170,11 @@ func (s subscription) topics(meta *metadata.Metadata, tenant string) iter.Seq[*s
 type inputPartition struct {
 	*shard.Partition
 	topic *shard.Topic
+}
+
+// describe returns the partition for a connector, without a position.
+func (p inputPartition) describe() plugin.Partition {
+	return plugin.Partition{Topic: p.topic.Name, TopicID: p.topic.UUID, Number: p.Number(), Mirrored: p.topic.Mirror.Phase != topic.NotMirrored}
 }
 
 // inputsOf returns the partitions that a connector reads now, in all shards.

@@ -42,6 +42,7 @@ func (k kind) Open(env *job.Env) (job.Task, error) {
 	}
 	t := &task{service: k.Service, env: env, job: j, spec: sp, signal: make(chan struct{}, 1), cancel: func() {}}
 	t.id = plugin.TaskID{Tenant: j.Tenant, Connector: j.Name, Job: uint64(j.ID), Revision: j.Revision, Task: env.Task, Epoch: env.Epoch()}
+	t.id.Cluster, t.id.Recoveries = k.broker.ClusterID(), env.Recoveries()
 	if t.position, err = positionOf(env.Position(), sp); err != nil {
 		return nil, err
 	}
@@ -61,6 +62,7 @@ func (k kind) Open(env *job.Env) (job.Task, error) {
 		}
 		t.queue = k.queueOfTask(j, sp, env.Task)
 	}
+	t.openEvidence()
 	// A run starts only from a durable position, so the first commit counts as a change.
 	t.shared.handed, t.applied = 1, 1
 	env.Hold(0)
@@ -107,6 +109,9 @@ type task struct {
 	cancel  context.CancelFunc
 	// queue is the queue that the task consumes, or nil.
 	queue *queues.Queue
+	// legacy is that of the position's evidence. acceptsRollback says that the position does not reflect spec.Accepted.
+	legacy          []legacyEnd
+	acceptsRollback bool
 	// signal tells the connector's goroutine that shared has changed.
 	signal chan struct{}
 	// woken is set by Wake, and pendingSize is the size of shared.pending.
@@ -150,6 +155,7 @@ type shared struct {
 	// fatal is the error with which the connector has ended.
 	fatal error
 	poll  poll
+	probe probe
 	// deleted lists topics that the next commit forgets.
 	deleted []record.TopicID
 }
@@ -171,6 +177,9 @@ func (t *task) notify() {
 
 // Step implements job.Task.
 func (t *task) Step(now time.Time, budget job.Budget) (more bool, err error) {
+	if t.needsEvidence() {
+		return false, job.ErrReopen
+	}
 	if err := t.checkAccess(); err != nil {
 		return false, err
 	}
@@ -265,6 +274,9 @@ func (t *task) takeChanges(now time.Time) {
 	}
 	if s.reportChanged {
 		t.position.report, s.reportChanged = s.report, false
+		if e := t.position.evidence; e != nil && s.report.started && s.report.problem == "" {
+			e.accepted = t.spec.Accepted
+		}
 		t.env.Hold(0)
 	}
 	if s.rejection != "" {

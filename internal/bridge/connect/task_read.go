@@ -79,7 +79,8 @@ func (t *task) openInputs() error {
 		if err != nil {
 			return cmp.Or(reopenIfGone(t.service.broker.Jobs.Topic(key.Topic)), err)
 		}
-		in := &input{Partition: plugin.Partition{Topic: topic.Name, TopicID: topic.UUID, Number: key.Number}, key: key, log: log, isStream: topic.Definition != nil}
+		in := &input{Partition: partition.describe(), key: key, log: log, isStream: topic.Definition != nil}
+		in.Chosen = t.spec.isChosen(key)
 		at := p.find(key, t.spec)
 		if at.offset < 0 && latest && !t.isNew(partition) {
 			at.offset = int64(log.End())
@@ -135,6 +136,9 @@ func (t *task) rejectedLimit() int { return max(maxRejected/len(t.inputs), 1) }
 func (t *task) serveInputs(budget job.Budget) (unread bool, _ error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	if err := t.serveProbe(&t.shared.probe); err != nil {
+		return false, err
+	}
 	p := &t.shared.poll
 	if p.limit > 0 && !p.moved {
 		if t.shared.pending.size() < pendingBytes {
@@ -158,16 +162,13 @@ func (t *task) serveInputs(budget job.Budget) (unread bool, _ error) {
 // fill copies records from the inputs in turn, until they have at least room bytes, or the request or the step
 // has reached a limit. It returns their size.
 func (t *task) fill(p *poll, room int, budget job.Budget) (size int, _ error) {
-	if err := t.checkRecoveries(p); err != nil {
+	if err := t.checkOffsets(p); err != nil {
 		return 0, err
 	}
 	for n := range t.inputs {
 		i := (t.first + n) % len(t.inputs)
 		in := t.inputs[i]
-		if end := int64(in.log.HighWatermark()); p.next[i] > end {
-			return size, fmt.Errorf("the offset %d is beyond the end of partition %d of %q, which is %d: stop the connector, and set or reset its offsets",
-				p.next[i], in.Number, in.Topic, end)
-		} else if p.next[i] != int64(in.log.Next()) {
+		if p.next[i] != int64(in.log.Next()) {
 			in.log.SeekTo(record.Offset(p.next[i]))
 		}
 		for !p.paused[i] {

@@ -33,13 +33,13 @@ type sinkPartition struct {
 // PostgreSQL the locks on the offsets put those of one partition in order.
 type targetDatabase struct {
 	*outsideSystem
-	offsets map[sinkPartition]int64
+	offsets map[sinkPartition]plugin.Position
 	// written has, by table, every row that a committed statement has written or deleted, in order.
 	written map[string][]rowEvent
 }
 
 func newTargetDatabase(w *world, rng *rand.Rand) *targetDatabase {
-	return &targetDatabase{newOutsideSystem(w, rng, "the target database"), map[sinkPartition]int64{}, map[string][]rowEvent{}}
+	return &targetDatabase{newOutsideSystem(w, rng, "the target database"), map[sinkPartition]plugin.Position{}, map[string][]rowEvent{}}
 }
 
 // targetLink is a process's connection to the targetDatabase.
@@ -54,15 +54,15 @@ type targetLink struct {
 func (targetLink) Close() error { return nil }
 
 // Offsets implements pgsink.Database.
-func (l targetLink) Offsets(ctx context.Context, owner string, partitions []plugin.Partition) ([]int64, error) {
-	stored, partitions := make([]int64, len(partitions)), slices.Clone(partitions)
+func (l targetLink) Offsets(ctx context.Context, owner string, partitions []plugin.Partition) (pgsink.Offsets, error) {
+	stored, partitions := pgsink.Offsets{Rows: make([][]pgsink.OffsetRow, len(partitions))}, slices.Clone(partitions)
 	return stored, l.target.call(ctx, l.p, func() error {
 		for i, p := range partitions {
 			key := sinkPartition{owner, p.Topic, p.Number}
 			if _, exists := l.target.offsets[key]; !exists {
-				l.target.offsets[key] = p.Offset
+				l.target.offsets[key] = plugin.Position{Offset: p.Offset}
 			}
-			stored[i] = l.target.offsets[key]
+			stored.Rows[i] = []pgsink.OffsetRow{{TopicID: p.TopicID, Position: l.target.offsets[key]}}
 		}
 		return nil
 	})
@@ -97,7 +97,7 @@ func (l targetLink) Write(ctx context.Context, owner string, moves []pgsink.Move
 			return pgsink.ErrRefused
 		}
 		for _, m := range moves {
-			t.w.note("the target database moves %v from %d to %d", keyOf(m), m.From, m.To)
+			t.w.note("the target database moves %v from %d to %d", keyOf(m), m.From.Offset, m.To.Offset)
 			t.offsets[keyOf(m)] = m.To
 		}
 		for table, written := range rows {

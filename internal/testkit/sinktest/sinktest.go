@@ -43,8 +43,13 @@ type Task struct {
 	// Time passes only while the connector waits. Patience is how long a run waits for records.
 	Time     time.Time
 	Patience time.Duration
-	// Revision is that of the task's ID.
-	Revision uint64
+	// Revision, Cluster and Recoveries are those of the task's ID.
+	Revision   uint64
+	Cluster    [16]byte
+	Recoveries uint32
+	// Legacy and History describe the records that Add appends. History is the time of their entry ids.
+	Legacy  bool
+	History record.LogTime
 	// Scarce makes Reserve fail.
 	Scarce bool
 	// Encoded has the bytes that each call of Encode has asked for.
@@ -68,7 +73,11 @@ func NewTask(partitions int) *Task {
 // Add appends a record to a partition.
 func (t *Task) Add(input int, r plugin.Record) {
 	r.Topic = t.Committed[input].Topic
-	t.Records[input] = append(t.Records[input], plugin.SinkRecord{Record: r, Input: input, Raw: record.Record{Offset: record.Offset(t.end(input))}})
+	offset := t.end(input)
+	t.Records[input] = append(t.Records[input], plugin.SinkRecord{
+		Record: r, Input: input, Raw: record.Record{Offset: record.Offset(offset)},
+		EntryID: record.EntryID{Time: t.History, Seq: uint64(offset) + 1}, Legacy: t.Legacy,
+	})
 }
 
 func (t *Task) end(input int) int64 {
@@ -117,7 +126,7 @@ func (t *Task) Poll(ctx context.Context, limit int, wait time.Duration) (records
 
 // ID implements plugin.Task.
 func (t *Task) ID() plugin.TaskID {
-	return plugin.TaskID{Connector: "test", Job: 1, Revision: t.Revision, Epoch: 1}
+	return plugin.TaskID{Connector: "test", Job: 1, Revision: t.Revision, Epoch: 1, Cluster: t.Cluster, Recoveries: t.Recoveries, KeepsEvidence: true}
 }
 
 // Now implements plugin.Task.
@@ -150,6 +159,9 @@ func (t *Task) Report(problem error) {
 	t.Problems = slices.Compact(append(t.Problems, text))
 }
 
+// AcceptsRollback implements plugin.Task.
+func (*Task) AcceptsRollback() bool { return false }
+
 // Show implements plugin.Task.
 func (*Task) Show(...plugin.Fact) {}
 
@@ -161,6 +173,29 @@ func (t *Task) Partitions() []plugin.Partition { return slices.Clone(t.Committed
 
 // Polled implements plugin.SinkTask.
 func (t *Task) Polled(input int) int64 { return t.next[input] }
+
+// LastRead implements plugin.SinkTask.
+func (t *Task) LastRead(input int) (last plugin.Fingerprint) {
+	for _, r := range t.Records[input] {
+		if int64(r.Raw.Offset) < t.next[input] {
+			last = r.Fingerprint()
+		}
+	}
+	return last
+}
+
+// Verify implements plugin.SinkTask, for a partition from which no record has been removed.
+func (t *Task) Verify(_ context.Context, input int, stored plugin.Position) (plugin.Position, error) {
+	rollback := &plugin.RollbackError{Topic: t.Committed[input].Topic, Partition: t.Committed[input].Number, Stored: stored.Offset}
+	for _, r := range t.Records[input] {
+		if f := r.Fingerprint(); f == stored.Last {
+			return stored, nil
+		} else if f.ID.Compare(stored.Last.ID) < 0 {
+			rollback.Resume = plugin.Position{Offset: f.Offset + 1, Last: f}
+		}
+	}
+	return stored, rollback
+}
 
 // SeekTo implements plugin.SinkTask.
 func (t *Task) SeekTo(input int, offset int64) { t.next[input] = offset }

@@ -54,7 +54,7 @@ func Routes() []Route {
 		act("POST", one+"/tasks/{id}/restart", "Restart a task, and with it the connector's others", http.StatusNoContent, restartTask),
 		{Method: "POST", Path: one + "/restart", Summary: "Restart a connector; ?onlyFailed=true leaves a working one alone", Status: http.StatusNoContent, handle: restart},
 		setState(one+"/pause", "Pause a connector", rest.Paused, http.StatusAccepted),
-		setState(one+"/resume", "Resume a paused, stopped or failed connector", rest.Running, http.StatusAccepted),
+		act("PUT", one+"/resume", "Resume a paused, stopped or failed connector; ?acceptRollback=true continues after a restore or failover has lost records", http.StatusAccepted, resume),
 		setState(one+"/stop", "Stop a connector, so that its offsets can be changed", rest.Stopped, http.StatusNoContent),
 		read(one+"/topics", "List the topics that a connector uses", func(c *call, x *connect.Connector) (map[string]rest.Topics, error) {
 			topics, err := c.Topics(c.Context(), x)
@@ -118,6 +118,13 @@ func act(method, path, summary string, status int, do func(*call) error) Route {
 
 func setState(path, summary, state string, status int) Route {
 	return act("PUT", path, summary, status, func(c *call) error { return c.SetState(c.Context(), c.name, state) })
+}
+
+func resume(c *call) error {
+	if c.flag("acceptRollback") {
+		return c.AcceptRollback(c.Context(), c.name)
+	}
+	return c.SetState(c.Context(), c.name, rest.Running)
 }
 
 func serverInfo(c *call) (rest.Server, error) {

@@ -200,7 +200,6 @@ func setConnectorState(state, outcome string) connectorHandler {
 
 var (
 	pauseConnector   = setConnectorState(rest.Paused, "The connector %s was paused.")
-	resumeConnector  = setConnectorState(rest.Running, "The connector %s was resumed.")
 	stopConnector    = setConnectorState(rest.Stopped, "The connector %s was stopped.")
 	restartConnector = connectorAction("The connector %s was restarted.", func(ctx context.Context, c *ops.Connectors, name string) error {
 		return c.Restart(ctx, name, false)
@@ -209,6 +208,19 @@ var (
 		return c.SetOffsets(ctx, name, nil)
 	})
 )
+
+func resumeConnector(q *request, c *ops.Connectors) (*view, error) {
+	const outcome = "The connector %s was resumed."
+	if q.PostFormValue("accept-rollback") == "" {
+		return setConnectorState(rest.Running, outcome)(q, c)
+	}
+	return connectorAction(outcome, func(ctx context.Context, c *ops.Connectors, name string) error { return c.AcceptRollback(ctx, name) })(q, c)
+}
+
+// RolledBack reports whether the connector has failed in a way that accepting a rollback ends.
+func (p connectorPage) RolledBack() bool {
+	return p.Asked == rest.Failed && slices.ContainsFunc(p.Problems, func(problem string) bool { return strings.Contains(problem, plugin.AcceptCommand) })
+}
 
 func deleteConnector(q *request, c *ops.Connectors) (*view, error) {
 	name := q.FormValue("name")

@@ -33,7 +33,8 @@ func (c *connector) RunQueue(ctx context.Context, task plugin.QueueTask) error {
 		connector: c, client: client, task: task,
 		waiting: map[string][]*plugin.SinkRecord{}, turns: newGroup(c.scheduler), ended: make(chan *sequence, limit),
 	}
-	_, r.from.id = task.Queue()
+	r.from.tenant = task.ID().Tenant
+	r.from.name, r.from.id = task.Queue()
 	defer r.turns.wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -22,13 +22,21 @@ const idempotencyHeader = "Idempotency-Key"
 
 // origin is the partition or queue that records come from.
 type origin struct {
-	id        [16]byte
-	partition int32
+	tenant, name string
+	id           [16]byte
+	partition    int32
 }
 
-// recordID is the same whenever a record is sent, and differs for all other records.
+// recordID is the same whenever a record is sent, also from a mirror, and differs for all other records, also for
+// one that gets the same offset after a restore. A legacy record keeps the id that the endpoint may have seen.
 func (o origin) recordID(r *plugin.SinkRecord) string {
-	return fmt.Sprintf("rec_%x_%d_%d", o.id, o.partition, r.Raw.Offset)
+	id := o.id[:]
+	if !r.Legacy {
+		f := r.Fingerprint()
+		sum := sha256.Sum256(fmt.Appendf(nil, "%x %x %d %d %d-%d %x", o.tenant, o.name, o.partition, f.Offset, uint64(f.ID.Time), f.ID.Seq, f.Hash))
+		id = sum[:len(o.id)]
+	}
+	return fmt.Sprintf("rec_%x_%d_%d", id, o.partition, r.Raw.Offset)
 }
 
 // payload is the part of a request that depends on its records.

@@ -27,7 +27,7 @@ func (c *connector) RunSink(ctx context.Context, task plugin.SinkTask) error {
 	client, err := c.start(ctx, task)
 	r := &topicRun{connector: c, client: client, task: task}
 	for _, p := range task.Partitions() {
-		r.inputs = append(r.inputs, input{sequence: sequence{from: origin{p.TopicID, p.Number}}})
+		r.inputs = append(r.inputs, input{sequence: sequence{from: origin{task.ID().Tenant, p.Topic, p.TopicID, p.Number}}})
 	}
 	for err == nil {
 		err = r.step(ctx)

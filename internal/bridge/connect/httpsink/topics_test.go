@@ -46,6 +46,7 @@ func bytesOf(text string) data.Datum { return data.Datum{Value: data.Bytes([]byt
 func TestRequest(t *testing.T) {
 	const secret = "whsec_MDEyMzQ1Njc4OWFiY2RlZg=="
 	task := sinktest.NewTask(1)
+	task.Legacy = true
 	task.Add(0, plugin.Record{Key: bytesOf("é\r\nX: y"), Value: bytesOf(`{"a": 1}`)})
 	var got http.Header
 	send(t, task, map[string]string{"signing.secret": secret, "header.authorization": "Bearer x"}, func(_ http.ResponseWriter, r *http.Request, body string) {
@@ -67,6 +68,7 @@ func TestRequest(t *testing.T) {
 
 func TestFormatRecords(t *testing.T) {
 	task := sinktest.NewTask(1)
+	task.Legacy = true
 	task.Add(0, plugin.Record{Timestamp: 7, Key: bytesOf("\xff"), Value: bytesOf("[1]"), Headers: []plugin.Header{{Name: `"`, Datum: bytesOf("[1")}}})
 	task.Add(0, plugin.Record{})
 	var bodies []string

@@ -87,8 +87,11 @@ func (s *session) Server(ctx context.Context) (Server, error) {
 	if r, err = s.replication.Command(ctx, "IDENTIFY_SYSTEM", 3); err != nil {
 		return server, err
 	}
-	server.System, err = strconv.ParseUint(r[0], 10, 64)
+	if server.System, err = strconv.ParseUint(r[0], 10, 64); err != nil {
+		return server, err
+	}
 	server.End = pgoutput.ParseLSN(r[2])
+	server.Timelines, err = s.timelines(ctx, r[1])
 	return server, err
 }
 

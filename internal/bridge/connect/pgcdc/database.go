@@ -85,6 +85,8 @@ type Server struct {
 	System           uint64
 	End              LSN
 	ReplicationError error
+	// Timelines has the timelines that have led to the server's, and then that one. It is nil if System is 0.
+	Timelines []Timeline
 	// Logical says that wal_level is logical.
 	Logical, Standby bool
 	FreeSlots        int
@@ -215,6 +217,8 @@ type Slot struct {
 	Usable bool
 	// Lost says that the server has invalidated it.
 	Lost bool
+	// Unguarded says that it is a failover slot, that a standby may copy it, and that it waits for no standby.
+	Unguarded bool
 	// Confirmed is 0 while the slot is being created.
 	Confirmed     LSN
 	RetainedBytes int64

@@ -34,6 +34,7 @@ type position struct {
 	// routedBefore is the end of the latest snapshot that has marked a table as routed.
 	routedBefore LSN
 	losses       losses
+	history      history
 	// choice is connector.choice as of the last start.
 	choice uint64
 	// after is the last key of a snapshot in progress, and reading the fingerprint of its table and key.
@@ -93,7 +94,7 @@ func (p *position) append(dst []byte) []byte {
 		}
 		dst = codec.AppendUvarint(codec.AppendUvarint(dst, uint64(e.since)), uint64(e.rekeyedBefore))
 	}
-	return dst
+	return p.history.append(dst)
 }
 
 // readPosition returns the zero position for no bytes.
@@ -124,6 +125,7 @@ func readPosition(b []byte) (p position, err error) {
 			since: LSN(number()), rekeyedBefore: LSN(number()),
 		})
 	}
+	p.history = readHistory(&r)
 	if err := r.Close(); err != nil {
 		return p, fmt.Errorf("read the connector's position: %w", err)
 	}
@@ -187,6 +189,7 @@ func (c *connector) Position(current []byte, changed []plugin.Offset) ([]byte, e
 		return n
 	}
 	old := p
+	p.history = history{} // the user's offset is one of the present timeline
 	change := number("lsn_proc", number("lsn", 0))
 	// The stream has only the low 32 bits of a transaction id.
 	p.open = openTransaction{xid: uint32(number("txId", 0)), change: LSN(change), atChange: number("lsn_events_processed", 1)}

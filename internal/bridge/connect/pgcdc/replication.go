@@ -18,10 +18,13 @@ import (
 	"github.com/polylog-mq/polylog/internal/bridge/connect/postgres"
 )
 
-// slotQuery reads invalidation_reason through JSON, because only PostgreSQL 17 and later have that column.
+// slotQuery reads invalidation_reason through JSON, because only PostgreSQL 17 and later have that column, and
+// likewise failover. A standby that copies slots has a physical slot, in which it holds back the catalog.
 const slotQuery = `
 SELECT s.plugin = 'pgoutput' AND s.database = current_database(), s.wal_status = 'lost' OR to_jsonb(s) ->> 'invalidation_reason' IS NOT NULL,
-       s.confirmed_flush_lsn, CASE WHEN NOT pg_is_in_recovery() THEN pg_current_wal_lsn() - s.restart_lsn END, s.active_pid, a.application_name
+       s.confirmed_flush_lsn, CASE WHEN NOT pg_is_in_recovery() THEN pg_current_wal_lsn() - s.restart_lsn END, s.active_pid, a.application_name,
+       (to_jsonb(s) ->> 'failover')::bool AND current_setting('synchronized_standby_slots', true) = ''
+         AND EXISTS (SELECT FROM pg_replication_slots WHERE slot_type = 'physical' AND catalog_xmin IS NOT NULL)
 FROM pg_replication_slots s LEFT JOIN pg_stat_activity a ON a.pid = s.active_pid WHERE s.slot_name = $1`
 
 // Slot implements Slots.
@@ -31,7 +34,9 @@ func (s *session) Slot(ctx context.Context) (*Slot, error) {
 		return nil, err
 	}
 	r := rows[0]
-	return &Slot{Usable: r.Bool(0), Lost: r.Bool(1), Confirmed: pgoutput.ParseLSN(r[2]), RetainedBytes: r.Int(3), Reader: int(r.Int(4)), Application: r[5]}, nil
+	return &Slot{
+		Usable: r.Bool(0), Lost: r.Bool(1), Confirmed: pgoutput.ParseLSN(r[2]), RetainedBytes: r.Int(3), Reader: int(r.Int(4)), Application: r[5], Unguarded: r.Bool(6),
+	}, nil
 }
 
 // CreateSlot implements Slots.

@@ -33,6 +33,8 @@ type run struct {
 	// firstSlot says that this session has created the slot of a connector without a position. Its snapshot
 	// then ends exactly where the stream starts.
 	firstSlot bool
+	// serverEnd is the end of the database's log at the start of the session.
+	serverEnd LSN
 }
 
 // errNewTables ends a session, so that the next one takes a snapshot.
@@ -41,7 +43,7 @@ var errNewTables = errors.New("a snapshot is due")
 const startOver = "stop the connector, delete its offsets and resume it, which takes a new snapshot without the deletes in the gap"
 
 // afterSlotGap is the advice for a slot that is missing or ahead.
-const afterSlotGap = "set snapshot.mode=when_needed for a new snapshot, which does not recover the deletes in the gap"
+const afterSlotGap = "run " + plugin.AcceptCommand + " or set snapshot.mode=when_needed for a new snapshot, which does not recover the deletes in the gap"
 
 // RunSource implements plugin.Source.
 func (c *connector) RunSource(ctx context.Context, task plugin.SourceTask) error {
@@ -114,10 +116,7 @@ func (r *run) checkServer(s Server) error {
 	if r.at.system != 0 && r.at.system != s.System {
 		return fmt.Errorf("the database has the system identifier %d, but the offsets belong to %d: correct its address, or %s", s.System, r.at.system, startOver)
 	}
-	if r.at.lsn > s.End {
-		return fmt.Errorf("the database's log ends at %v, before the connector's position %v, as after a restore: drop the slot, %s", s.End, r.at.lsn, startOver)
-	}
-	return nil
+	return r.checkHistory(&s)
 }
 
 // publish adds the tables that match the filters to the publication. It returns the publication as it is then,
@@ -187,7 +186,7 @@ func (r *run) openSlot(ctx context.Context) error {
 		return err
 	}
 	isFirst := r.at.isBlank()
-	if slot == nil && (isFirst || r.recovers) {
+	if slot == nil && (isFirst || r.mayRecover()) {
 		if !isFirst {
 			// The gap is committed first, so that no failure can leave a new slot without it.
 			r.recoverFrom("no longer existed")
@@ -214,10 +213,13 @@ func (r *run) openSlot(ctx context.Context) error {
 			return plugin.Temporary(fmt.Errorf("the slot %q is still held by this connector's previous task", r.slot))
 		}
 	}
+	if err := r.checkSlotInLog(slot); err != nil {
+		return err
+	}
 	if slot != nil && r.at.lsn == 0 {
 		r.at.lsn = slot.Confirmed
 	}
-	if slot != nil && r.recovers && r.slotProblem(slot) == "" && slot.Confirmed > r.at.lsn {
+	if slot != nil && r.mayRecover() && r.slotProblem(slot) == "" && slot.Confirmed > r.at.lsn {
 		r.recoverFrom("was ahead of the connector")
 		r.at.lsn = slot.Confirmed
 		if err := r.markStreamStart(ctx); err != nil {

@@ -64,6 +64,7 @@ func (r *run) readTables(ctx context.Context, tables []Table) error {
 		return err
 	}
 	r.task.Report(nil)
+	r.at.history.snapshotEnd = end
 	r.origin = origin{micros: r.task.Now().UnixMicro(), lsn: r.at.lsn}
 	r.nanos = r.task.Now().UnixNano()
 	s := &snapshot{run: r, end: end}

@@ -327,5 +327,5 @@ func (c *connector) Inspect(ctx context.Context) ([]plugin.Fact, error) {
 		retained.Warning = fmt.Sprintf("the slot %q makes PostgreSQL keep %d MiB of WAL: let the connector catch up, "+
 			"or run SELECT pg_drop_replication_slot('%[1]s') if it is no longer needed", c.slot, slot.RetainedBytes>>20)
 	}
-	return []plugin.Fact{retained}, nil
+	return append([]plugin.Fact{retained}, c.failoverFacts(slot)...), nil
 }

@@ -3,6 +3,7 @@ package pgsink
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"net/url"
 	"slices"
 	"strconv"
@@ -81,7 +82,8 @@ func Class(open func() Database) *plugin.Class {
 
 // connector is a checked configuration.
 type connector struct {
-	open func() Database
+	open   func() Database
+	logger *slog.Logger
 	// owner names the connector in the table of offsets.
 	owner string
 
@@ -104,7 +106,7 @@ var positionColumns = []string{"__connect_topic", "__connect_partition", "__conn
 func newConnector(config *plugin.Config, host *plugin.Host, open func() Database) (plugin.Connector, error) {
 	isConfluent, basic := config.String("connector.class") == confluentClass, config.String("schema.evolution") == "basic"
 	c := &connector{
-		open: open, owner: ownerName(host.Tenant, config.String("name")), format: config.String("table.name.format"), keepsDots: isConfluent,
+		open: open, logger: host.Logger, owner: ownerName(host.Tenant, config.String("name")), format: config.String("table.name.format"), keepsDots: isConfluent,
 		keepsCase: config.Bool("quote.identifiers") || isConfluent && config.String("quote.sql.identifiers") == "always",
 		creates:   basic || config.Bool("auto.create"), evolves: basic || config.Bool("auto.evolve"),
 		action:  map[string]Action{"insert": Insert, "upsert": Upsert, "update": Update}[config.String("insert.mode")],

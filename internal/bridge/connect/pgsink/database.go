@@ -13,9 +13,9 @@ import (
 type Database interface {
 	// Check returns an error if the user cannot log in, or cannot keep offsets.
 	Check(ctx context.Context) error
-	// Offsets returns the stored offsets of partitions. A partition without one gets its Offset. It waits
+	// Offsets returns the stored positions of partitions. A partition without one gets its Offset. It waits
 	// for the transactions that are moving them.
-	Offsets(ctx context.Context, owner string, partitions []plugin.Partition) ([]int64, error)
+	Offsets(ctx context.Context, owner string, partitions []plugin.Partition) (Offsets, error)
 	// SetOffsets replaces stored offsets, and deletes those whose Offset is negative.
 	SetOffsets(ctx context.Context, owner string, partitions []plugin.Partition) error
 	// Describe returns a table, or nil if it does not exist.
@@ -60,10 +60,24 @@ type NewColumn struct {
 	NotNull bool
 }
 
-// Move is a change of a partition's offset.
+// Offsets is what the table of offsets has for a task's partitions.
+type Offsets struct {
+	// Rows has, for each partition, its own row. A mirror without one has the rows of its topic's name instead.
+	Rows [][]OffsetRow
+	// Warning is empty unless the table cannot keep fingerprints.
+	Warning string
+}
+
+// OffsetRow is a stored position. TopicID is part of its key.
+type OffsetRow struct {
+	TopicID [16]byte
+	plugin.Position
+}
+
+// Move is a change of the position in the row that Partition.TopicID names.
 type Move struct {
 	Partition *plugin.Partition
-	From, To  int64
+	From, To  plugin.Position
 }
 
 // Action is what a statement does.

@@ -5,6 +5,9 @@
 // only from the values that the task expects. So a deposed task and its successor cannot both write a
 // record, and each run starts from that table, whatever Polylog has committed.
 //
+// Each offset has the fingerprint of the record before it, so a run notices that Polylog has lost records which
+// the tables hold (offsets.go). A mirror's sink continues the row of the original, which then fences both sites.
+//
 // A batch keeps the last change of each key, and becomes a few statements whose parameters are whole
 // columns. If the database refuses a batch because of its data, the batch is halved until the bad
 // record is alone. That record is committed as a dead letter before the table's offset passes it.

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 
-	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/polylog-mq/polylog/internal/bridge/connect/plugin"
@@ -20,6 +20,8 @@ type pool struct {
 	endpoint *postgres.Endpoint
 	host     *plugin.Host
 	offsets  Name
+	// lacksFingerprints says that the table of offsets has no such column, and cannot get it.
+	lacksFingerprints atomic.Bool
 	// places has an entry for each connection that may be opened: nil, or an idle connection.
 	places chan *postgres.Conn
 }
@@ -106,62 +108,6 @@ func exists(ctx context.Context, conn *postgres.Conn, name Name) (bool, error) {
 	return len(rows) > 0, err
 }
 
-// withOffsets runs a transaction in which the table of offsets exists.
-func (p *pool) withOffsets(ctx context.Context, work func(*postgres.Conn) error) error {
-	err := p.transact(ctx, func(conn *postgres.Conn) error {
-		if found, err := exists(ctx, conn, p.offsets); found || err != nil {
-			return err
-		}
-		return conn.Run(ctx, "CREATE TABLE "+p.offsets.sql()+" (connector text, topic_id uuid, partition integer, topic text NOT NULL, "+
-			"next_offset bigint NOT NULL, PRIMARY KEY (connector, topic_id, partition))")
-	})
-	if err == nil {
-		err = p.transact(ctx, work)
-	}
-	if err != nil {
-		return fmt.Errorf("use the table %s: %w", p.offsets.sql(), err)
-	}
-	return nil
-}
-
-// store inserts a partition's offset, or replaces the stored one by an expression. It returns the result.
-func (p *pool) store(ctx context.Context, conn *postgres.Conn, owner string, partition *plugin.Partition, replacement string) (int64, error) {
-	rows, err := conn.Query(ctx, "INSERT INTO "+p.offsets.sql()+" AS stored (connector, topic_id, partition, topic, next_offset) VALUES ($1, $2, $3, $4, $5) "+
-		"ON CONFLICT (connector, topic_id, partition) DO UPDATE SET next_offset = "+replacement+" RETURNING next_offset",
-		owner, uuid.UUID(partition.TopicID), partition.Number, partition.Topic, partition.Offset)
-	if err != nil || len(rows) != 1 {
-		return 0, errors.Join(err, errors.New("an offset was not stored"))
-	}
-	return rows[0].Int(0), nil
-}
-
-// Offsets implements Database.
-func (p *pool) Offsets(ctx context.Context, owner string, partitions []plugin.Partition) ([]int64, error) {
-	offsets := make([]int64, len(partitions))
-	return offsets, p.withOffsets(ctx, func(conn *postgres.Conn) (err error) {
-		for i := 0; i < len(partitions) && err == nil; i++ {
-			offsets[i], err = p.store(ctx, conn, owner, &partitions[i], "stored.next_offset")
-		}
-		return err
-	})
-}
-
-const whereOffset = " WHERE connector = $1 AND topic_id = $2 AND partition = $3"
-
-// SetOffsets implements Database.
-func (p *pool) SetOffsets(ctx context.Context, owner string, partitions []plugin.Partition) error {
-	return p.withOffsets(ctx, func(conn *postgres.Conn) (err error) {
-		for i := 0; i < len(partitions) && err == nil; i++ {
-			if partition := &partitions[i]; partition.Offset >= 0 {
-				_, err = p.store(ctx, conn, owner, partition, "excluded.next_offset")
-			} else {
-				_, err = conn.Query(ctx, "DELETE FROM "+p.offsets.sql()+whereOffset, owner, uuid.UUID(partition.TopicID), partition.Number)
-			}
-		}
-		return err
-	})
-}
-
 const columnsQuery = `
 SELECT attname, atttypid, atttypmod, attgenerated <> '' FROM pg_catalog.pg_attribute
 WHERE attrelid = to_regclass($1) AND attnum > 0 AND NOT attisdropped ORDER BY attnum`
@@ -218,13 +164,9 @@ func (p *pool) Write(ctx context.Context, owner string, moves []Move, statements
 	// The parameters are built first, so that the transaction is not idle meanwhile.
 	batch := batchOf(statements)
 	err := p.transact(ctx, func(conn *postgres.Conn) error {
-		for _, m := range moves {
-			rows, err := conn.Query(ctx, "UPDATE "+p.offsets.sql()+" SET next_offset = $5"+whereOffset+" AND next_offset = $4 RETURNING 1",
-				owner, uuid.UUID(m.Partition.TopicID), m.Partition.Number, m.From, m.To)
-			if err != nil {
+		for i := range moves {
+			if err := p.move(ctx, conn, owner, &moves[i]); err != nil {
 				return err
-			} else if len(rows) != 1 {
-				return ErrFenced
 			}
 		}
 		ctx, cancel := context.WithTimeout(ctx, postgres.StatementTimeout)

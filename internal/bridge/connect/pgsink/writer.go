@@ -19,8 +19,8 @@ type writer struct {
 	task       plugin.SinkTask
 	db         Database
 	partitions []plugin.Partition
-	// stored has each partition's offset in the database.
-	stored []int64
+	// stored has each partition's position in the database.
+	stored []plugin.Position
 
 	tables  map[Name]*Table
 	layouts map[route][]*layout
@@ -40,12 +40,8 @@ func (c *connector) RunSink(ctx context.Context, task plugin.SinkTask) error {
 	}
 	db, _ := shared.(Database)
 	w := &writer{connector: c, task: task, db: db, partitions: task.Partitions(), tables: map[Name]*Table{}, layouts: map[route][]*layout{}}
-	if w.stored, err = db.Offsets(ctx, c.owner, w.partitions); err != nil {
+	if err := w.openPositions(ctx); err != nil {
 		return err
-	}
-	for input, offset := range w.stored {
-		task.SeekTo(input, offset)
-		task.Advance(input, offset)
 	}
 	task.Report(nil)
 	var changes []change
@@ -125,15 +121,9 @@ func (w *writer) write(ctx context.Context, changes []change, endsPoll bool) err
 }
 
 func (w *writer) transact(ctx context.Context, changes []change, endsPoll bool) error {
-	next := append([]int64{}, w.stored...)
-	for _, c := range changes {
-		next[c.record.Input] = int64(c.record.Raw.Offset) + 1
-	}
+	next := w.positionsAfter(changes, endsPoll)
 	var moves []Move
 	for input := range next {
-		if endsPoll {
-			next[input] = max(next[input], w.task.Polled(input))
-		}
 		if next[input] != w.stored[input] {
 			moves = append(moves, Move{&w.partitions[input], w.stored[input], next[input]})
 		}
@@ -148,14 +138,12 @@ func (w *writer) transact(ctx context.Context, changes []change, endsPoll bool) 
 		}
 		statements = nil
 	}
-	if err := w.db.Write(ctx, w.owner, moves, statements); errors.Is(err, ErrFenced) {
-		return plugin.Temporary(err)
-	} else if err != nil {
+	if err := w.move(ctx, moves, statements); err != nil {
 		return err
 	}
-	for input, offset := range next {
-		if offset != w.stored[input] {
-			w.task.Advance(input, offset)
+	for input, at := range next {
+		if at != w.stored[input] {
+			w.task.Advance(input, at.Offset)
 		}
 	}
 	w.stored = next

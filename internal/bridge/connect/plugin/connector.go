@@ -118,6 +118,9 @@ type Task interface {
 	// nil says that the outside system works: call it after connecting, since until then the task is
 	// not healthy, and the pause between runs keeps growing.
 	Report(problem error)
+	// AcceptsRollback reports whether a user has resumed the connector with AcceptCommand, and the task has
+	// not called Report(nil) since.
+	AcceptsRollback() bool
 	// Show replaces the task's facts in the status. They are committed, so they should change at most
 	// about once a second.
 	Show(facts ...Fact)
@@ -139,6 +142,11 @@ type TaskID struct {
 	Task int
 	// Epoch rises whenever a node takes the task. Runs after a temporary error have the same epoch.
 	Epoch uint64
+	// Cluster and Recoveries, which counts those of the task's shard, change when the task may have gone back in time.
+	Cluster    [16]byte
+	Recoveries uint32
+	// KeepsEvidence says that the cluster has feature level 3, so that no earlier release reads the task's position.
+	KeepsEvidence bool
 }
 
 // Temporary marks an error that may pass, such as a refused connection. It returns nil for nil.

@@ -34,6 +34,10 @@ type Partition struct {
 	// TopicID differs between two topics that had the same name.
 	TopicID [16]byte
 	Number  int32
+	// Mirrored says that the topic is or was a copy of another cluster's, with the same offsets and another TopicID.
+	Mirrored bool
+	// Chosen says that a user has set or reset the partition's offset at some time.
+	Chosen bool
 	// Offset is the committed position, where Poll begins.
 	Offset int64
 	// State is what Store has committed. A change of the offset by a user clears it.
@@ -47,8 +51,11 @@ type SinkRecord struct {
 	Input int
 	// Raw is the record as it is stored, with its offset.
 	Raw record.Record
-	// EntryID is the id that Redis clients see. It is zero for a queue's message.
+	// EntryID is the id that Redis clients see. It is zero for a queue's message that is Legacy.
 	EntryID record.EntryID
+	// Legacy says that an earlier release may have delivered the record, or may yet. What the outside system
+	// gets for it must then not depend on its fingerprint.
+	Legacy bool
 }
 
 // SinkTask gives a sink its records. Reading does not move the position: only Advance does. The
@@ -68,6 +75,14 @@ type SinkTask interface {
 	// Polled returns the offset below which Poll has returned or left out every record. It can rise
 	// although Poll returns nothing.
 	Polled(input int) int64
+	// LastRead returns the last record below Polled, which may have been left out. It is zero until Poll has read
+	// one, and after SeekTo has gone back over it.
+	LastRead(input int) Fingerprint
+	// Verify checks that a position from the outside system belongs to the partition's present history, and
+	// otherwise returns a *RollbackError. Of a position without a fingerprint it can check only the offset. The
+	// result is where to continue: it may have gained a fingerprint, or be nearer to its last record. Verify
+	// affects neither Poll nor its records.
+	Verify(ctx context.Context, input int, stored Position) (Position, error)
 	// SeekTo makes Poll continue at an offset, earlier or later. It does not move the position. An offset
 	// beyond the partition's end makes Poll fail.
 	SeekTo(input int, offset int64)

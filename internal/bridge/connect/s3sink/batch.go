@@ -19,6 +19,8 @@ import (
 type intent struct {
 	// End is the offset after the batch's last record. The batch begins at the committed position.
 	End int64 `json:"end"`
+	// Evidence is that of the position End, or empty if the last record is plugin.SinkRecord.Legacy.
+	Evidence string `json:"evidence,omitempty"`
 	// Clock is when the batch began, in Unix milliseconds.
 	Clock  int64   `json:"clock"`
 	Layout *layout `json:"layout"`
@@ -65,6 +67,8 @@ type batch struct {
 	// are in Unix milliseconds.
 	firstTime, closes int64
 	records, bytes    int64
+	// last is the last record, or zero if that is plugin.SinkRecord.Legacy.
+	last plugin.Fingerprint
 }
 
 type file struct {
@@ -121,23 +125,29 @@ type tag struct {
 	end, clock       int64
 	// first and last are the offsets in the names of the batch's first and last file.
 	first, last int64
+	// evidence is the intent's.
+	evidence string
 }
 
 const tagFormat = "%s %d %d %s %d %d"
 
 func (t tag) String() string {
-	return strings.ReplaceAll(fmt.Sprintf(tagFormat, t.topic, t.end, t.clock, t.connector, t.first, t.last), " ", "/")
+	text := fmt.Sprintf(tagFormat+" %s", t.topic, t.end, t.clock, t.connector, t.first, t.last, t.evidence)
+	return strings.ReplaceAll(strings.TrimSpace(text), " ", "/")
 }
 
 // parseTag returns false for an object of another program.
 func parseTag(text string) (t tag, ok bool) {
 	_, err := fmt.Sscanf(strings.ReplaceAll(text, "/", " "), tagFormat, &t.topic, &t.end, &t.clock, &t.connector, &t.first, &t.last)
+	if last := text[strings.LastIndexByte(text, '/')+1:]; strings.Contains(last, ":") {
+		t.evidence = last
+	}
 	return t, err == nil
 }
 
 // tag returns the tag of the batch's objects.
 func (in *intent) tag(connector string, p *plugin.Partition) tag {
-	t := tag{topic: fmt.Sprintf("%x", p.TopicID), connector: url.PathEscape(connector), end: in.End, clock: in.Clock, first: in.End}
+	t := tag{topic: fmt.Sprintf("%x", p.TopicID), connector: url.PathEscape(connector), end: in.End, clock: in.Clock, first: in.End, evidence: in.Evidence}
 	for _, offset := range in.names {
 		t.first, t.last = min(t.first, offset), max(t.last, offset)
 	}

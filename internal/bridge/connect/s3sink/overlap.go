@@ -4,21 +4,25 @@ import (
 	"cmp"
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/cespare/xxhash/v2"
+
+	"github.com/polylog-mq/polylog/internal/bridge/connect/plugin"
 )
 
 // This file keeps a batch from repeating offsets that the bucket has, under whatever names. A partition's
 // batches follow each other, so the file with the highest offset in its name is from the last batch, and its
 // tag says where that ends. Finding that file takes a listing of the topic's directory. The result holds for
-// as long as only the task moves the position, so it is stored until a user changes the connector.
+// as long as only the task moves the position, so it is stored until a user changes the connector, or the
+// task goes back in time.
 
 // checked has 8 bytes for each directory in which a partition's files end at or before its position: a
-// hash of the directory and of the connector's revision.
+// hash of the directory and of the connector's revision, cluster and recoveries.
 type checked []byte
 
 // lastFile is the file of a partition with the highest offset in its name. key is "" if there is none.
@@ -27,12 +31,16 @@ type lastFile struct {
 	offset int64
 }
 
-// checkOverlap fails if the bucket has files of a partition that reach into its open batch.
-func (r *run) checkOverlap(ctx context.Context, input int, own tag) error {
-	b := r.batches[input]
+// checkOverlap fails if the bucket has files of a partition that reach into its open batch, or that hold records
+// which the partition has lost. If the files hold just what the batch would repeat, it returns their end, and
+// otherwise 0.
+func (r *run) checkOverlap(ctx context.Context, input int, own tag) (uploaded int64, _ error) {
+	b, p, id := r.batches[input], &r.partitions[input], r.task.ID()
+	// A user's change of the offset clears the state, so the change is in force until a check has passed.
+	chosen := p.Chosen && len(r.checked[input]) == 0
 	for _, f := range b.files {
 		directory := b.Layout.topicDirectory(f.key)
-		mark := binary.BigEndian.AppendUint64(nil, xxhash.Sum64String(fmt.Sprint(r.task.ID().Revision, "/", directory)))
+		mark := binary.BigEndian.AppendUint64(nil, xxhash.Sum64(fmt.Appendf(nil, "%x/%d/%d/%s", id.Cluster, id.Recoveries, id.Revision, directory)))
 		if r.checked[input].has(mark) {
 			continue
 		}
@@ -42,18 +50,42 @@ func (r *run) checkOverlap(ctx context.Context, input int, own tag) error {
 			found, err = r.bucket.Tag(ctx, last[input].key)
 		}
 		if err != nil {
-			return retried(err)
+			return 0, retried(err)
+		}
+		end, err := r.verifyUpload(ctx, input, last[input], found, own)
+		if err != nil {
+			return 0, err
+		} else if end > own.first && !chosen {
+			return end, nil
 		}
 		if reason := overlap(last[input], found, own); reason != "" {
 			// A deposed task sees its successor's files. It cannot commit, and so does not fail the connector.
 			r.store(input, nil)
-			p := &r.partitions[input]
-			return cmp.Or(r.task.Commit(ctx), fmt.Errorf("partition %d of %q is at offset %d, but the file %q %s", p.Number, p.Topic, own.first, last[input].key, reason))
+			return 0, cmp.Or(r.task.Commit(ctx), fmt.Errorf("partition %d of %q is at offset %d, but the file %q %s", p.Number, p.Topic, own.first, last[input].key, reason))
 		}
 		all := append(r.checked[input], mark...)
 		r.checked[input] = all[max(len(all)-maxChecked*len(mark), 0):]
 	}
-	return nil
+	return 0, nil
+}
+
+// verifyUpload compares the upload of a partition's last file with the log, if it is from this connector and this
+// topic or its original. It returns the end of an upload that is verified and complete, and otherwise 0.
+func (r *run) verifyUpload(ctx context.Context, input int, last lastFile, found string, own tag) (end int64, _ error) {
+	other, tagged := parseTag(found)
+	at := plugin.ParsePosition(other.end, other.evidence)
+	if !tagged || at.Last.IsZero() || other.connector != own.connector || other.topic != own.topic && !r.partitions[input].Mirrored {
+		return 0, nil
+	}
+	_, err := r.task.Verify(ctx, input, at)
+	if rollback, lost := errors.AsType[*plugin.RollbackError](err); lost {
+		return 0, fmt.Errorf("%w. Files such as %q cannot be replaced: change topics.dir, where the connector continues at offset %d unless you set it to %d",
+			err, last.key, own.first, rollback.Resume.Offset)
+	}
+	if err != nil || last.offset < other.last {
+		return 0, err
+	}
+	return other.end, nil
 }
 
 func (c checked) has(mark checked) bool {

@@ -11,13 +11,13 @@ import (
 	"github.com/polylog-mq/polylog/internal/testkit/sinktest"
 )
 
-// taskAt returns a task without state, at an offset of a partition with the given number of records.
+// taskAt returns a task without state, at an offset that a user has chosen in a partition with the given number of records.
 func taskAt(offset int64, records int) *sinktest.Task {
 	task := sinktest.NewTask(1)
 	for n := range records {
 		task.Add(0, event(n, []string{"a", "b"}[n%2]))
 	}
-	task.Committed[0].Offset = offset
+	task.Committed[0].Offset, task.Committed[0].Chosen = offset, true
 	return task
 }
 
@@ -104,7 +104,67 @@ func TestDirectoryIsListedOncePerRevision(t *testing.T) {
 		t.Errorf("%d listings", m.listings)
 	}
 	task.Committed[0], task.Revision = backup, 1 // a restored connector is resumed
-	m.mustFail(t, "offset to 7", task, "flush.size=1", "partitioner.class="+byHour)
+	before := maps.Clone(m.files)
+	if m.mustRun(t, task, "flush.size=1", "partitioner.class="+byHour); m.listings != 2 || !maps.Equal(m.files, before) || task.Committed[0].Offset != 7 {
+		t.Errorf("%d listings, and the files %v up to offset %d", m.listings, m.files, task.Committed[0].Offset)
+	}
+}
+
+// Each rollback takes the task and its log back to offset 3, and the new log outgrows the files.
+func TestRollbackStopsTheSink(t *testing.T) {
+	for name, rollBack := range map[string]func(*sinktest.Task){
+		"restore":  func(task *sinktest.Task) { task.Cluster[0]++ },
+		"recovery": func(task *sinktest.Task) { task.Recoveries++ },
+		"failover": func(task *sinktest.Task) {
+			task.Committed[0] = plugin.Partition{Topic: "t", TopicID: [16]byte{2}, Mirrored: true}
+		},
+		"offset set past the files": func(task *sinktest.Task) {
+			task.Committed[0].Offset, task.Committed[0].State = 9, nil
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m, task := newMemory(), taskAt(0, 3)
+			m.mustRun(t, task)
+			backup := task.Committed[0]
+			task.History++
+			for n := 3; n < 9; n++ {
+				task.Add(0, event(n, "lost"))
+			}
+			m.mustRun(t, task)
+			task.Committed[0], task.Records[0] = backup, task.Records[0][:3]
+			rollBack(task)
+			task.History++
+			for n := 3; n < 12; n++ {
+				task.Add(0, event(n, "new"))
+			}
+			m.mustFail(t, "up to offset 9, but agrees with the partition only below offset 3", task, byKind...)
+			m.mustRun(t, task, "topics.dir=other")
+		})
+	}
+}
+
+func TestSinkOfAMirrorContinuesAfterTheOriginal(t *testing.T) {
+	m := newMemory()
+	m.mustRun(t, taskAt(0, 6), "flush.size=2")
+	task := taskAt(0, 9)
+	task.Committed[0] = plugin.Partition{Topic: "t", TopicID: [16]byte{2}, Mirrored: true}
+	m.mustRun(t, task, "flush.size=3")
+	if added := m.files["topics/t/partition=0/t+0+0000000006.json"]; len(m.files) != 4 || strings.Count(added, "\n") != 3 {
+		t.Fatal(m.files)
+	}
+}
+
+// An earlier release compares the whole tag when it finishes an upload.
+func TestLegacyRecordsKeepTheOldTag(t *testing.T) {
+	m, task := newMemory(), sinktest.NewTask(1)
+	task.Legacy = true
+	task.Add(0, event(0, "a"))
+	m.mustRun(t, task, "flush.size=1")
+	if tag := m.tags["topics/t/partition=0/t+0+0000000000.json"]; !strings.HasSuffix(tag, "/test/0/0") {
+		t.Errorf("the tag is %s", tag)
+	}
+	task.Committed[0].Offset, task.Committed[0].State = 0, nil
+	m.mustFail(t, "would be repeated", task, "flush.size=1")
 }
 
 func TestParseName(t *testing.T) {

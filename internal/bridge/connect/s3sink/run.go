@@ -25,6 +25,9 @@ type run struct {
 	// checked is by partition too, and listings by a topic's directory; see overlap.go.
 	checked  []checked
 	listings map[string][]lastFile
+	// skipped marks the partitions that have moved past an earlier upload since the last poll. Their remaining
+	// records of that poll are read again.
+	skipped []bool
 	// resumed counts the batches of an earlier run. Until they are uploaded, the bucket is not known to work.
 	resumed int
 	// files, spooled and buffered are the count of open files, their bytes, and at least those in memory.
@@ -51,6 +54,7 @@ func (c *connector) RunSink(ctx context.Context, task plugin.SinkTask) (err erro
 	}
 	r := &run{connector: c, task: task, partitions: task.Partitions(), tables: tables{}, listings: map[string][]lastFile{}}
 	r.batches, r.checked = make([]*batch, len(r.partitions)), make([]checked, len(r.partitions))
+	r.skipped = make([]bool, len(r.partitions))
 	defer r.discard()
 	for i := range r.partitions {
 		if r.batches[i], r.checked[i], err = resume(&r.partitions[i]); err != nil {
@@ -73,6 +77,7 @@ func (r *run) step(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	clear(r.skipped)
 	r.now = r.task.Now().UnixMilli()
 	// A clock that has gone back must not keep files open until it has caught up.
 	if err := r.closeAll(ctx, func(_ int, b *batch) bool { return b.closes != 0 && (r.now >= b.closes || r.now < b.Clock) }); err != nil {
@@ -109,7 +114,7 @@ func (r *run) add(ctx context.Context, rec *plugin.SinkRecord) error {
 			return err
 		}
 	}
-	if rec.Value.Value.IsNull() && r.skipTombstones {
+	if r.skipped[input] || rec.Value.Value.IsNull() && r.skipTombstones {
 		return nil
 	}
 	b := r.batches[input]
@@ -145,6 +150,9 @@ func (r *run) add(ctx context.Context, rec *plugin.SinkRecord) error {
 		f.spool.append(r.next.value)
 	}
 	f.records, b.records = f.records+1, b.records+1
+	if !rec.Legacy { // no legacy record follows one that is not
+		b.last = rec.Fingerprint()
+	}
 	b.End, b.bytes, r.spooled, r.buffered = max(b.End, offset+1), b.bytes+size, r.spooled+size, r.buffered+size
 	if f.records >= r.flushSize && !b.committed {
 		return r.close(ctx, input)
@@ -255,10 +263,16 @@ func (r *run) closeAll(ctx context.Context, due func(input int, b *batch) bool) 
 // close uploads a partition's batch and moves the position past it.
 func (r *run) close(ctx context.Context, input int) error {
 	b := r.batches[input]
+	if !b.committed {
+		b.Evidence = plugin.Position{Offset: b.End, Last: b.last}.Evidence()
+	}
 	own := b.tag(r.task.ID().Connector, &r.partitions[input])
 	if !b.committed && !fault.On(fault.UploadBeforeIntent) {
-		if err := r.checkOverlap(ctx, input, own); err != nil {
+		if uploaded, err := r.checkOverlap(ctx, input, own); err != nil {
 			return err
+		} else if uploaded > 0 {
+			r.skipTo(input, uploaded)
+			return nil
 		}
 		r.store(input, &b.intent)
 		if err := r.task.Commit(ctx); err != nil {
@@ -269,18 +283,34 @@ func (r *run) close(ctx context.Context, input int) error {
 		if err := b.upload(ctx, r.task, r.bucket, own.String(), f); err != nil {
 			return err
 		}
-		r.buffered -= int64(len(f.spool.buffer))
 	}
 	r.task.Advance(input, b.End)
 	r.store(input, nil)
-	b.discard()
-	r.batches[input], r.files, r.spooled = nil, r.files-len(b.files), r.spooled-b.bytes
+	r.drop(input)
 	if b.committed {
 		if r.resumed--; r.resumed == 0 {
 			r.task.Report(nil)
 		}
 	}
 	return nil
+}
+
+// skipTo gives up a partition's batch, and continues at the end of an upload that the bucket already has.
+func (r *run) skipTo(input int, end int64) {
+	r.drop(input)
+	r.skipped[input] = true
+	r.task.SeekTo(input, end)
+	r.task.Advance(input, end)
+}
+
+// drop frees a partition's batch.
+func (r *run) drop(input int) {
+	b := r.batches[input]
+	for _, f := range b.files {
+		r.buffered -= int64(len(f.spool.buffer))
+	}
+	b.discard()
+	r.batches[input], r.files, r.spooled = nil, r.files-len(b.files), r.spooled-b.bytes
 }
 
 // store replaces a partition's state. The intent may be nil.

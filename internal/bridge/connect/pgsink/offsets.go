@@ -1,0 +1,93 @@
+package pgsink
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/polylog-mq/polylog/internal/bridge/connect/plugin"
+)
+
+// openPositions continues each partition where the database says, after making sure that the database's
+// positions belong to the partitions' present history. It writes no row before that.
+func (w *writer) openPositions(ctx context.Context) error {
+	found, err := w.db.Offsets(ctx, w.owner, w.partitions)
+	if err != nil {
+		return err
+	}
+	if found.Warning != "" {
+		w.task.Show(plugin.Fact{Name: "positions", Text: "not verified", Warning: found.Warning})
+	}
+	w.partitions, w.stored = slices.Clone(w.partitions), make([]plugin.Position, len(w.partitions))
+	var moves []Move
+	for input, rows := range found.Rows {
+		row, at, err := w.choose(ctx, input, rows)
+		if err != nil {
+			return err
+		}
+		w.partitions[input].TopicID, w.stored[input] = row.TopicID, at
+		if at != row.Position && found.Warning == "" {
+			moves = append(moves, Move{&w.partitions[input], row.Position, at})
+		}
+	}
+	if moves != nil {
+		if err := w.move(ctx, moves, nil); err != nil {
+			return err
+		}
+	}
+	for input, at := range w.stored {
+		w.task.SeekTo(input, at.Offset)
+		w.task.Advance(input, at.Offset)
+	}
+	return nil
+}
+
+// choose returns the row that a partition continues, and its verified position. A mirror has several candidates if
+// its original was created again. The row with the latest record is then that of the present original.
+func (w *writer) choose(ctx context.Context, input int, rows []OffsetRow) (row OffsetRow, at plugin.Position, err error) {
+	p := &w.partitions[input]
+	row = slices.MaxFunc(rows, func(a, b OffsetRow) int { return cmp.Or(a.Last.ID.Compare(b.Last.ID), cmp.Compare(a.Offset, b.Offset)) })
+	if row.TopicID != p.TopicID && row.Last.IsZero() && row.Offset > p.Offset {
+		return row, at, fmt.Errorf("the database has offset %d for the original of partition %d of %q, without a fingerprint that could verify it: "+
+			"stop the connector, and set that offset, or a lower one if the mirror was behind", row.Offset, p.Number, p.Topic)
+	}
+	at, err = w.task.Verify(ctx, input, row.Position)
+	rollback, lost := errors.AsType[*plugin.RollbackError](err)
+	switch {
+	case !lost:
+		return row, at, err
+	case !w.task.AcceptsRollback():
+		return row, at, fmt.Errorf("%w. To continue from there and keep the surplus rows, run %s", err, plugin.AcceptCommand)
+	}
+	w.logger.Warn("a connector continues after a rollback", "error", err)
+	return row, rollback.Resume, nil
+}
+
+// move writes statements together with the positions that follow them.
+func (w *writer) move(ctx context.Context, moves []Move, statements []*Statement) error {
+	err := w.db.Write(ctx, w.owner, moves, statements)
+	if errors.Is(err, ErrFenced) {
+		return plugin.Temporary(err)
+	}
+	return err
+}
+
+// positionsAfter returns the positions that follow changes, or with endsPoll all that Poll has read.
+func (w *writer) positionsAfter(changes []change, endsPoll bool) []plugin.Position {
+	next := slices.Clone(w.stored)
+	for _, c := range slices.Backward(changes) {
+		if at, offset := &next[c.record.Input], int64(c.record.Raw.Offset); offset >= at.Offset {
+			*at = plugin.Position{Offset: offset + 1, Last: c.record.Fingerprint()}
+		}
+	}
+	for input := range next {
+		if at, polled := &next[input], w.task.Polled(input); endsPoll && polled > at.Offset {
+			if at.Offset = polled; !w.task.LastRead(input).IsZero() {
+				at.Last = w.task.LastRead(input)
+			}
+		}
+	}
+	return next
+}

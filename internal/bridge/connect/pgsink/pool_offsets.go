@@ -1,0 +1,143 @@
+package pgsink
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/google/uuid"
+
+	"github.com/polylog-mq/polylog/internal/bridge/connect/plugin"
+	"github.com/polylog-mq/polylog/internal/bridge/connect/postgres"
+)
+
+// withOffsets runs a transaction in which the table of offsets exists. The table of an earlier release gets the
+// column fingerprint, unless the user may not add it.
+func (p *pool) withOffsets(ctx context.Context, work func(*postgres.Conn) error) error {
+	const insufficientPrivilege = "42501"
+	altered := false
+	err := p.transact(ctx, func(conn *postgres.Conn) error {
+		found, err := exists(ctx, conn, p.offsets)
+		if err != nil {
+			return err
+		} else if !found {
+			return conn.Run(ctx, "CREATE TABLE "+p.offsets.sql()+" (connector text, topic_id uuid, partition integer, topic text NOT NULL, "+
+				"next_offset bigint NOT NULL, fingerprint text, PRIMARY KEY (connector, topic_id, partition))")
+		}
+		rows, err := conn.Query(ctx, "SELECT FROM pg_catalog.pg_attribute WHERE attrelid = to_regclass($1) AND attname = 'fingerprint'", p.offsets.sql())
+		if altered = err == nil && len(rows) == 0; altered { // other sinks would queue behind a long wait for the lock
+			err = conn.Run(ctx, "SET LOCAL lock_timeout = '2s'; "+p.addFingerprints())
+		}
+		return err
+	})
+	if denied := altered && postgres.Code(err) == insufficientPrivilege; err == nil || denied {
+		p.lacksFingerprints.Store(denied)
+		err = p.transact(ctx, work)
+	}
+	if err != nil {
+		return fmt.Errorf("use the table %s: %w", p.offsets.sql(), err)
+	}
+	return nil
+}
+
+func (p *pool) addFingerprints() string {
+	return "ALTER TABLE " + p.offsets.sql() + " ADD COLUMN IF NOT EXISTS fingerprint text"
+}
+
+// rowsOf locks and returns a partition's own row. For a mirror without one, it returns those of the topic's name.
+func (p *pool) rowsOf(ctx context.Context, conn *postgres.Conn, owner string, partition *plugin.Partition) (all []OffsetRow, _ error) {
+	byName := partition.Mirrored && !p.lacksFingerprints.Load()
+	rows, err := conn.Query(ctx, "SELECT topic_id, next_offset, to_jsonb(stored) ->> 'fingerprint' FROM "+p.offsets.sql()+" stored "+
+		"WHERE connector = $1 AND partition = $3 AND (topic_id = $2 OR $5 AND topic = $4) ORDER BY topic_id FOR UPDATE",
+		owner, uuid.UUID(partition.TopicID), partition.Number, partition.Topic, byName)
+	for i := 0; i < len(rows) && err == nil; i++ {
+		row := OffsetRow{Position: plugin.ParsePosition(rows[i].Int(1), rows[i][2])}
+		if row.TopicID, err = uuid.Parse(rows[i][0]); row.TopicID == partition.TopicID {
+			return []OffsetRow{row}, nil
+		}
+		all = append(all, row)
+	}
+	return all, err
+}
+
+// insert gives a partition a row with its Offset, unless another task has been faster.
+func (p *pool) insert(ctx context.Context, conn *postgres.Conn, owner string, partition *plugin.Partition) error {
+	_, err := conn.Query(ctx, "INSERT INTO "+p.offsets.sql()+" (connector, topic_id, partition, topic, next_offset) VALUES ($1, $2, $3, $4, $5) ON CONFLICT DO NOTHING",
+		owner, uuid.UUID(partition.TopicID), partition.Number, partition.Topic, partition.Offset)
+	return err
+}
+
+// openRows is rowsOf after inserting a missing row.
+func (p *pool) openRows(ctx context.Context, conn *postgres.Conn, owner string, partition *plugin.Partition) ([]OffsetRow, error) {
+	rows, err := p.rowsOf(ctx, conn, owner, partition)
+	if err != nil || rows != nil {
+		return rows, err
+	}
+	if err := p.insert(ctx, conn, owner, partition); err != nil {
+		return nil, err
+	}
+	if rows, err = p.rowsOf(ctx, conn, owner, partition); err == nil && rows == nil {
+		err = errors.New("an offset was not stored")
+	}
+	return rows, err
+}
+
+// Offsets implements Database.
+func (p *pool) Offsets(ctx context.Context, owner string, partitions []plugin.Partition) (Offsets, error) {
+	found := Offsets{Rows: make([][]OffsetRow, len(partitions))}
+	err := p.withOffsets(ctx, func(conn *postgres.Conn) (err error) {
+		for i := 0; i < len(partitions) && err == nil; i++ {
+			found.Rows[i], err = p.openRows(ctx, conn, owner, &partitions[i])
+		}
+		return err
+	})
+	if p.lacksFingerprints.Load() {
+		found.Warning = fmt.Sprintf("the sink cannot notice a restore or a failover of Polylog, because its user may not change the table of offsets: "+
+			"run %s as its owner, and restart the connector", p.addFingerprints())
+	}
+	return found, err
+}
+
+const whereOffset = " WHERE connector = $1 AND topic_id = $2 AND partition = $3"
+
+// SetOffsets implements Database.
+func (p *pool) SetOffsets(ctx context.Context, owner string, partitions []plugin.Partition) error {
+	return p.withOffsets(ctx, func(conn *postgres.Conn) (err error) {
+		for i := 0; i < len(partitions) && err == nil; i++ {
+			err = p.setOffset(ctx, conn, owner, partitions[i])
+		}
+		return err
+	})
+}
+
+// setOffset changes the row that a mirror shares with its original, so that the row still fences the other site.
+func (p *pool) setOffset(ctx context.Context, conn *postgres.Conn, owner string, partition plugin.Partition) error {
+	rows, err := p.rowsOf(ctx, conn, owner, &partition)
+	if len(rows) == 1 {
+		partition.TopicID = rows[0].TopicID
+	} else if partition.Offset >= 0 {
+		rows = nil // the partition's own row takes precedence over them
+	}
+	for i := 0; i < len(rows) && err == nil; i++ {
+		_, err = conn.Query(ctx, "DELETE FROM "+p.offsets.sql()+whereOffset, owner, uuid.UUID(rows[i].TopicID), partition.Number)
+	}
+	if err != nil || partition.Offset < 0 {
+		return err
+	}
+	return p.insert(ctx, conn, owner, &partition)
+}
+
+// move moves a partition's position within a transaction. Error: ErrFenced.
+func (p *pool) move(ctx context.Context, conn *postgres.Conn, owner string, m *Move) error {
+	set, where := " SET next_offset = $5", whereOffset+" AND next_offset = $4"
+	parameters := []any{owner, uuid.UUID(m.Partition.TopicID), m.Partition.Number, m.From.Offset, m.To.Offset}
+	if !p.lacksFingerprints.Load() {
+		set, where = set+", fingerprint = nullif($7, '')", where+" AND $6 IN ('', fingerprint)"
+		parameters = append(parameters, m.From.Evidence(), m.To.Evidence())
+	}
+	rows, err := conn.Query(ctx, "UPDATE "+p.offsets.sql()+set+where+" RETURNING 1", parameters...)
+	if err == nil && len(rows) != 1 {
+		return ErrFenced
+	}
+	return err
+}
