@@ -15,7 +15,8 @@ import (
 
 func (a *App) mirrorCommand() *cobra.Command {
 	return noun("mirror", "Copy another cluster with the same offsets, and switch over to the copy",
-		a.mirrorCreate(), a.mirrorStatus(), a.mirrorPause(), a.mirrorResume(), a.mirrorPromote(), a.mirrorFailover(), a.mirrorDiverged(), a.mirrorDelete())
+		a.mirrorCreate(), a.mirrorStatus(), a.mirrorPause(), a.mirrorResume(), a.mirrorPromote(), a.mirrorFailover(),
+		a.mirrorStartJobs(), a.mirrorDiverged(), a.mirrorDelete())
 }
 
 func (a *App) mirrorStatus() *cobra.Command {
@@ -78,8 +79,17 @@ func showMirror(w io.Writer, m *apitypes.Mirror) error {
 	for _, problem := range m.Problems {
 		t.row("problem", problem)
 	}
-	if err := flushWithSkipped(t, m.Skipped); err != nil || len(m.Topics) == 0 {
+	if err := flushWithSkipped(t, m.Skipped); err != nil {
 		return err
+	}
+	if len(m.Jobs) > 0 {
+		fmt.Fprintln(w)
+		if err := showMirrorJobs(w, m.Jobs); err != nil {
+			return err
+		}
+	}
+	if len(m.Topics) == 0 {
+		return nil
 	}
 	fmt.Fprintln(w)
 	return showMirrorTopics(w, m.Topics)

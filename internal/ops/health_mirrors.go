@@ -10,25 +10,31 @@ import (
 )
 
 // checkMirrors warns of mirrors that have errors, stopped or lagging topics, old offsets or items, objects that
-// are not copied, or late writes.
+// are not copied, late writes, or jobs that were not started after the switch.
 func checkMirrors(ctx context.Context, c *checkup) report {
 	mirrors, err := DescribeMirrors(ctx, c.node)
 	if err != nil {
 		return reportWarning("checking mirrors: %v", err)
 	}
 	var found []finding
-	states := map[string]int{}
+	states, inactive := map[string]int{}, ""
 	for _, m := range mirrors {
 		states[m.State]++
 		found = append(found, mirrorFindings(m, c.MaxLag)...)
+		if len(m.Jobs) > 0 {
+			inactive += fmt.Sprintf("; %s keeps inactive copies of %s", m.Name, listJobs(m.Jobs))
+		}
 	}
 	return reportFindings(found, fmt.Sprintf("%d running, %d paused, %d finished",
-		states[apitypes.MirrorRunning], states[apitypes.MirrorPaused], states[apitypes.MirrorFinished]))
+		states[apitypes.MirrorRunning], states[apitypes.MirrorPaused], states[apitypes.MirrorFinished])+inactive)
 }
 
 func mirrorFindings(m *apitypes.Mirror, maxLag time.Duration) (found []finding) {
 	if len(m.Problems) > 0 {
 		found = append(found, finding{stoppedFlow, math.MaxInt64, fmt.Sprintf("%s: %s", m.Name, m.Problems[0])})
+	}
+	if len(m.Jobs) > 0 && m.Switched {
+		found = append(found, finding{stoppedFlow, math.MaxInt64 - 1, m.Name + ": " + unstartedJobs(m.Name, m.Jobs)})
 	}
 	for _, s := range m.Skipped {
 		found = append(found, finding{stoppedFlow, 0, fmt.Sprintf("%s: %q is not copied: %s", m.Name, s.Topic, s.Reason)})

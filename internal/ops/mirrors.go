@@ -48,7 +48,7 @@ func (o *Operator) CreateMirror(ctx context.Context, name string, m *apitypes.Ne
 	if err != nil {
 		return nil, Errorf(Invalid, "the mirror '%s' cannot copy from its source: %w", name, err)
 	}
-	if (spec.FillGroups || hasReference) && !m.DryRun {
+	if (spec.FillGroups || hasReference || spec.Source.HasTemporaryKeys()) && !m.DryRun {
 		if err := broker.AwaitContext(ctx, func(done func(error)) { o.broker.RequireLevel(member.Level3, done) }); err != nil {
 			return nil, err
 		}
@@ -140,7 +140,7 @@ func (o *Operator) Mirror(ctx context.Context, name string) (*apitypes.Mirror, e
 	if err != nil {
 		return nil, err
 	}
-	return describeMirror(s, o.node.Jobs().Usage(ctx, s.Job.ID)[0]), nil
+	return describeMirror(ctx, o.node, s), nil
 }
 
 func (o *Operator) mirrorStatus(ctx context.Context, name string) (*mirror.Status, error) {
@@ -178,7 +178,7 @@ func DescribeMirrors(ctx context.Context, n Node) ([]*apitypes.Mirror, error) {
 			continue
 		}
 		if s, err := mirrorStatus(ctx, n, j); err == nil {
-			all = append(all, describeMirror(s, n.Jobs().Usage(ctx, s.Job.ID)[0]))
+			all = append(all, describeMirror(ctx, n, s))
 		} else if KindOf(err) != NotFound {
 			return nil, err
 		}
@@ -186,8 +186,8 @@ func DescribeMirrors(ctx context.Context, n Node) ([]*apitypes.Mirror, error) {
 	return all, nil
 }
 
-func describeMirror(s *mirror.Status, usage job.Usage) *apitypes.Mirror {
-	spec := s.Spec
+func describeMirror(ctx context.Context, n Node, s *mirror.Status) *apitypes.Mirror {
+	spec, usage := s.Spec, n.Jobs().Usage(ctx, s.Job.ID)[0]
 	m := &apitypes.Mirror{
 		Name: s.Job.Name, State: s.Job.State.String(), From: spec.Source.Servers, TLS: spec.Source.TLS != nil, User: spec.Source.User,
 		Settings: apitypes.MirrorSettings{
@@ -196,6 +196,7 @@ func describeMirror(s *mirror.Status, usage job.Usage) *apitypes.Mirror {
 		},
 		Groups: s.Groups, Moved: s.Moved, HeldBack: s.HeldBack, MemoryBytes: usage.Total(),
 		Problems: s.Problems, Skipped: skippedTopics(s.Skipped), Topics: describeMirrorTopics(s.Topics, s.Job.State),
+		Switched: s.Finished, Jobs: summarizeJobs(inactiveJobsFrom(n.Broker(), spec.Source.Cluster)),
 	}
 	switch {
 	case s.Job.State == jobstate.Failed:
@@ -229,7 +230,7 @@ func describeMirrorTopics(topics []mirror.TopicStatus, state jobstate.State) []a
 		out[i] = apitypes.MirrorTopic{
 			Name: t.Name, Vhost: t.Tenant, Partitions: len(t.Partitions), State: mirrorTopicState(t.Topic, state),
 			LagRecords: t.LagRecords, LagMs: t.Lag.Milliseconds(), LateRecords: t.LateRecords, MissedTombstones: t.Note.MissedTombstones,
-			Unverified: t.Note.Unverified, Unselected: t.Unselected,
+			Unverified: t.Note.Unverified, Unselected: t.Unselected, UnknownSettings: t.Note.UnknownSettings,
 		}
 		switch out[i].State {
 		case apitypes.TopicStopped:

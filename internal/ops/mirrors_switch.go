@@ -309,6 +309,9 @@ func (o *Operator) DeleteMirror(ctx context.Context, name string, asked *apitype
 		return nil, Errorf(Conflict, "the mirror '%s' has topics that are not open, such as '%s'; promote it or fail over to keep them, or use --delete-topics",
 			name, a.chosen[0].Name)
 	}
+	if jobs := inactiveJobsFrom(o.broker, a.Spec.Source.Cluster); len(jobs) > 0 && asked.DryRun {
+		a.warnings = append(a.warnings, "the last mirror of a source is deleted with the jobs that were not started: "+listJobs(summarizeJobs(jobs)))
+	}
 	closedItems := o.node.Mirrors().ItemRefusal(uint64(a.Job.ID)) != nil
 	result, err := a.run(ctx, &jobstate.Delete{ID: a.Job.ID}, func(t mirror.Topic, done func(error)) {
 		// A promotion may have opened the topic meanwhile.
@@ -321,6 +324,12 @@ func (o *Operator) DeleteMirror(ctx context.Context, name string, asked *apitype
 	})
 	if err == nil && !asked.DryRun {
 		err = broker.AwaitContext(ctx, func(done func(error)) { mirror.ForgetLists(o.broker, a.Job.ID, done) })
+	}
+	if err == nil && !asked.DryRun {
+		var discarded []*InactiveJob
+		if discarded, err = DeleteOrphanedJobs(ctx, o.broker); len(discarded) > 0 {
+			result.Warnings = append(result.Warnings, "the copies of jobs that were not started are deleted: "+listJobs(summarizeJobs(discarded)))
+		}
 	}
 	if err == nil && closedItems && asked.DeleteTopics && !asked.DryRun {
 		err = o.broker.Items.Follower(uint64(a.Job.ID)).Clear(ctx)

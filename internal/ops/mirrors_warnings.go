@@ -18,16 +18,22 @@ const maxMirrorWarnings = 100
 var droppingPolicyKeys = []string{"max-length", "max-length-bytes", "max-age", "message-ttl", "expires", "delivery-limit"}
 
 // warnOfLosses sets a.warnings for the chosen topics that open without some of the source's records, or under a
-// policy that may drop messages and that the mirror has not copied. It also warns of definitions that are missing.
+// policy that may drop messages and that the mirror has not copied. It also warns of definitions that are missing or inactive.
 func (a *mirrorAction) warnOfLosses(ctx context.Context) error {
 	if a.DefinitionsProblem != "" {
 		a.warnings = append(a.warnings, "the last copy of definitions has failed; a promotion waits for it, and a failover goes without it: "+a.DefinitionsProblem)
+	}
+	if jobs := inactiveJobsFrom(a.broker, a.Spec.Source.Cluster); len(jobs) > 0 && len(a.asked.Topics) == 0 {
+		a.warnings = append(a.warnings, unstartedJobs(a.Job.Name, summarizeJobs(jobs)))
 	}
 	topics := make([]*shard.Topic, len(a.chosen))
 	for i := range a.chosen {
 		t := &a.chosen[i]
 		if topics[i] = t.Topic.Topic; t.MissingRecords > 0 {
 			a.warnings = append(a.warnings, fmt.Sprintf("'%s' opens %s", t.Name, t.Omission()))
+		}
+		if t.Note.UnknownSettings {
+			a.warnings = append(a.warnings, fmt.Sprintf("'%s' opens without the source's settings: set its retention and cleanup.policy with 'polylog topic alter'", t.Name))
 		}
 	}
 	policies, err := broker.AwaitValueContext(ctx, func(done func([]*metadata.Policy, error)) {

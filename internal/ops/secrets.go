@@ -39,6 +39,11 @@ func storedSecretsWarning(n Node) []string {
 			add("mirror", j.Tenant, j.Name)
 		}
 	}
+	for _, j := range InactiveJobs(n.Broker()) {
+		if j.HasSecret {
+			add("inactive connector", j.Vhost, j.Name)
+		}
+	}
 	for _, p := range n.Broker().Metadata.Parameters() {
 		if p.Component != shovel.Component && p.Component != federation.Upstream {
 			continue

@@ -32,10 +32,31 @@ type Exported struct {
 	ValueColumns map[string]int `json:"value_columns,omitempty"`
 }
 
+// Described is an exported statement with what it defines.
+type Described struct {
+	Exported
+	// Name is that of the type, stream or table. For INSERT INTO, it is the target's.
+	Name                      string
+	IsType, IsTable, IsInsert bool
+	// Stage is 0 for a type or a declaration. A query's is above those of the statements that it depends on.
+	Stage int
+	// Inputs has the topics that a query reads, except those of tables that have a query.
+	Inputs []string
+}
+
 // Export returns a tenant's definitions at this node, each after those that it depends on. It
 // checks no rights and does not block. It fails if this program cannot read one of them.
 func (e *Engine) Export(tenant string) (all []Exported, _ error) {
-	d := e.definitions(tenant)
+	described, err := e.ExportDescribed(tenant)
+	for i := range described {
+		all = append(all, described[i].Exported)
+	}
+	return all, err
+}
+
+// ExportDescribed is Export with a description of each statement.
+func (e *Engine) ExportDescribed(tenant string) (all []Described, _ error) {
+	d, stages := e.definitions(tenant), map[string]int{}
 	// missing has the streams and tables whose query has not been exported yet.
 	missing := map[string]bool{}
 	for _, q := range d.queries {
@@ -53,10 +74,10 @@ func (e *Engine) Export(tenant string) (all []Exported, _ error) {
 			return nil, r.err
 		case r.named != nil:
 			x.Statement = fmt.Sprintf("CREATE TYPE %s AS %s;", syntax.FormatName(r.Name), r.named)
-			all = append(all, x)
+			all = append(all, Described{Exported: x, Name: r.Name, IsType: true})
 		case !missing[r.Name] && !r.builtIn():
 			x.Statement = declaration(r.declared)
-			all = append(all, x)
+			all = append(all, Described{Exported: x, Name: r.Name, IsTable: r.declared.Table})
 		}
 	}
 	for waiting := slices.Clone(d.queries); len(waiting) > 0; {
@@ -67,12 +88,29 @@ func (e *Engine) Export(tenant string) (all []Exported, _ error) {
 		q := waiting[i]
 		waiting = slices.Delete(waiting, i, i+1)
 		delete(missing, q.spec.Plan.Sink.Relation)
-		all = append(all, Exported{
+		x := describeExport(q, stages)
+		x.Exported = Exported{
 			Statement: q.spec.Statement, Properties: q.spec.Properties, Owner: q.Owner.Name, OwnerDeleted: q.Owner.Deleted,
 			Paused: stateOf(q.Job) == Paused, Types: d.formerTypes(q), ValueColumns: d.knownColumns(q.spec.Plan),
-		})
+		}
+		all = append(all, x)
 	}
 	return all, nil
+}
+
+// describeExport describes a query. stages has the Stage of each earlier query that creates a stream or table, and gets this one's.
+func describeExport(q *storedQuery, stages map[string]int) Described {
+	sink := q.spec.Plan.Sink
+	x := Described{Name: sink.Relation, IsTable: sink.Table, IsInsert: q.spec.Insert, Stage: stages[sink.Relation] + 1}
+	for _, s := range q.spec.Plan.Sources() {
+		if x.Stage = max(x.Stage, stages[s.Relation]+1); !s.Table || stages[s.Relation] == 0 {
+			x.Inputs = append(x.Inputs, s.Topic)
+		}
+	}
+	if !x.IsInsert {
+		stages[x.Name] = x.Stage
+	}
+	return x
 }
 
 // knownColumns returns Exported.ValueColumns for a query.

@@ -19,6 +19,8 @@ import (
 type bucket struct {
 	// address is the S3 server's, and endpoint is the proxy's URL.
 	address, endpoint, prefix string
+	// generation counts how often the first site has been emptied. A new cluster needs a folder of its own.
+	generation int
 
 	mu     sync.Mutex
 	random *rand.Rand
@@ -49,7 +51,7 @@ func newBucket(t *testing.T, address string, nodes int, seed uint64) *bucket {
 
 // tierURL returns a site's setting tier.url.
 func (b *bucket) tierURL(site string) string {
-	return fmt.Sprintf("s3://%s/%s/%s?endpoint=%s", seaweed.Bucket, b.prefix, site, b.endpoint)
+	return fmt.Sprintf("s3://%s/%s/%s-%d?endpoint=%s", seaweed.Bucket, b.prefix, site, b.generation, b.endpoint)
 }
 
 // lake returns the prefix of the Parquet files.

@@ -35,21 +35,26 @@ func (w *world) join(n *node, binary string, flags ...string) {
 	n.install(binary, slices.Concat(w.bucketFlags(mainSite), flags, []string{"--cluster-join", token, "--cluster-listen", n.peerAddress})...)
 }
 
-// startStandby installs the second site. It mirrors everything but the temporary objects, because a
-// mirror asks for an operator when its source deletes a topic.
+// startStandby installs the second site.
 func (w *world) startStandby(binary string) {
-	var urls []string
-	for _, n := range w.nodes {
-		urls = append(urls, n.url())
-	}
 	var flags []string
 	if w.options.Soak > 0 { // the shop keeps all its records, so only a bucket lets disk use level off
 		flags = w.bucketFlags("standby-" + w.temporaryName())
 	}
 	w.standby.install(binary, flags...)
-	w.standby.run("permission set %s --configure .* --write .* --read .*", standbyOperator)
-	w.standby.run("mirror create main --interval 1s --topics [^%s].* --from %s --from-user %s --from-ca %s --registry %s/v1/registry --registry-user %[3]s --registry-ca %[4]s",
-		temporaryPrefix, strings.Join(urls, ","), operator+":"+password, w.authority.Path("ca"), urls[0])
+	w.standby.mirror(w.nodes...)
+}
+
+// mirror makes a new site a standby. It mirrors everything but the temporary objects, because a mirror asks
+// for an operator when its source deletes a topic.
+func (n *node) mirror(source ...*node) {
+	var urls []string
+	for _, s := range source {
+		urls = append(urls, s.url())
+	}
+	n.run("permission set %s --configure .* --write .* --read .*", n.administrator)
+	n.run("mirror create main --interval 1s --topics [^%s].* --from %s --from-user %s --from-ca %s --registry %s/v1/registry --registry-user %[3]s --registry-ca %[4]s",
+		temporaryPrefix, strings.Join(urls, ","), operator+":"+password, n.w.authority.Path("ca"), urls[0])
 }
 
 // member is a node in the cluster's status. Keeps is the number of its replicas.

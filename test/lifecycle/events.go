@@ -15,6 +15,8 @@ type event struct {
 	run  func(*world)
 	// needsSmallDisks means that the event needs the right to mount file systems.
 	needsSmallDisks bool
+	// undo, if not nil, always follows the event's checkpoint.
+	undo *event
 }
 
 const upgradeEvent = "upgrade"
@@ -31,6 +33,7 @@ var events = []event{
 	{name: "come-and-go", run: comeAndGo},
 	{name: "wrong-clock", run: wrongClock},
 	{name: "long-stop", run: longStop},
+	{name: "site-failover", run: siteFailover, undo: &event{name: "failback", run: failback}},
 	{name: "full-disk", run: fullDisk, needsSmallDisks: true},
 	{name: "restore", run: restore},
 	{name: "postgres-failover", run: postgresFailover},

@@ -134,4 +134,7 @@ func (w *world) apply(e event) {
 	took := time.Since(began)
 	w.checkpoint()
 	w.Logf("%s: passed in %.1fs, checkpoint %.1fs; acknowledged so far: %s", e.name, took.Seconds(), (time.Since(began) - took).Seconds(), w.totals())
+	if e.undo != nil {
+		w.apply(*e.undo)
+	}
 }

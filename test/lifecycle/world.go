@@ -34,9 +34,11 @@ type world struct {
 	https     *http.Client
 	database  *pgtest.Server
 	bucket    *bucket
-	// nodes are the cluster's machines. The list and their addresses never change.
+	// nodes are the machines of the site that runs the shop. The list changes only while no client runs.
 	nodes   []*node
 	standby *node
+	// formerSite has the machines of the first site from a failover to the failback. The first of them is the standby.
+	formerSite []*node
 	// noSmallDisks says why the nodes have no disks of their own, or is nil.
 	noSmallDisks error
 

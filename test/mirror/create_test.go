@@ -40,6 +40,7 @@ func TestCreateChecksTheSource(t *testing.T) {
 		{"unknown authority", create + source.Address("kafkas") + " --from-tls"},
 		{"SASL_AUTHENTICATION_FAILED", login + secret + "-not"},
 		{"no SASL mechanism", login + secret + " --from-mechanism GSSAPI"},
+		{"connect.node-credentials", create + source.Kafka() + " --from-mechanism AWS_MSK_IAM"},
 		{"must not contain a login", create + "copier:" + secret + "@" + source.Kafka()},
 		{"the pattern for topics", login + secret + " --topics ("},
 		{"the source's registry", login + secret + " --registry http://" + harness.Reserve(t)},
@@ -52,11 +53,9 @@ func TestCreateChecksTheSource(t *testing.T) {
 	if out := target.run(login+secret, "--dry-run"); !strings.Contains(out, "hides its topics") {
 		t.Errorf("the dry run of a user without permissions prints:\n%s", out)
 	}
-	for _, c := range [][2]string{{"describe", "permission Read"}, {"read", "DescribeConfigs"}} {
-		source.run("permission allow copier " + c[0] + " --topic *")
-		printed.WriteString(target.refuses(c[1], login+secret))
-	}
-	source.run("permission allow copier describe-configs --topic *")
+	source.run("permission allow copier describe --topic *")
+	printed.WriteString(target.refuses("permission Read", login+secret))
+	source.run("permission allow copier read describe-configs --topic *")
 	if out := target.run(login+secret, "--dry-run"); !strings.Contains(out, "would copy 1 topic") || !strings.Contains(out, "never taken over") {
 		t.Errorf("the dry run prints:\n%s", out)
 	}
@@ -66,7 +65,7 @@ func TestCreateChecksTheSource(t *testing.T) {
 	target.refuses("exists", login+secret)
 	printed.WriteString(target.run(login+secret, "--replace", "--from-mechanism", "PLAIN", "--max-rate", "1MiB", "--interval", "200ms"))
 	awaitEqual(connect(t, source.Kafka()), connect(t, target.Kafka()), "orders")
-	for _, verb := range []string{"status", "pause", "resume", "promote", "failover", "diverged", "delete"} {
+	for _, verb := range []string{"status", "pause", "resume", "promote", "failover", "start-jobs", "diverged", "delete"} {
 		target.refuses("administrator", "mirror "+verb+" "+name+" --user guestlike:word")
 	}
 	audited, err := os.ReadFile(auditLog)

@@ -14,6 +14,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/kafkaconfig"
+	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
@@ -203,6 +204,21 @@ func shownName(n source.Name) string {
 
 var errNoSettings = errors.New("its settings cannot be read: the mirror's user needs the permission DescribeConfigs at the source")
 
+// unknownSettings stand in for the settings that a source withholds. The default retention could remove records
+// that the source keeps, such as those of a compacted topic.
+var unknownSettings = []kafkaconfig.Pair{{Name: retentionMs, Value: "-1"}, {Name: "retention.bytes", Value: "-1"}}
+
+// withoutSettings returns nil if a topic that Settings has left out can be copied nevertheless.
+func withoutSettings(b *broker.Broker, from source.Source, name source.Name) error {
+	if w, ok := from.(source.Withholder); !ok || !w.Withholds(name) {
+		return errNoSettings
+	}
+	if b.FeatureLevel() < member.Level3 {
+		return fmt.Errorf("%w; after 'polylog cluster finish-upgrade' here, it is copied without them", errNoSettings)
+	}
+	return nil
+}
+
 // create creates topics, and passes done those that were refused.
 func (c *controller) create(topics []*source.Topic, settings map[source.Name][]kafkaconfig.Pair, done func([]Skipped)) {
 	var refused []Skipped
@@ -213,12 +229,15 @@ func (c *controller) create(topics []*source.Topic, settings map[source.Name][]k
 			}
 			ended(nil)
 		})
+		n := t.Definition
 		own, ok := settings[t.Name]
 		if !ok {
-			created(errNoSettings)
-			return
+			if err := withoutSettings(c.broker, c.source, t.Name); err != nil {
+				created(err)
+				return
+			}
+			own, n.Mirror.Note = unknownSettings, Note{UnknownSettings: true}.encode()
 		}
-		n := t.Definition
 		n.Tenant, n.Name, n.Partitions, n.Replication, n.Config = t.Tenant, t.Topic, int32(len(t.Partitions)), -1, c.spec.config(own)
 		n.Mirror.Job, n.Mirror.Phase, n.Mirror.OwnRetention, n.Mirror.Source = uint64(c.env.Job.ID), topic.Copying, c.spec.RetentionMs != 0, sourceID(t)
 		c.broker.Metadata.CreateTopics(shard.NoClient, []metadata.NewTopic{n}, false, func(r []metadata.TopicResult) { created(r[0].Err) })
@@ -245,12 +264,20 @@ func (s *Spec) config(settings []kafkaconfig.Pair) (config []topic.Config) {
 func (c *controller) alter(topics []Topic, settings map[source.Name][]kafkaconfig.Pair, done func(error)) {
 	each(c.task, topics, func(t Topic, ended func(error)) {
 		own, ok := settings[t.SourceName()]
-		if !ok {
+		if !ok && t.Note.UnknownSettings {
+			ended(nil)
+			return
+		} else if !ok {
 			ended(fmt.Errorf("topic %q: %w", t.Name, errNoSettings))
 			return
 		}
 		changes := t.alterable(settingChanges(t.Config, c.spec.config(own)))
-		if len(changes) == 0 {
+		if len(changes) == 0 && t.Note.UnknownSettings { // an earlier refresh has applied them
+			note := t.Note
+			note.UnknownSettings = false
+			t.SetNote(c.broker, note, ended)
+			return
+		} else if len(changes) == 0 {
 			ended(nil)
 			return
 		}

@@ -22,7 +22,7 @@ type Plan struct {
 	Groups, Rules, Subjects int
 	// HeldBack is like Status.HeldBack.
 	HeldBack []string
-	// Warnings name groups that may get no offsets, or say what a new definition does to the ACLs that the old one has copied.
+	// Warnings name topics without settings and groups that may get no offsets, or say what a new definition does to the ACLs that the old one has copied.
 	Warnings []string
 	// Cluster is the id for source.Address.
 	Cluster string
@@ -76,7 +76,7 @@ func (k *Kind) Plan(ctx context.Context, spec *Spec, replaced *job.Job) (*Plan, 
 		}
 	}
 	p := &Plan{Skipped: skipped, Cluster: from.Cluster()}
-	if err := p.addTopics(ctx, from, created); err != nil {
+	if err := p.addTopics(ctx, k.Broker, from, created); err != nil {
 		return nil, err
 	}
 	if spec.Groups != "" {
@@ -95,7 +95,7 @@ func (k *Kind) Plan(ctx context.Context, spec *Spec, replaced *job.Job) (*Plan, 
 		}
 	}
 	if replaced != nil {
-		p.Warnings = k.ruleWarnings(replaced, spec, rules)
+		p.Warnings = append(p.Warnings, k.ruleWarnings(replaced, spec, rules)...)
 	}
 	if err := k.planSummary(ctx, from, spec, p); err != nil || spec.Registry == nil {
 		return p, err
@@ -188,7 +188,7 @@ func checkSameSource(replaced *job.Job, own []Topic, cluster string, listed []so
 }
 
 // addTopics reads the settings and ends of topics, and tries to fetch from them.
-func (p *Plan) addTopics(ctx context.Context, from source.Source, topics []*source.Topic) error {
+func (p *Plan) addTopics(ctx context.Context, b *broker.Broker, from source.Source, topics []*source.Topic) error {
 	var names []source.Name
 	var partitions []source.Partition
 	for _, t := range topics {
@@ -205,10 +205,14 @@ func (p *Plan) addTopics(ctx context.Context, from source.Source, topics []*sour
 	if err := tryFetch(ctx, from, partitions, ends); err != nil {
 		return err
 	}
+	var withheld []string
 	for _, t := range topics {
 		planned := PlannedTopic{Name: shownName(t.Name), Partitions: len(t.Partitions)}
 		if _, ok := settings[t.Name]; !ok {
-			return fmt.Errorf("topic %q: %w", t.Topic, errNoSettings)
+			if err := withoutSettings(b, from, t.Name); err != nil {
+				return fmt.Errorf("topic %q: %w", t.Topic, err)
+			}
+			withheld = append(withheld, t.Topic)
 		}
 		for i, e := range ends[:len(t.Partitions)] {
 			if e.Err != nil && t.Partitions[i].Leader != source.NoLeader {
@@ -217,6 +221,10 @@ func (p *Plan) addTopics(ctx context.Context, from source.Source, topics []*sour
 			planned.Records += int64(max(e.High-e.Start, 0))
 		}
 		p.Topics, ends = append(p.Topics, planned), ends[len(t.Partitions):]
+	}
+	if len(withheld) > 0 {
+		p.Warnings = append(p.Warnings, fmt.Sprintf("the source refuses DescribeConfigs for some topics (%d, such as %q), so their retention, cleanup.policy "+
+			"and other settings are not copied; after the switch they keep all records until you set those", len(withheld), withheld[0]))
 	}
 	return nil
 }

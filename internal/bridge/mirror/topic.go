@@ -37,6 +37,8 @@ type Note struct {
 	Save int `json:"save,omitempty"`
 	// Whole is set in NAME.diverged if it gets all of the source's topic, which no longer continues NAME.
 	Whole bool `json:"whole,omitempty"`
+	// UnknownSettings is set if the source has withheld the topic's settings so far. It needs feature level 3.
+	UnknownSettings bool `json:"unknown_settings,omitempty"`
 }
 
 func (n Note) encode() string {
@@ -108,8 +110,9 @@ func (t Topic) takesPositions() bool {
 	return t.copying() && t.Note.Synced && !t.Note.AcceptGaps && t.Note.DivergedFrom == ""
 }
 
+// compacted reports whether the source's topic may be compacted.
 func (t Topic) compacted() bool {
-	return slices.ContainsFunc(t.Config, func(c topic.Config) bool { return c.Name == "cleanup.policy" && strings.Contains(c.Value, "compact") })
+	return t.Note.UnknownSettings || slices.ContainsFunc(t.Config, func(c topic.Config) bool { return c.Name == "cleanup.policy" && strings.Contains(c.Value, "compact") })
 }
 
 // change proposes a change of the topic's mirror state.

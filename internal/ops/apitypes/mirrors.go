@@ -10,8 +10,8 @@ type NewMirror struct {
 	From      []string        `json:"from" required:"true" doc:"The source's bootstrap servers as host:port, or the HTTP URLs of another Polylog."`
 	TLS       *MirrorTLS      `json:"tls,omitempty" doc:"Connect with TLS. An empty object trusts the system's certificate authorities."`
 	Mechanism string          `json:"mechanism,omitempty" doc:"PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER or AWS_MSK_IAM. With a user, the default is PLAIN."`
-	User      string          `json:"user,omitempty" doc:"For AWS_MSK_IAM, the id of an access key."`
-	Password  string          `json:"password,omitempty" doc:"For OAUTHBEARER the token, and for AWS_MSK_IAM the secret key. It is never returned."`
+	User      string          `json:"user,omitempty" doc:"For AWS_MSK_IAM, the id of an access key. Without one, the node's role is used if the server allows that."`
+	Password  string          `json:"password,omitempty" doc:"For OAUTHBEARER the token, and for AWS_MSK_IAM the secret key, or SECRET:TOKEN with a session token. It is never returned."`
 	Registry  *MirrorRegistry `json:"registry,omitempty" doc:"The schema registry to copy."`
 	MirrorSettings
 	Replace bool `json:"replace,omitempty" doc:"Replace the definition of an existing mirror, which keeps its topics."`
@@ -112,6 +112,9 @@ type Mirror struct {
 	Problems []string       `json:"problems,omitempty" yaml:"problems,omitempty" doc:"Why the mirror has failed, or the errors that it is retrying."`
 	Skipped  []SkippedTopic `json:"skipped,omitempty" yaml:"skipped,omitempty" doc:"What is not copied: up to 100 topics, up to 100 definitions, and the schemas."`
 	Topics   []MirrorTopic  `json:"topics" yaml:"topics"`
+
+	Switched bool        `json:"switched,omitempty" yaml:"switched,omitempty" doc:"Whether a switch of the whole mirror has opened all topics, also if the mirror is paused."`
+	Jobs     []MirrorJob `json:"jobs,omitempty" yaml:"jobs,omitempty" doc:"The source's SQL definitions and connectors, which are inactive until start-jobs."`
 }
 
 // MirrorItems is the status of the Redis strings and DynamoDB items of a mirror.
@@ -147,6 +150,9 @@ func (m *Mirror) Problem() string {
 			return t.Name + ": " + t.Remark()
 		}
 	}
+	if m.Switched && len(m.Jobs) > 0 {
+		return "the source's SQL and connectors have not been started"
+	}
 	if len(m.Skipped) > 0 {
 		return m.Skipped[0].Topic + " is not copied: " + m.Skipped[0].Reason
 	}
@@ -168,6 +174,7 @@ type MirrorTopic struct {
 	MissedTombstones bool  `json:"missedTombstones,omitempty" yaml:"missedTombstones,omitempty" doc:"Whether a compacted topic has lagged by more than its delete.retention.ms."`
 	Unverified       bool  `json:"unverified,omitempty" yaml:"unverified,omitempty" doc:"Whether the copy has continued after an interruption without a last record to compare, so that a restore of the source may have gone unnoticed."`
 	Unselected       bool  `json:"unselected,omitempty" yaml:"unselected,omitempty" doc:"Whether the topic is still copied, although the mirror's pattern no longer matches it."`
+	UnknownSettings  bool  `json:"unknownSettings,omitempty" yaml:"unknownSettings,omitempty" doc:"Whether the source has withheld the topic's settings, so that the copy has this cluster's defaults and no retention."`
 }
 
 // Open reports whether clients may write to the topic.
@@ -190,6 +197,8 @@ func (t *MirrorTopic) Remark() string {
 		return "--topics no longer matches it, but it is copied until it is opened or deleted here"
 	case t.State == TopicFirstCopy:
 		return "offsets are copied once it has caught up"
+	case t.UnknownSettings && !t.Open():
+		return "its retention, cleanup.policy and other settings are not copied, because the source refuses DescribeConfigs"
 	}
 	return ""
 }
@@ -208,6 +217,6 @@ type MirrorAction struct {
 type MirrorChange struct {
 	Topics     []MirrorTopic `json:"topics" yaml:"topics" doc:"The topics that the action concerns, as they were before it."`
 	Unverified []string      `json:"unverified,omitempty" yaml:"unverified,omitempty" doc:"For diverged: the topics that could not be compared with the source's. If that was restored, it may have other records below the switch, which are not saved."`
-	Warnings   []string      `json:"warnings,omitempty" yaml:"warnings,omitempty" doc:"For promote and failover: up to 100 topics that open without records, or may lose some when they open."`
+	Warnings   []string      `json:"warnings,omitempty" yaml:"warnings,omitempty" doc:"For promote and failover: up to 100 topics that open without records, or may lose some when they open, and the jobs that must be started. For delete: the jobs that are discarded."`
 	Rollback   []string      `json:"rollback,omitempty" yaml:"rollback,omitempty" doc:"For a dry run of resume with acceptRollback: what that would change here, in words. It names at most 100 objects of each kind."`
 }

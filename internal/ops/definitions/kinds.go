@@ -272,6 +272,10 @@ var mirrorKinds = []kind{
 		traits: traits{part: "group_configs"}, list: (*exporting).groupConfigs, key: func(g *sharedGroupConfig) any { return g.Group },
 		describe: (*sharedGroupConfig).describe, copy: (*sharedGroupConfig).put, remove: (*sharedGroupConfig).remove,
 	},
+	&kindOf[ops.InactiveJob]{
+		traits: traits{part: partJobs}, list: (*exporting).jobs, key: func(j *ops.InactiveJob) any { return j.Identity() },
+		describe: func(j *ops.InactiveJob) string { return "the inactive " + j.String() }, copy: (*ops.InactiveJob).Store, remove: (*ops.InactiveJob).Delete,
+	},
 }
 
 // sharedKinds lists the kinds that a mirror copies, in the order in which they can be created.

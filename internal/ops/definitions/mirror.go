@@ -49,15 +49,18 @@ type sharedDocument struct {
 	QueueRoutes map[string]string `json:"queue_routes"`
 	// RestrictedTopics is the result of frozen.Protections.RestrictedTopics.
 	RestrictedTopics []string `json:"restricted_topics"`
+	// JobsProblem is why the list of jobs is incomplete, or "". It is nil if the source's release has no such list.
+	JobsProblem *string `json:"jobs_problem"`
 
 	// entries holds the entries of all lists, in the order in which they can be created.
 	entries []sharedDefinition
+	// skipped describes the jobs that were removed from entries.
+	skipped []mirror.Skipped
 }
 
 // localShared returns the definitions that a mirror would copy from this cluster. Federation is left out,
 // because a second link would take messages away from the first.
-func localShared(n ops.Node) (all []sharedDefinition) {
-	e := newExport(n, "")
+func localShared(e *exporting) (all []sharedDefinition) {
 	for _, k := range sharedKinds {
 		for _, entry := range k.entries(e) {
 			if p, ok := entry.(*parameterInfo); !ok || p.Component != federation.Upstream && p.Component != federation.UpstreamSet {
@@ -86,17 +89,20 @@ func keyOf(entry any) mirror.Key {
 
 // SharedDefinitions returns the JSON that Follow reads in another cluster. It leaves out what was copied from
 // that cluster, whose id is given in hexadecimal, so that two mirrors do not revive each other's deletions.
-// The result holds the secrets of access keys.
+// The result holds the secrets of access keys and connectors.
 func SharedDefinitions(n ops.Node, asking string) []byte {
 	theirs, id := mirror.LoadOwned(n.Broker(), asking), n.Broker().ClusterID()
-	lists := map[string][]json.RawMessage{}
-	for _, x := range localShared(n) {
+	e, lists := newExport(n, ""), map[string][]json.RawMessage{}
+	for _, x := range localShared(e) {
 		if !theirs[x.key] {
 			lists[x.part] = append(lists[x.part], x.text)
 		}
 	}
 	document := map[string]any{"cluster": hex.EncodeToString(id[:]), "queue_routes": n.Broker().Metadata.QueueRoutes()}
 	document["restricted_topics"] = n.Broker().Metadata.Frozen().RestrictedTopics()
+	if document["jobs_problem"] = ""; e.err != nil {
+		document["jobs_problem"] = e.err.Error()
+	}
 	for part, list := range lists {
 		document[part] = list
 	}
@@ -115,7 +121,11 @@ func Follow(n ops.Node, document []byte) ([]mirror.Skipped, error) {
 	if len(jobs) == 0 { // the mirror was switched or deleted meanwhile, so clients may have changed the copies
 		return nil, nil
 	}
-	return follow(n, source, local, owned, jobs)
+	skipped, err := follow(n, source, local, owned, jobs)
+	if err == nil && len(source.skipped) == 0 { // a source that was restored has a new id, and its jobs have been copied again
+		_, err = ops.DeleteOrphanedJobs(context.Background(), n.Broker())
+	}
+	return append(skipped, source.skipped...), err
 }
 
 // follow is Follow, given the results of loadBothSides and the mirrors of the source.
@@ -173,8 +183,9 @@ func loadBothSides(n ops.Node, document []byte) (source *sharedDocument, local [
 	if err := b.Metadata.AwaitDefinitions(); err != nil {
 		return nil, nil, nil, err
 	}
-	owned, local = mirror.LoadOwned(b, source.Cluster), localShared(n)
+	owned, local = mirror.LoadOwned(b, source.Cluster), localShared(newExport(n, ""))
 	disownReplacedUsers(local, n.Mirrors().Following(source.Cluster), owned)
+	source.skipped = source.settleJobs(b, local, owned)
 	return source, local, owned, nil
 }
 
@@ -196,8 +207,11 @@ func readShared(document []byte) (*sharedDocument, error) {
 			return nil, unreadable
 		}
 		for _, entry := range entries {
-			if p, ok := entry.(*parameterInfo); ok {
-				p.pauseShovel()
+			switch x := entry.(type) {
+			case *parameterInfo:
+				x.pauseShovel()
+			case *ops.InactiveJob:
+				x.Source = source.Cluster
 			}
 			source.entries = append(source.entries, share(k, entry))
 		}

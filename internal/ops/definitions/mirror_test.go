@@ -87,3 +87,26 @@ group_configs "g"`
 		t.Errorf("the identities are\n%s", text)
 	}
 }
+
+// A node of an earlier release, or one that cannot read a query, must not make a standby delete its jobs.
+func TestJobsStayUnlessTheSourceListsThem(t *testing.T) {
+	copied, err := readShared([]byte(`{"cluster":"00","jobs_problem":"","jobs":[{"vhost":"/","kind":"sink","name":"kept"}]}`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	local := copied.shared()
+	if want := `["00","/","sink","kept"]`; local[0].identity != want {
+		t.Errorf("the identity is %s, want %s", local[0].identity, want)
+	}
+	owned := map[mirror.Key]bool{local[0].key: true}
+	for document, problems := range map[string]int{`{"cluster":"00"}`: 0, `{"cluster":"00","jobs_problem":"a later plan","jobs":[{"name":"other"}]}`: 1} {
+		d, err := readShared([]byte(document))
+		if err != nil {
+			t.Fatal(err)
+		}
+		skipped := d.settleJobs(nil, local, owned)
+		if imported, removed, _ := compareShared(nil, d.shared(), local, owned); len(imported)+len(removed) > 0 || len(skipped) != problems {
+			t.Errorf("%s: %d jobs are copied and %d removed; skipped: %v", document, len(imported), len(removed), skipped)
+		}
+	}
+}

@@ -29,7 +29,7 @@ func (*Connect) settings() []setting {
 			func(c *Config) any { return &c.Connect.SecretsDir }, nil,
 		},
 		{
-			"connect.node-credentials", "let connectors use this node's cloud role and the credentials in its environment",
+			"connect.node-credentials", "let connectors and mirrors use this node's cloud role and the credentials in its environment",
 			func(c *Config) any { return &c.Connect.NodeCredentials }, nil,
 		},
 	}, rows[1:]...)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/ops/definitions"
 )
 
 func mirrorRoutes() []endpoint {
@@ -16,6 +17,7 @@ func mirrorRoutes() []endpoint {
 		mirrorAction("resume", "Resume a mirror and its stopped topics", (*ops.Operator).ResumeMirror),
 		mirrorAction("promote", "Open a mirror's topics once their source is quiet and all is copied", (*ops.Operator).PromoteMirror),
 		mirrorAction("failover", "Open a mirror's topics now, without their source", (*ops.Operator).FailOverMirror),
+		withBodyAndResult("POST /v1/mirrors/{name}/start-jobs", "Start the SQL and connectors that a mirror has copied, after its switch", startMirrorJobs),
 		mirrorAction("diverged", "Copy what the source has beyond the switch into NAME.diverged", (*ops.Operator).SaveDiverged),
 		mirrorAction("delete", "Delete a mirror", (*ops.Operator).DeleteMirror),
 	}
@@ -28,6 +30,11 @@ func getMirror(c *call) (*apitypes.Mirror, error) { return c.ops.Mirror(c.Contex
 func createMirror(c *call, m apitypes.NewMirror) (*apitypes.MirrorPlan, error) {
 	c.concernsMirror(nil, m.DryRun)
 	return c.ops.CreateMirror(c.Context(), c.name(), &m)
+}
+
+func startMirrorJobs(c *call, asked apitypes.MirrorJobsStart) (*apitypes.MirrorJobsResult, error) {
+	c.concernsMirror(nil, asked.DryRun)
+	return definitions.StartJobs(c.Context(), c.ops, c.name(), &asked)
 }
 
 func mirrorAction(verb, summary string, act func(*ops.Operator, context.Context, string, *apitypes.MirrorAction) (*apitypes.MirrorChange, error)) endpoint {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/ops/definitions"
 )
 
 func mirrorsView(q *request) (*view, error) {
@@ -61,6 +62,28 @@ func newMirror(q *request) (*view, error) {
 		return q.done("mirrors", nil, "Nothing was changed. The mirror %s would copy %s, and skip %s.", name, what, count(int64(len(plan.Skipped)), "topic"))
 	}
 	return q.done("mirror", []string{"name", name}, "The mirror %s was created. It copies %s.", name, what)
+}
+
+func startMirrorJobs(q *request) (*view, error) {
+	name, outcome := q.FormValue("name"), apitypes.JobStarted
+	asked := &apitypes.MirrorJobsStart{
+		Jobs: strings.Fields(q.PostFormValue("jobs")), Streams: q.PostFormValue("streams"),
+		AcceptRemovedInput: q.PostFormValue("accept-removed-input") != "", Discard: q.PostFormValue("discard") != "",
+	}
+	result, err := definitions.StartJobs(q.Context(), q.ops, name, asked)
+	if err != nil {
+		return nil, err
+	}
+	if asked.Discard {
+		outcome = apitypes.JobDiscarded
+	}
+	done := count(int64(result.Count(outcome)), "job")
+	for _, j := range result.Jobs {
+		if j.Outcome == apitypes.JobFailed {
+			return nil, ops.Errorf(ops.Conflict, "%s %s, and %d failed, such as the %s '%s': %s", done, outcome, result.Count(apitypes.JobFailed), j.Kind, j.Name, j.Remark)
+		}
+	}
+	return q.done("mirror", []string{"name", name}, "The mirror has %s %s.", outcome, done)
 }
 
 // mirrorAction returns the handler of an action on a mirror. The outcome has a %s for the number of topics.

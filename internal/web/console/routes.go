@@ -195,6 +195,7 @@ var routes = []pageRoute{
 	{pattern: "POST /resume-mirror", need: administrator, handle: resumeMirror},
 	{pattern: "POST /promote-mirror", need: administrator, handle: promoteMirror},
 	{pattern: "POST /fail-over-mirror", need: administrator, handle: failOverMirror},
+	{pattern: "POST /start-mirror-jobs", need: administrator, handle: startMirrorJobs},
 	{pattern: "POST /save-diverged", need: administrator, handle: saveDiverged},
 	{pattern: "POST /delete-mirror", need: administrator, handle: deleteMirror},
 

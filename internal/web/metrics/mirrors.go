@@ -37,6 +37,8 @@ func writeEachMirror(s *scrape) {
 	each.floats(gauge, "polylog_mirror_paused", "1 if a mirror is paused.", func(m *apitypes.Mirror) float64 { return truth(m.State == apitypes.MirrorPaused) })
 	each.ints(gauge, "polylog_mirror_problems", "Errors that a mirror is retrying or that have made it fail, and objects that it skips.",
 		func(m *apitypes.Mirror) int64 { return int64(len(m.Problems) + len(m.Skipped)) })
+	each.ints(gauge, "polylog_mirror_inactive_jobs", "SQL definitions and connectors that a mirror has copied, and that have not been started.",
+		func(m *apitypes.Mirror) int64 { return int64(len(m.Jobs)) })
 	newTable(s, withOffsets, name).floats(gauge, "polylog_mirror_offsets_age_seconds", "Age of the groups' offsets that a mirror has last copied.",
 		func(m *apitypes.Mirror) float64 { return time.Since(*m.OffsetsAt).Seconds() })
 	newTable(s, withItems, name).floats(gauge, "polylog_mirror_items_age_seconds", "Age of the Redis strings and DynamoDB items that a mirror has last copied.",

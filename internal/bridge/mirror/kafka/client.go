@@ -14,7 +14,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl"
-	"github.com/twmb/franz-go/pkg/sasl/aws"
 	"github.com/twmb/franz-go/pkg/sasl/oauth"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
@@ -33,6 +32,8 @@ type Source struct {
 	mu sync.Mutex
 	// verified holds the partitions whose leader is known to have all that was copied.
 	verified map[partitionKey]source.Partition
+	// withheld holds the topics whose settings the source has refused when they were last asked for.
+	withheld map[string]bool
 
 	watch watch
 }
@@ -45,13 +46,14 @@ type partitionKey struct {
 func keyOf(p *source.Partition) partitionKey { return partitionKey{p.Topic, p.Number} }
 
 // Open returns a source, which connects on its first call. Every connection is made by the dialer,
-// also those to the addresses that the source advertises. An error means that a is invalid.
-func Open(a *source.Address, dialer *egress.Dialer) (source.Source, error) {
+// also those to the addresses that the source advertises. role is nil unless the node's own may be used. An
+// error means that a is invalid.
+func Open(a *source.Address, dialer *egress.Dialer, role *Role) (source.Source, error) {
 	secured, err := a.TLS.Config()
 	if err != nil {
 		return nil, err
 	}
-	s := &Source{verified: map[partitionKey]source.Partition{}, hangUpHint: "check whether it needs TLS or a login"}
+	s := &Source{verified: map[partitionKey]source.Partition{}, withheld: map[string]bool{}, hangUpHint: "check whether it needs TLS or a login"}
 	s.Expected = a.Cluster
 	opts := []kgo.Opt{
 		kgo.SeedBrokers(a.Servers...), kgo.ClientID("polylog-mirror"), kgo.DisableClientMetrics(), kgo.RequestRetries(1),
@@ -66,7 +68,7 @@ func Open(a *source.Address, dialer *egress.Dialer) (source.Source, error) {
 		}),
 	}
 	if a.Mechanism+a.User+a.Password != "" {
-		login, err := mechanism(a)
+		login, err := mechanism(a, role)
 		if err != nil {
 			return nil, err
 		}
@@ -92,7 +94,7 @@ func handshake(ctx context.Context, conn net.Conn, address string, config *tls.C
 	return secured, nil
 }
 
-func mechanism(a *source.Address) (sasl.Mechanism, error) {
+func mechanism(a *source.Address, role *Role) (sasl.Mechanism, error) {
 	switch strings.ToUpper(a.Mechanism) {
 	case "PLAIN", "":
 		return plain.Auth{User: a.User, Pass: a.Password}.AsMechanism(), nil
@@ -102,8 +104,8 @@ func mechanism(a *source.Address) (sasl.Mechanism, error) {
 		return scram.Auth{User: a.User, Pass: a.Password}.AsSha512Mechanism(), nil
 	case "OAUTHBEARER":
 		return oauth.Auth{Token: a.Password}.AsMechanism(), nil
-	case "AWS_MSK_IAM":
-		return aws.Auth{AccessKey: a.User, SecretKey: a.Password}.AsManagedStreamingIAMMechanism(), nil
+	case source.MSKMechanism:
+		return iamMechanism(a, role)
 	}
 	return nil, fmt.Errorf("there is no SASL mechanism %q: use PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER or AWS_MSK_IAM", a.Mechanism)
 }

@@ -71,11 +71,16 @@ func (s *Source) Settings(names []source.Name, done func(map[source.Name][]kafka
 				req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name.Topic})
 			}
 			resp, err := req.RequestWith(ctx, s.client)
-			if err != nil {
+			if err != nil && !s.lacksRequest(ctx, req.Key()) {
 				return nil, err
+			} else if err != nil {
+				for _, name := range some {
+					s.setWithheld(name.Topic, true)
+				}
+				continue
 			}
 			for _, r := range resp.Resources {
-				if r.ErrorCode != 0 {
+				if s.setWithheld(r.ResourceName, slices.Contains(lastingRefusals, r.ErrorCode)); r.ErrorCode != 0 {
 					continue
 				}
 				var own []kafkaconfig.Pair
@@ -89,6 +94,34 @@ func (s *Source) Settings(names []source.Name, done func(map[source.Name][]kafka
 		}
 		return settings, nil
 	})
+}
+
+// lastingRefusals are the errors of DescribeConfigs that a retry does not cure.
+var lastingRefusals = []int16{
+	kerr.TopicAuthorizationFailed.Code, kerr.ClusterAuthorizationFailed.Code, kerr.UnsupportedVersion.Code, kerr.InvalidRequest.Code, kerr.PolicyViolation.Code,
+}
+
+// lacksRequest reports whether the source says that it has no request with a key.
+func (s *Source) lacksRequest(ctx context.Context, key int16) bool {
+	req := kmsg.NewPtrApiVersionsRequest()
+	req.ClientSoftwareName, req.ClientSoftwareVersion = "polylog-mirror", "1"
+	resp, err := req.RequestWith(ctx, s.client)
+	return err == nil && resp.ErrorCode == 0 && !slices.ContainsFunc(resp.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == key })
+}
+
+func (s *Source) setWithheld(topic string, withheld bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if delete(s.withheld, topic); withheld {
+		s.withheld[topic] = true
+	}
+}
+
+// Withholds implements source.Withholder.
+func (s *Source) Withholds(name source.Name) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.withheld[name.Topic]
 }
 
 // differs reports whether a setting was set, or has another value than its default here. Kafka calls

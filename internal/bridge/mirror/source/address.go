@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"strings"
 	"sync/atomic"
 )
 
@@ -23,6 +24,14 @@ type Address struct {
 	Password  string `json:"password,omitempty"`
 	// PasswordFrom is a reference to a secret, in place of Password. A source gets it resolved.
 	PasswordFrom string `json:"password_from,omitempty"`
+}
+
+// MSKMechanism is the SASL mechanism of Amazon MSK's IAM.
+const MSKMechanism = "AWS_MSK_IAM"
+
+// HasTemporaryKeys reports whether the login is an AWS role's or has a session token, which needs feature level 3.
+func (a *Address) HasTemporaryKeys() bool {
+	return strings.EqualFold(a.Mechanism, MSKMechanism) && (a.User == "" || strings.Contains(a.Password, ":"))
 }
 
 // Identity notices that an address leads to another cluster than before, as after a mistyped address or a new

@@ -42,6 +42,13 @@ type Source interface {
 	Close()
 }
 
+// Withholder is a Source that may serve a topic's records without its settings.
+type Withholder interface {
+	// Withholds reports whether the last call of Settings has left out a topic because the mirror's user lacks
+	// the right, or the source has no such request. It does not block.
+	Withholds(Name) bool
+}
+
 // Definer is a Source that has more definitions than topics.
 type Definer interface {
 	// ReadDefinitions reads them. The mirror applies them before it creates topics.
