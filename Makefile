@@ -137,6 +137,13 @@ debezium: build ## Debezium beside the PostgreSQL source, compared field by fiel
 	mvn -q -f test/postgres/testdata/pom.xml dependency:copy-dependencies -DincludeScope=runtime -DoutputDirectory=$(CURDIR)/bin/debezium
 	cd test && CI=true POLYLOG_BINARY=$(CURDIR)/bin/polylog $(GO) test -count=1 -v ./postgres -run Debezium -debezium $(CURDIR)/bin/debezium
 
+debezium-sink: build ## random migrations through Debezium's JDBC sink and ours, SEEDS of them from SEED; needs PostgreSQL, java and mvn
+	mvn -q -f test/postgres/testdata/sink/pom.xml dependency:copy-dependencies -DincludeScope=runtime -DoutputDirectory=$(CURDIR)/bin/debezium-sink
+	export CI=true; $(E2E) -timeout 30m -v ./postgres -run BesideTheirSink -seed $(or $(SEED),1) -seeds $(or $(SEEDS),12) -debezium-sink $(CURDIR)/bin/debezium-sink
+
+migrations: build ## random changes and migrations through the PostgreSQL source and sink, SEEDS of them from SEED; needs PostgreSQL, and version 18 in POSTGRES_18_BIN
+	export CI=true; $(E2E) -timeout 60m -v ./postgres -run RandomMigrations -seed $(or $(SEED),1) -seeds $(or $(SEEDS),200)
+
 KAFKA_JARS ?= $(CURDIR)/bin/kafka-jars
 move-from-kafka: build $(KAFKA_JARS) ## the guide of that name against Apache Kafka, with Java clients: needs a JDK and Maven
 	$(E2E) -v ./mirror -run TestMoveFromKafka -kafka $(abspath $(KAFKA_JARS))

@@ -26,7 +26,7 @@ func (a *App) connectorCommand() *cobra.Command {
 		a.connectorResume(),
 		a.connectorAction("stop", "PUT", "stopped", "Stop a connector, so that its offsets can be changed"),
 		a.connectorAction("restart", "POST", "restarted", "Start a running or failed connector again from its last commit"),
-		a.connectorOffsets(), a.connectorDelete())
+		a.connectorSnapshot(), a.connectorOffsets(), a.connectorDelete())
 }
 
 // connectCall sends a request below Connect's API.
@@ -324,6 +324,16 @@ func (a *App) reportConnector(name, done string, err error) error {
 		fmt.Fprintf(a.Out, "connector %s %s\n", name, done)
 	}
 	return err
+}
+
+func (a *App) connectorSnapshot() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "snapshot NAME SCHEMA.TABLE", Short: "Make a PostgreSQL source write all rows of a table again", Args: arguments(2, 2),
+		Example: "  polylog connector snapshot shop public.customers",
+	}
+	return a.connectorVerb(cmd, func(call connectCall, args []string) error {
+		return a.reportConnector(args[0], "will take a snapshot of "+args[1], call("POST", connectorPath(args[0])+"/snapshot", rest.Snapshot{Table: args[1]}, nil))
+	})
 }
 
 func (a *App) connectorOffsets() *cobra.Command {

@@ -199,6 +199,11 @@ func (c *Connectors) SetOffsets(ctx context.Context, name string, offsets []plug
 	return c.change(name, func(x *connect.Connector) error { return c.service.SetOffsets(ctx, x, offsets) })
 }
 
+// RequestSnapshot makes a source write all rows of one of its tables again.
+func (c *Connectors) RequestSnapshot(ctx context.Context, name, table string) error {
+	return c.change(name, func(x *connect.Connector) error { return c.service.RequestSnapshot(ctx, x, table) })
+}
+
 // ResetTopics makes a source forget which topics it has written.
 func (c *Connectors) ResetTopics(ctx context.Context, name string) error {
 	return c.change(name, func(x *connect.Connector) error { return c.service.ResetTopics(ctx, x) })

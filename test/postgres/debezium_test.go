@@ -90,27 +90,37 @@ func (w *world) complete(topics map[string][]*kgo.Record) error {
 	return nil
 }
 
-// startDebezium runs a Kafka Connect worker with a connector for each case, until the test ends.
+// startDebezium runs Debezium with a source for each case.
 func (w *world) startDebezium(broker *harness.Server, cases map[string]settings) {
-	dir := w.TempDir()
-	const converter = ".converter=org.apache.kafka.connect.json.JsonConverter\n"
-	files := map[string][]byte{"0.properties": []byte("bootstrap.servers=" + broker.Kafka() + "\nlisteners=http://" + harness.Reserve(w) +
-		"\noffset.storage.file.filename=offsets\nplugin.discovery=service_load\nkey" + converter + "value" + converter)}
+	configs := map[string]settings{}
 	for name, more := range cases {
-		config := w.source(name, more)
-		maps.Copy(config, settings{"slot.name": "debezium_" + name, "publication.name": "debezium_" + name, "extended.headers.enabled": "false"})
+		configs[name] = w.source(name, more)
+		maps.Copy(configs[name], settings{"slot.name": "debezium_" + name, "publication.name": "debezium_" + name, "extended.headers.enabled": "false"})
+	}
+	w.startWorker(broker, *jars, configs)
+}
+
+// startWorker runs a Kafka Connect worker with connectors until the test ends, and returns the URL of its API.
+func (w *world) startWorker(broker *harness.Server, jars string, configs map[string]settings) string {
+	dir, url := w.TempDir(), "http://"+harness.Reserve(w)
+	const converter = ".converter=org.apache.kafka.connect.json.JsonConverter\n"
+	files := map[string][]byte{"0.properties": []byte("bootstrap.servers=" + broker.Kafka() + "\nlisteners=" + url +
+		"\noffset.storage.file.filename=offsets\nplugin.discovery=service_load\nkey" + converter + "value" + converter)}
+	for name, config := range configs {
 		files[name+".json"], _ = json.Marshal(map[string]any{"name": name, "config": config})
 	}
 	for name, text := range files {
 		w.check(os.WriteFile(filepath.Join(dir, name), text, 0o600))
 	}
-	worker := exec.Command("java", "-XX:TieredStopAtLevel=1", "-Duser.timezone=UTC", "-cp", filepath.Join(*jars, "*"), "org.apache.kafka.connect.cli.ConnectStandalone")
+	worker := exec.Command("java", "-XX:TieredStopAtLevel=1", "-Duser.timezone=UTC", "-cp", filepath.Join(jars, "*"), "org.apache.kafka.connect.cli.ConnectStandalone")
 	worker.Args, worker.Dir = append(worker.Args, slices.Sorted(maps.Keys(files))...), dir
+	worker.Stdout, worker.Stderr = w.Output(), w.Output()
 	w.check(worker.Start())
 	w.Cleanup(func() {
 		worker.Process.Kill()
 		worker.Wait()
 	})
+	return url
 }
 
 // flatten returns the leaves of a record's key, value and headers by their paths.

@@ -33,7 +33,17 @@ func newWorld(t *testing.T, flags ...string) *world {
 }
 
 func newWorldAt(t *testing.T, server *harness.Server) *world {
-	w := &world{T: t, db: pgtest.Start(t, harness.Reserve(t)), server: server}
+	return newWorldWith(t, server, pgtest.Start(t, harness.Reserve(t)))
+}
+
+// newWorldOn18 has the newest PostgreSQL.
+func newWorldOn18(t *testing.T) *world {
+	db := pgtest.StartNewest(t, harness.Reserve(t))
+	return newWorldWith(t, harness.Start(t), db)
+}
+
+func newWorldWith(t *testing.T, server *harness.Server, db *pgtest.Server) *world {
+	w := &world{T: t, db: db, server: server}
 	w.sql("postgres", "CREATE DATABASE shop")
 	w.sql("postgres", "CREATE DATABASE copy")
 	return w

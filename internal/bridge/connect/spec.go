@@ -51,6 +51,8 @@ type spec struct {
 	Accepted uint64 `json:"accepted,omitempty"`
 	// TopicsReset counts the requests to forget the topics that a source has written.
 	TopicsReset uint64 `json:"topicsReset,omitempty"`
+	// Snapshots has the requests that a source may not have taken yet, at most one for each table.
+	Snapshots []snapshotRequest `json:"snapshots,omitempty"`
 }
 
 // start is the offset of a partition as of a value of spec.Reset. The offset -1 means none.

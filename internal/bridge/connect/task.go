@@ -49,6 +49,7 @@ func (k kind) Open(env *job.Env) (job.Task, error) {
 	if t.owner, err = k.broker.Metadata.PrincipalOf(j); err != nil {
 		return nil, err
 	}
+	t.takeSnapshotRequests()
 	p := t.position
 	if p.revision != j.Revision {
 		p.loss = ""

@@ -120,6 +120,8 @@ var testedElsewhere = map[string]string{
 	"connect PUT /connectors/{name}/resume":              "as POST /connectors",
 	"connect POST /connectors/{name}/restart":            "as POST /connectors",
 	"connect POST /connectors/{name}/tasks/{id}/restart": "as POST /connectors",
+	"connect POST /connectors/{name}/snapshot":           "as POST /connectors",
+	"console POST /snapshot-connector":                   "as connect POST /connectors",
 	"console POST /put-connector":                        "as connect POST /connectors",
 	"console POST /resume-connector":                     "as connect POST /connectors",
 	"console POST /restart-connector":                    "as connect POST /connectors",

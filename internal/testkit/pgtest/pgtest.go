@@ -49,10 +49,29 @@ const nobody = 65534
 // or fails if CI is set.
 func Start(t testing.TB, address string, settings ...string) *Server {
 	t.Helper()
-	s := &Server{t: t, Bin: programs(), settings: settings}
-	if s.Bin == "" && os.Getenv("CI") == "" {
+	bin := programs()
+	if bin == "" && os.Getenv("CI") == "" {
 		t.Skip("PostgreSQL is not installed here")
 	}
+	return start(t, bin, address, settings)
+}
+
+// StartNewest is Start for PostgreSQL 18, whose programs are in the folder that POSTGRES_18_BIN names.
+func StartNewest(t testing.TB, address string, settings ...string) *Server {
+	t.Helper()
+	const missing = "set POSTGRES_18_BIN to the folder with the programs of PostgreSQL 18, as .ci/run does"
+	bin := os.Getenv("POSTGRES_18_BIN")
+	if bin == "" && os.Getenv("CI") == "" {
+		t.Skip(missing)
+	} else if bin == "" {
+		t.Fatal(missing)
+	}
+	return start(t, bin, address, settings)
+}
+
+func start(t testing.TB, bin, address string, settings []string) *Server {
+	t.Helper()
+	s := &Server{t: t, Bin: bin, settings: settings}
 	_, err := fmt.Sscanf(address, "127.0.0.1:%d", &s.Port)
 	s.check(err)
 	s.dir, err = os.MkdirTemp("", "polylog-postgres-") //nolint:usetesting // only its owner can enter the parent of t.TempDir

@@ -127,6 +127,11 @@ func (s *sourceSession) Publish(ctx context.Context, p pgcdc.Publication, tables
 	})
 }
 
+// SetIdentity implements pgcdc.Catalog. No connector has the setting, so the source has no reason to call it.
+func (*sourceSession) SetIdentity(context.Context, pgcdc.Table, string) error {
+	return errors.New("the source sets a replica identity unasked")
+}
+
 // Describe implements pgcdc.Catalog.
 func (s *sourceSession) Describe(ctx context.Context, _ uint32) (pgcdc.Description, error) {
 	return askSource(ctx, s, func() (pgcdc.Description, error) {

@@ -76,6 +76,7 @@ func TestDialogue(t *testing.T) {
 	ask("- GET /metrics/per-object", `polylog_connector_healthy{connector="a/b"`)
 	ask("- GET /v1/health", `"connectors"`)
 	ask("- DELETE /connectors/a%2Fb/offsets", "400 ", "STOPPED")
+	ask(`watcher POST /connectors/a%2Fb/snapshot {"table":"public.t"}`, "403 ")
 	ask("- PUT /connectors/a%2Fb/stop", "204 ")
 	ask(`- PATCH /connectors/a%2Fb/offsets {"offsets":[{"partition":{"kafka_topic":"orders","kafka_partition":0},"offset":{"kafka_offset":0}}]}`, "200 ")
 	ask("- GET /connectors/a%2Fb/offsets", `"kafka_offset":0`)

@@ -69,6 +69,7 @@ func Routes() []Route {
 		answer("DELETE", one+"/offsets", "Reset the offsets of a stopped connector", func(c *call) (rest.Message, error) {
 			return rest.Message{Message: "The offsets for this connector have been reset successfully"}, c.SetOffsets(c.Context(), c.name, nil)
 		}),
+		send("POST", one+"/snapshot", "Make a PostgreSQL source read one of its tables again", requestSnapshot),
 		get("/connector-plugins", "List the classes of connectors; with ?connectorsOnly=false, also converters and transforms", plugins),
 		get("/connector-plugins/{name}/config", "Describe the settings of a class", func(c *call) ([]rest.Definition, error) { return c.Definitions(c.name) }),
 		send("PUT", "/connector-plugins/{name}/config/validate", "Check settings, and connect to the outside system", validate),
@@ -232,6 +233,10 @@ func alterOffsets(c *call, body rest.Offsets) (rest.Message, error) {
 		return rest.Message{}, ops.Errorf(ops.Invalid, "the request lists no offsets: to reset all, use DELETE")
 	}
 	return rest.Message{Message: "The offsets for this connector have been altered successfully"}, c.SetOffsets(c.Context(), c.name, body.Offsets)
+}
+
+func requestSnapshot(c *call, body rest.Snapshot) (rest.Message, error) {
+	return rest.Message{Message: "The snapshot has been requested"}, c.RequestSnapshot(c.Context(), c.name, body.Table)
 }
 
 func plugins(c *call) (all []rest.Plugin, _ error) {

@@ -64,6 +64,8 @@ type connectorRow struct {
 	Kind, About string
 	// Kept means that the connector's position is kept for a week after its deletion.
 	Kept bool
+	// Snapshots means that it takes a snapshot of a table on request.
+	Snapshots bool
 }
 
 func connectorRows(q *request, c *ops.Connectors, of ...*connect.Connector) (rows []*connectorRow) {
@@ -71,6 +73,7 @@ func connectorRows(q *request, c *ops.Connectors, of ...*connect.Connector) (row
 		row := &connectorRow{Status: status, connectorState: newConnectorState(status.Summary()), Kind: status.Class}
 		if class := c.Class(status.Class); class != nil {
 			row.Kind, row.About, row.Kept = class.Title, class.Doc, !class.Sink || class.Stores
+			row.Snapshots = class.RequestSnapshot != nil
 		}
 		rows = append(rows, row)
 	}
@@ -220,6 +223,14 @@ func resumeConnector(q *request, c *ops.Connectors) (*view, error) {
 // RolledBack reports whether the connector has failed in a way that accepting a rollback ends.
 func (p connectorPage) RolledBack() bool {
 	return p.Asked == rest.Failed && slices.ContainsFunc(p.Problems, func(problem string) bool { return strings.Contains(problem, plugin.AcceptCommand) })
+}
+
+func snapshotConnector(q *request, c *ops.Connectors) (*view, error) {
+	name, table := q.FormValue("name"), strings.TrimSpace(q.PostFormValue("table"))
+	if err := c.RequestSnapshot(q.Context(), name, table); err != nil {
+		return nil, err
+	}
+	return q.done("connector", []string{"name", name}, "The connector %s will take a snapshot of %s.", name, table)
 }
 
 func deleteConnector(q *request, c *ops.Connectors) (*view, error) {

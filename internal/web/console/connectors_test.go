@@ -43,7 +43,7 @@ func TestConnectorRights(t *testing.T) {
 		t.Errorf("a monitoring user is shown a secret or an action:\n%s", page)
 	}
 	w.refused(http.MethodGet, "connector-form?name=hook", nil, http.StatusForbidden, "Only administrators")
-	for _, action := range []string{"test", "put", "pause", "resume", "stop", "restart", "reset", "delete"} {
+	for _, action := range []string{"test", "put", "pause", "resume", "stop", "restart", "reset", "snapshot", "delete"} {
 		w.refused(http.MethodPost, action+"-connector", url.Values{"name": {"hook"}}, http.StatusForbidden, "Only administrators")
 	}
 }

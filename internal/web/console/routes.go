@@ -134,6 +134,7 @@ var routes = []pageRoute{
 	{pattern: "POST /stop-connector", need: administrator, handle: withConnectors(stopConnector)},
 	{pattern: "POST /restart-connector", need: administrator, handle: withConnectors(restartConnector)},
 	{pattern: "POST /reset-connector", need: administrator, handle: withConnectors(resetConnector)},
+	{pattern: "POST /snapshot-connector", need: administrator, handle: withConnectors(snapshotConnector)},
 	{pattern: "POST /delete-connector", need: administrator, handle: withConnectors(deleteConnector)},
 
 	{pattern: "GET /exchanges", need: user, handle: exchanges, live: true},

@@ -60,3 +60,6 @@ func withOptional(s *data.Schema, optional bool) *data.Schema {
 
 // OldKeyHeader marks the create event of a row whose key an update has changed.
 const OldKeyHeader = "__debezium.oldkey"
+
+// NewKeyHeader marks the delete event and the tombstone of such a row.
+const NewKeyHeader = "__debezium.newkey"

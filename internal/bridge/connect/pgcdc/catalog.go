@@ -53,10 +53,21 @@ func opener(config *plugin.Config, host *plugin.Host) Opener {
 		}
 		maps.Copy(s.parameters, pgvalue.Session)
 		if s.sql, err = s.endpoint.Connect(ctx, host, s.parameters); err != nil {
-			return nil, err
+			return nil, explainPooler(err)
 		}
 		return s, nil
 	}
+}
+
+const connectDirectly = "a source cannot work through a connection pooler such as PgBouncer: set database.hostname and database.port to those of PostgreSQL itself"
+
+// explainPooler adds advice to the error with which PgBouncer refuses the session's parameters.
+func explainPooler(err error) error {
+	const protocolViolation = "08P01"
+	if postgres.Code(err) == protocolViolation && strings.Contains(err.Error(), "unsupported startup parameter") {
+		return fmt.Errorf("%w; %s", err, connectDirectly)
+	}
+	return err
 }
 
 // Close implements Database.
@@ -113,12 +124,14 @@ SELECT to_jsonb(p) AS published FROM pg_publication_tables p, pg_class t JOIN pg
 WHERE t.oid = $1 AND p.pubname = $2 AND (p.schemaname, p.tablename) = (n.nspname, t.relname)`
 
 // columnsQuery has each column's place in the primary key and in the index of the replica identity,
-// counted from 1. An index may include columns that are not part of its key.
+// counted from 1. An index may include columns that are not part of its key. $3 says that the server can publish
+// generated columns: older ones list them as published nevertheless.
 const columnsQuery = `
-SELECT a.attname, a.atttypid, a.atttypmod, a.attnotnull, pg_get_expr(d.adbin, d.adrelid), c.relreplident,
-       a.attgenerated <> '' OR NOT (SELECT published -> 'attnames' FROM (` + publishedQuery + `) p) ? a.attname,
+SELECT a.attname, a.atttypid, a.atttypmod, a.attnotnull, CASE WHEN a.attgenerated = '' THEN pg_get_expr(d.adbin, d.adrelid) END, c.relreplident,
+       a.attgenerated <> '' AND NOT (a.attgenerated = 's' AND $3) OR NOT (SELECT published -> 'attnames' FROM (` + publishedQuery + `) p) ? a.attname,
        (SELECT array_position((indkey::int2[])[:indnkeyatts - 1], a.attnum) FROM pg_index WHERE indrelid = c.oid AND indisprimary),
-       (SELECT array_position((indkey::int2[])[:indnkeyatts - 1], a.attnum) FROM pg_index WHERE indrelid = c.oid AND indisreplident)
+       (SELECT array_position((indkey::int2[])[:indnkeyatts - 1], a.attnum) FROM pg_index WHERE indrelid = c.oid AND indisreplident),
+       a.attnum, array_to_string(a.attmissingval, ''), a.atthasmissing, a.attgenerated <> '' OR a.attidentity <> ''
 FROM pg_class c JOIN pg_attribute a ON a.attrelid = c.oid LEFT JOIN pg_attrdef d ON (d.adrelid, d.adnum) = (c.oid, a.attnum)
 WHERE c.oid = $1 AND a.attnum > 0 AND NOT a.attisdropped ORDER BY a.attnum`
 
@@ -168,13 +181,13 @@ func (s *session) Describe(ctx context.Context, table uint32) (d Description, er
 		return d, err
 	}
 	d.Indexes = indexes[table]
-	rows, err := s.sql.Query(ctx, columnsQuery, table, s.publication)
+	rows, err := s.sql.Query(ctx, columnsQuery, table, s.publication, s.version >= firstWithGenerated)
 	for _, r := range rows {
 		identity := r[5]
 		c := Column{NotNull: r.Bool(3), Default: r[4], Column: pgoutput.Column{
 			Name: r[0], Type: uint32(r.Int(1)), Modifier: int32(r.Int(2)),
 			InIdentity: identity == "f" || identity == "d" && r[7] != "" || identity == "i" && r[8] != "",
-		}}
+		}, Number: int(r.Int(9)), Initial: r[10], HasInitial: r.Bool(11), Computed: r.Bool(12)}
 		if d.FullIdentity = identity == "f"; !r.Bool(6) {
 			d.Columns = append(d.Columns, c)
 		}

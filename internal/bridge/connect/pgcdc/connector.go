@@ -25,10 +25,11 @@ type Opener func(ctx context.Context, application string) (Database, error)
 // Class returns the connector's class. open replaces PostgreSQL, unless it is nil.
 func Class(open Opener) *plugin.Class {
 	return &plugin.Class{
-		Names:    []string{"io.debezium.connector.postgresql.PostgresConnector"},
-		Title:    "PostgreSQL source",
-		Doc:      "Writes the rows of tables, and then every change to them, as Debezium's events.",
-		Settings: settings(),
+		Names:           []string{"io.debezium.connector.postgresql.PostgresConnector"},
+		Title:           "PostgreSQL source",
+		Doc:             "Writes the rows of tables, and then every change to them, as Debezium's events.",
+		Settings:        settings(),
+		RequestSnapshot: requestSnapshot,
 		New: func(config *plugin.Config, host *plugin.Host) (plugin.Connector, error) {
 			return newConnector(config, host, open)
 		},
@@ -54,7 +55,10 @@ type connector struct {
 
 	schemas, tables, columns filter
 	keys                     []customKey
-	modes                    pgvalue.Modes
+	identities               []identityRule
+	// signalSchema and signalTable name the signal table, or are empty.
+	signalSchema, signalTable string
+	modes                     pgvalue.Modes
 
 	skipped                                 []string
 	tombstones, skipUnchanged, transactions bool
@@ -103,7 +107,8 @@ func newConnector(config *plugin.Config, host *plugin.Host, open Opener) (plugin
 			problems = append(problems, plugin.Invalid("unavailable.value.placeholder", "must have pairs of hexadecimal digits after hex:"))
 		}
 	}
-	problems = append(problems, c.schemas.parse(config, "schema"), c.tables.parse(config, "table"), c.columns.parse(config, "column"), c.parseKeys(config))
+	problems = append(problems, c.schemas.parse(config, "schema"), c.tables.parse(config, "table"), c.columns.parse(config, "column"), c.parseKeys(config),
+		c.parseIdentities(config), c.parseSignalTable(config))
 	if open == nil {
 		c.open = opener(config, host)
 	}
@@ -132,16 +137,16 @@ func (c *connector) Held() string {
 // topicOf returns a table's topic. Two tables can have the same.
 func (c *connector) topicOf(t Table) string { return replaceInvalid(c.prefix+"."+t.String(), ".-") }
 
-// matches reports whether the filters choose a table.
+// matches reports whether the filters choose a table. They cannot leave out the signal table.
 func (c *connector) matches(t Table) bool {
-	return c.schemas.allows(t.Schema) && c.tables.allows(t.String()) && t.Name != postgres.OffsetsTable
+	return c.schemas.allows(t.Schema) && c.tables.allows(t.String()) && t.Name != postgres.OffsetsTable || c.isSignalTable(t)
 }
 
 // describePublication returns the publication. One that does not exist is for all tables if the mode asks for
 // that, the user has the right, and no table's updates would fail.
 func (c *connector) describePublication(ctx context.Context, catalog Catalog) (Publication, error) {
 	p, err := catalog.Publication(ctx, c.viaRoot)
-	if !p.Exists && c.publicationMode == "all_tables" && p.Superuser && p.WithoutIdentity == "" {
+	if !p.Exists && c.publicationMode == "all_tables" && p.Superuser && p.WithoutIdentity == "" && p.HiddenIdentity == "" {
 		p.AllTables = true
 		for i := range p.Tables {
 			p.Tables[i].Published = !p.Tables[i].Unlogged

@@ -30,6 +30,9 @@ type Catalog interface {
 	Publication(ctx context.Context, viaRoot bool) (Publication, error)
 	// Publish adds tables to a publication, and first creates it as p describes it if it does not exist.
 	Publish(ctx context.Context, p Publication, tables []Table) error
+	// SetIdentity sets the replica identity of a table or its partitions, unless their updates would then fail.
+	// After an error, the session must be closed.
+	SetIdentity(ctx context.Context, table Table, identity string) error
 	// Describe returns a table's columns and key as they are now, and nothing if it has been dropped.
 	Describe(ctx context.Context, table uint32) (Description, error)
 	// Type describes a column's type.
@@ -116,6 +119,8 @@ type Publication struct {
 	// updates fail under such a publication, if there is one.
 	Superuser       bool
 	WithoutIdentity string
+	// HiddenIdentity names a table of the database for which Table.HidesIdentity holds, if there is one.
+	HiddenIdentity string
 	// The description shows all transactions before Horizon, and none that commits after End.
 	Horizon uint32
 	End     LSN
@@ -136,6 +141,10 @@ type Table struct {
 	HasIdentity     bool
 	Readable, Owned bool
 	IsPartition     bool
+	// HidesIdentity says that its updates fail nevertheless, because its identity has a generated column that is not published.
+	HidesIdentity bool
+	// Identity is DEFAULT, FULL, or INDEX and a name. For a partitioned table it lists those of the partitions.
+	Identity string
 	// Partition, unless it is 0, limits a partitioned table to the partition with that OID. Unlogged, which
 	// then includes foreign tables, and History are the partition's. PartitionName is SQL.
 	Partition     uint32
@@ -182,8 +191,8 @@ type Sample struct {
 
 // Description has the columns and keys of a table.
 type Description struct {
-	// Columns are in the table's order. Those that the stream lacks are left out: generated ones, and
-	// those outside the publication's column list.
+	// Columns are in the table's order. Those that the stream lacks are left out: those outside the publication's
+	// column list, and generated ones that it does not publish.
 	Columns []Column
 	// PrimaryKey is in the order of the key. IdentityKey is the index of the replica identity, if the
 	// table names one.
@@ -209,6 +218,13 @@ type Column struct {
 	NotNull bool
 	// Default is an expression in SQL, or empty.
 	Default string
+	// Number is pg_attribute.attnum, which rises with each added column.
+	Number int
+	// Initial is the text of the value that ADD COLUMN has given the rows, if HasInitial. A rewrite of the table forgets it.
+	Initial    string
+	HasInitial bool
+	// Computed says that rows get values which Default does not show, as in generated and identity columns.
+	Computed bool
 }
 
 // Slot is a replication slot.

@@ -93,7 +93,7 @@ func (e *emitter) change(ctx context.Context, t *table, m *pgoutput.Message, db 
 		if err := e.fillUnchanged(ctx, t, m, after, db); err != nil {
 			return err
 		}
-		if err := e.event(ctx, t, "d", before, nil, plugin.Header{Name: "__debezium.newkey", Datum: t.keyOf(after, &e.arena)}); err != nil {
+		if err := e.event(ctx, t, "d", before, nil, plugin.Header{Name: debezium.NewKeyHeader, Datum: t.keyOf(after, &e.arena)}); err != nil {
 			return err
 		}
 		return e.event(ctx, t, "c", nil, after, plugin.Header{Name: debezium.OldKeyHeader, Datum: t.keyOf(before, &e.arena)})

@@ -71,10 +71,6 @@ func (r *run) noteOnce(text string) {
 	}
 }
 
-func (r *run) noteGap(table, cause string) {
-	r.note("changes of %q may have been missed, because %s: it gets a new snapshot, but deletes in the gap are not recovered", table, cause)
-}
-
 // openTable is newTable for a table whose rows the run will parse.
 func (r *run) openTable(ctx context.Context, name Table, d *Description) (*table, error) {
 	t, err := r.newTable(ctx, r.db, name, d)

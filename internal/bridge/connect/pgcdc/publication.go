@@ -63,8 +63,7 @@ const tablesQuery = `
 SELECT c.oid, n.nspname, c.relname, c.relkind = 'p',
        (n.nspname, c.relname) IN (SELECT schemaname, tablename FROM pg_publication_tables WHERE pubname = $1),
        NOT EXISTS (
-         SELECT FROM (SELECT c.oid UNION SELECT relid::oid FROM pg_partition_tree(CASE WHEN c.relkind = 'p' THEN c.oid END)) AS part (oid)
-         JOIN pg_class leaf USING (oid) WHERE ` + lacksIdentity + `),
+         SELECT FROM ` + leavesOf + ` WHERE ` + lacksIdentity + `),
        has_schema_privilege(n.oid, 'USAGE') AND has_table_privilege(c.oid, 'SELECT') AND NOT row_security_active(c.oid),
        pg_has_role(c.relowner, 'USAGE'), c.relpersistence = 'u', c.relispartition,
        %s,
@@ -73,7 +72,7 @@ SELECT c.oid, n.nspname, c.relname, c.relkind = 'p',
           JOIN pg_publication_rel r ON r.prrelid = a.relid AND r.prpubid = p.oid AND r.prrelid <> c.oid)) END,
        (SELECT t.xmin FROM pg_type t, pg_attribute a WHERE t.oid = c.reltype AND (a.attrelid, a.attnum) = (c.oid, -1)
           AND t.xmin = a.xmin AND t.cmin = a.cmin AND c.relfilenode = c.oid AND age(n.xmin) >= age(t.xmin)),
-       CASE WHEN listed.oid IS NULL THEN c.relfilenode END, CASE WHEN listed.oid IS NULL THEN c.reltoastrelid END, c.xmin
+       CASE WHEN listed.oid IS NULL THEN c.relfilenode END, CASE WHEN listed.oid IS NULL THEN c.reltoastrelid END, c.xmin, ` + identityOf + `
 FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
 LEFT JOIN pg_publication p ON p.pubname = $1 LEFT JOIN pg_publication_rel listed ON (listed.prrelid, listed.prpubid) = (c.oid, p.oid)
 WHERE c.relpersistence <> 't' AND c.oid >= 16384 AND n.nspname <> 'information_schema'
@@ -111,6 +110,9 @@ func (s *session) Publication(ctx context.Context, viaRoot bool) (Publication, e
 		err = s.listPartitions(ctx, &p)
 	}
 	if err == nil {
+		err = s.findHiddenIdentities(ctx, &p)
+	}
+	if err == nil {
 		p.Indexes, err = s.uniqueIndexes(ctx, 0)
 	}
 	if err != nil {
@@ -139,7 +141,7 @@ func (s *session) listTables(ctx context.Context, p *Publication) error {
 	for _, r := range rows {
 		p.Tables = append(p.Tables, Table{
 			OID: uint32(r.Int(0)), Schema: r[1], Name: r[2], Partitioned: r.Bool(3), Published: r.Bool(4), HasIdentity: r.Bool(5), Readable: r.Bool(6), Owned: r.Bool(7),
-			Unlogged: r.Bool(8), IsPartition: r.Bool(9),
+			Unlogged: r.Bool(8), IsPartition: r.Bool(9), Identity: r[16],
 			History: History{
 				SchemaPublished: uint32(r.Int(10)), Membership: r[11], Created: uint32(r.Int(12)),
 				Storage: Storage{File: uint32(r.Int(13)), Toast: uint32(r.Int(14)), ChangedBy: uint32(r.Int(15))},
@@ -176,7 +178,10 @@ func (s *session) Publish(ctx context.Context, p Publication, tables []Table) er
 		if sql = "CREATE PUBLICATION " + name; p.AllTables {
 			sql += " FOR ALL TABLES"
 		}
-		sql += " WITH (publish_via_partition_root = " + strconv.FormatBool(p.ViaRoot) + "); COMMENT ON PUBLICATION " + name + " IS '" + ourComment + "';"
+		if sql += " WITH (publish_via_partition_root = " + strconv.FormatBool(p.ViaRoot); s.version >= firstWithGenerated {
+			sql += ", publish_generated_columns = stored"
+		}
+		sql += "); COMMENT ON PUBLICATION " + name + " IS '" + ourComment + "';"
 	}
 	if len(tables) > 0 {
 		sql += "ALTER PUBLICATION " + name + " ADD TABLE " + sqlList(tables...)

@@ -44,11 +44,16 @@ func (s *stream) describe(ctx context.Context, m *pgoutput.Message) error {
 	d.Columns, d.FullIdentity = make([]Column, len(m.Columns)), m.FullIdentity
 	for i, c := range m.Columns {
 		d.Columns[i].NotNull = c.InIdentity && !m.FullIdentity
-		if j := slices.IndexFunc(today, func(o Column) bool { return o.Name == c.Name && o.Type == c.Type }); j >= 0 {
+		if j := slices.IndexFunc(today, func(o Column) bool { return o.Name == c.Name }); j >= 0 && today[j].Type == c.Type {
 			d.Columns[i] = today[j]
+		} else if j >= 0 { // today's values have another type, so the field gets no default
+			now := &today[j]
+			d.Columns[i].Number, d.Columns[i].Computed = now.Number, now.Computed || now.HasInitial || now.Default != ""
 		}
 		d.Columns[i].Column = c
 	}
-	s.relations[m.Table], err = s.openTable(ctx, name, &d)
+	if s.relations[m.Table], err = s.openTable(ctx, name, &d); err == nil {
+		s.sawColumns(s.relations[m.Table], d.Columns, false)
+	}
 	return err
 }

@@ -60,8 +60,6 @@ func (s *session) Evict(ctx context.Context, slot *Slot) error {
 	return plugin.Temporary(err)
 }
 
-func literal(text string) string { return "'" + strings.ReplaceAll(text, "'", "''") + "'" }
-
 // Start implements Stream. The stream ends with the context.
 func (s *session) Start(ctx context.Context, from LSN) error {
 	// The driver would watch a context and set a deadline for each message.
@@ -74,7 +72,7 @@ func (s *session) Start(ctx context.Context, from LSN) error {
 	}
 	conn := hijacked.Conn
 	s.replication, s.reader = nil, reader{conn: conn, buf: make([]byte, 0, readBytes), stop: context.AfterFunc(ctx, func() { _ = conn.Close() })}
-	command := fmt.Sprintf("START_REPLICATION SLOT %s LOGICAL %v (proto_version '1', publication_names %s)", postgres.Quote(s.slot), from, literal(postgres.Quote(s.publication)))
+	command := fmt.Sprintf("START_REPLICATION SLOT %s LOGICAL %v (proto_version '1', publication_names %s)", postgres.Quote(s.slot), from, postgres.Literal(postgres.Quote(s.publication)))
 	if err := s.send(&pgproto3.Query{String: command}); err != nil {
 		return err
 	}

@@ -40,7 +40,7 @@ func (s *session) BeginSnapshot(ctx context.Context, tables []Table) (LSN, error
 	list := "{" + strings.Join(oids, ",") + "}"
 	begin := "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY;"
 	if s.exported != "" {
-		begin += "SET TRANSACTION SNAPSHOT " + literal(s.exported) + ";"
+		begin += "SET TRANSACTION SNAPSHOT " + postgres.Literal(s.exported) + ";"
 	} else if err := s.awaitWriters(ctx, list); err != nil {
 		return 0, err
 	}

@@ -126,6 +126,11 @@ func (r *run) publish(ctx context.Context) (p Publication, captured, added []Tab
 		if p, err = r.describePublication(ctx, r.db); err != nil {
 			return p, nil, nil, err
 		}
+		if changed, err := r.setIdentities(ctx, &p); err != nil {
+			return p, nil, nil, err
+		} else if changed {
+			continue
+		}
 		if captured, err = r.choose(&p); err != nil {
 			return p, nil, nil, plugin.Temporary(err)
 		}

@@ -39,12 +39,14 @@ var supported = []plugin.Setting{
 	{Name: "column.include.list", Aliases: []string{"column.whitelist"}, Group: tables, Doc: "The columns to capture, as `SCHEMA.TABLE.COLUMN`. Keys keep all their columns."},
 	{Name: "column.exclude.list", Aliases: []string{"column.blacklist"}, Group: tables, Doc: "The columns to leave out."},
 	{Name: "message.key.columns", Group: tables, Doc: "Keys other than the primary key: `SCHEMA.TABLE:COLUMN,COLUMN;...`."},
-	{Name: "snapshot.mode", Default: "initial", Values: []string{"initial", "when_needed", "no_data", "never"}, Common: true, Group: tables, Doc: "`initial` first reads the rows that each table already has. `when_needed` also reads them again if the slot is missing or ahead. The others read only tables that are created later or have had a gap."},
+	{Name: "snapshot.mode", Default: "initial", Values: []string{"initial", "when_needed", "no_data", "never"}, Common: true, Group: tables, Doc: "`initial` first reads the rows that each table already has. `when_needed` also reads them again if the slot is missing or ahead. Both read a table again after a gap. The others read only tables that are created later."},
 	{Name: "publication.name", Default: "dbz_publication", Group: tables, Doc: "The publication."},
 	{
 		Name: "publication.autocreate.mode", Default: "all_tables", Values: []string{"all_tables", "filtered", "no_tables", "disabled"}, Group: tables,
 		Doc: "`filtered` creates the publication and adds the captured tables. `all_tables` creates one `FOR ALL TABLES` if it can, and otherwise does the same; it leaves a publication alone that someone else has created. `no_tables` creates an empty one.",
 	},
+	{Name: signalSetting, Group: tables, Doc: "Debezium's signal table, as `SCHEMA.TABLE`. It is captured, and its signal `execute-snapshot` starts a snapshot."},
+	{Name: identitySetting, Type: plugin.List, Group: tables, Doc: "Sets the replica identity of captured tables: `SCHEMA.TABLE:FULL`, `DEFAULT` or `INDEX NAME`, with a regular expression. The user must own them."},
 	{Name: acknowledgedSetting, Group: tables, Doc: "The code from the status's warning about missed changes or values. It ends that warning."},
 	{Name: "publish.via.partition.root", Type: plugin.Boolean, Default: "false", Group: tables, Doc: "A new publication treats a partitioned table as one table."},
 
@@ -76,8 +78,8 @@ const refused = `extended.headers.enabled=false include.schema.comments=false sl
 	transaction.metadata.factory=io.debezium.pipeline.txmetadata.DefaultTransactionMetadataFactory
 	event.processing.failure.handling.mode=fail snapshot.query.mode=select_all xmin.fetch.interval.ms=0 flush.lsn.source=true lsn.flush.mode=connector
 	column.mask.*= column.truncate.*= column.propagate.source.type= datatype.propagate.source.type= converters= post.processors=
-	message.prefix.include.list= snapshot.include.collection.list= snapshot.select.statement.overrides*= replica.identity.autoset.values=
-	slot.stream.params= signal.data.collection= notification.enabled.channels= database.initial.statements= database.sslpassword= database.sslfactory=`
+	message.prefix.include.list= snapshot.include.collection.list= snapshot.select.statement.overrides*=
+	slot.stream.params= signal.enabled.channels=source notification.enabled.channels= database.initial.statements= database.sslpassword= database.sslfactory=`
 
 // ignored has the settings that only tune Debezium, or that have no effect on PostgreSQL there.
 const ignored = `max.batch.size max.queue.size max.queue.size.in.bytes poll.interval.ms query.fetch.size status.update.interval.ms streaming.delay.ms

@@ -177,6 +177,9 @@ func (s *stream) handleChange(ctx context.Context, m *pgoutput.Message) error {
 			s.arena.Reset()
 			err = s.event(ctx, t, "t", nil, nil)
 		default:
+			if m.Kind == pgoutput.Insert && !s.repeating && s.isSignalTable(t.Table) {
+				s.signal(m.New)
+			}
 			messages := s.messages
 			if err = s.change(ctx, t, m, s.db); s.commit < s.at.routedBefore && s.messages != messages {
 				s.routedInsert(t.Table)

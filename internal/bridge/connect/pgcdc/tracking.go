@@ -48,6 +48,8 @@ const (
 	unstreamed
 	// routed: that snapshot has turned rows into messages, which inserts before position.routedBefore may repeat.
 	routed
+	// requested: a user or a signal has asked for a snapshot of the table.
+	requested
 )
 
 // tracked is a table, or a partition that is published through its root, as the catalog last showed it.
@@ -67,6 +69,7 @@ type tracked struct {
 	key           uint32
 	rekeyedBefore LSN
 	// changedBy is the first transaction in the stream that has changed a joined partition before since, or 0.
+	// For a table it is a columnSummary.
 	changedBy uint32
 	marks     marks
 }
@@ -198,12 +201,14 @@ func (c *comparison) table(ctx context.Context, t Table, adopted bool) (e tracke
 	case c.rekeyed(&old, e.key):
 		cause = rekeyedCause
 	default:
-		if cause, err = c.rewritten(ctx, t, &old); cause == "" {
+		if cause, err = c.rewritten(ctx, t, &old); cause == "" && old.marks&requested != 0 {
+			return c.grant(t, old), false, err
+		} else if cause == "" {
 			return old, false, err
 		}
 	}
-	c.noteGap(e.name, cause)
-	return c.restart(e, stale), true, nil
+	e.changedBy = old.changedBy
+	return c.afterGap(e, old, cause), true, nil
 }
 
 // needsFirstSnapshot reports whether a table that is not tracked gets a snapshot.
@@ -234,8 +239,7 @@ func (c *comparison) partition(ctx context.Context, t Table, rootIsNew bool) (tr
 	// TRUNCATE gives a partition a new file, and its first one has the number of its OID.
 	hasFirstFile := t.Storage.File == t.Partition
 	if old.changedBy != 0 && (!hasFirstFile || precedes(old.changedBy, t.Attached)) {
-		c.noteGap(e.name, "the new partition may have been truncated, or detached for a while, after its first changes")
-		return c.restart(e, stale), nil
+		return c.afterGap(e, old, "the new partition may have been truncated, or detached for a while, after its first changes"), nil
 	}
 	switch {
 	case rootIsNew:
@@ -245,19 +249,18 @@ func (c *comparison) partition(ctx context.Context, t Table, rootIsNew bool) (tr
 			return e, nil
 		}
 		e.marks = joined
+		return c.restart(e, stale), nil
 	case old.membership != e.membership:
-		c.noteGap(e.name, "it was detached for a while")
+		return c.afterGap(e, old, "it was detached for a while"), nil
 	case c.rekeyed(&old, e.key):
-		c.noteGap(e.name, rekeyedCause)
-	default:
-		old.name, old.changedBy = e.name, 0
-		cause, err := c.rewritten(ctx, t, &old)
-		if cause == "" {
-			return old, err
-		}
-		c.noteGap(e.name, cause)
+		return c.afterGap(e, old, rekeyedCause), nil
 	}
-	return c.restart(e, stale), nil
+	old.name, old.changedBy = e.name, 0
+	cause, err := c.rewritten(ctx, t, &old)
+	if cause == "" {
+		return old, err
+	}
+	return c.afterGap(e, old, cause), nil
 }
 
 // precedes compares transaction ids, which wrap around.

@@ -1,6 +1,7 @@
 package pgcdc
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
@@ -88,6 +89,9 @@ func (c *connector) validate(ctx context.Context, db Database) ([]plugin.Problem
 	for _, text := range c.publicationWarnings(&p) {
 		problems = append(problems, warning("publication.name", "%s", text))
 	}
+	if c.signalTable != "" && !slices.ContainsFunc(p.Tables, c.isSignalTable) {
+		problems = append(problems, warning(signalSetting, "the table does not exist: create it with the text columns id, type and data, and id as its primary key"))
+	}
 	if !p.Exists && c.publicationMode == "all_tables" {
 		problems = append(problems, creationWarning(&p))
 	}
@@ -153,7 +157,7 @@ func serverProblems(s Server) (problems []plugin.Problem) {
 	add(!s.Logical, "database.hostname", "the server's wal_level is not logical: run ALTER SYSTEM SET wal_level = logical, and restart it")
 	add(s.Standby, "database.hostname", "the server is a standby: connect to the primary")
 	add(s.ReplicationError != nil, "database.user", "no replication connection can be opened: %v; the user needs ALTER ROLE ... REPLICATION, "+
-		"and the server room below max_wal_senders", s.ReplicationError)
+		"and the server room below max_wal_senders; %s", s.ReplicationError, connectDirectly)
 	return problems
 }
 
@@ -173,7 +177,13 @@ func (c *connector) publicationWarnings(p *Publication) (warnings []string) {
 		warnings = append(warnings, fmt.Sprintf("the publication %q leaves out the operations %s (create, update, delete, truncate): "+
 			"change its parameter publish, or add them to skipped.operations", c.publication, strings.Join(omitted, ",")))
 	}
-	if p.AllTables && p.WithoutIdentity != "" && (!slices.Contains(p.Omits, "u") || !slices.Contains(p.Omits, "d")) {
+	if slices.Contains(p.Omits, "u") && slices.Contains(p.Omits, "d") {
+		return warnings
+	}
+	if i := slices.IndexFunc(p.Tables, func(t Table) bool { return t.Published && t.HidesIdentity }); i >= 0 {
+		warnings = append(warnings, c.hiddenIdentityProblem(postgres.Quote(p.Tables[i].Schema, p.Tables[i].Name)))
+	}
+	if p.AllTables && p.WithoutIdentity != "" {
 		warnings = append(warnings, fmt.Sprintf("%s has no replica identity, so the publication %q for all tables makes every UPDATE and DELETE on it fail: "+
 			"add a primary key, or run ALTER TABLE %[1]s REPLICA IDENTITY FULL", p.WithoutIdentity, c.publication))
 	}
@@ -189,7 +199,7 @@ func creationWarning(p *Publication) plugin.Problem {
 	}
 	reason := "only a superuser can publish all tables"
 	if p.Superuser {
-		reason = "publishing all tables would make every UPDATE and DELETE on " + p.WithoutIdentity + " fail"
+		reason = "publishing all tables would make every UPDATE and DELETE on " + cmp.Or(p.WithoutIdentity, p.HiddenIdentity) + " fail"
 	}
 	return warning(setting, "the publication will list its tables, because %s: a new table's changes are captured only from up to %v after its creation, "+
 		"and earlier ones appear only as the rows of its snapshot", reason, idleEvery)
@@ -258,7 +268,11 @@ func (c *connector) tableProblem(p *Publication, owners map[string]Table, t Tabl
 		return new(warning(setting, "%s is not captured until you run ALTER PUBLICATION %s ADD TABLE %[1]s", name, postgres.Quote(c.publication)))
 	case problem != nil:
 		return problem
-	case !t.Published && !t.HasIdentity:
+	case c.newIdentity(t) != "" && !t.Owned:
+		return new(plugin.Invalid(identitySetting, "only the owner of %s can set its replica identity: let the owner do it, or leave the table out", name))
+	case !t.Published && t.HidesIdentity && c.newIdentity(t) == "":
+		return new(plugin.Invalid(setting, "%s, or leave it out", c.hiddenIdentityProblem(name)))
+	case !t.Published && !t.HasIdentity && c.newIdentity(t) == "":
 		return new(plugin.Invalid(setting, "%s has no replica identity, so publishing it would make every UPDATE and DELETE on it fail: "+
 			"add a primary key, run ALTER TABLE %[1]s REPLICA IDENTITY FULL, or leave it out", name))
 	case !t.Published && (!t.Owned || p.Exists && !p.Owned):

@@ -9,7 +9,6 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/bridge/connect/data"
 	"github.com/polylog-mq/polylog/internal/bridge/connect/debezium"
-	"github.com/polylog-mq/polylog/internal/bridge/connect/pgvalue"
 	"github.com/polylog-mq/polylog/internal/bridge/connect/plugin"
 )
 
@@ -24,6 +23,8 @@ type change struct {
 	present []byte
 	// unsent has the columns for which the record has a placeholder.
 	unsent []int
+	// captured is the result of isCaptured. rekeys marks the delete of a row whose key has changed.
+	captured, rekeys bool
 }
 
 var (
@@ -54,8 +55,9 @@ func (w *writer) changeOf(ctx context.Context, r *plugin.SinkRecord) (change, er
 	case !w.deletes || op == "t" || op == "m" || op == "" && strings.Contains(w.format, "${source."):
 		return c, nil // in the last case, the delete event before this tombstone has named the table
 	default:
-		c.action = Delete
+		c.action, c.rekeys = Delete, hasHeader(r, debezium.NewKeyHeader)
 	}
+	c.captured = isCaptured(row)
 	fields, err := w.fieldsOf(r, row, c.action)
 	if err != nil {
 		return c, err
@@ -64,6 +66,10 @@ func (w *writer) changeOf(ctx context.Context, r *plugin.SinkRecord) (change, er
 		return c, err
 	}
 	return c, w.render(&c, fields)
+}
+
+func hasHeader(r *plugin.SinkRecord, name string) bool {
+	return slices.ContainsFunc(r.Headers, func(h plugin.Header) bool { return h.Name == name })
 }
 
 // fieldsOf returns the fields of the key and then those of the row. They are valid until the next call.
@@ -161,7 +167,7 @@ func (w *writer) render(c *change, fields []field) (err error) {
 		switch {
 		case column < 0:
 		case slices.ContainsFunc(l.placeholders[i], f.Value.Equal):
-			if slices.ContainsFunc(c.record.Headers, func(h plugin.Header) bool { return h.Name == debezium.OldKeyHeader }) {
+			if hasHeader(c.record, debezium.OldKeyHeader) {
 				return badRecord{fmt.Errorf("the row has a new key, and the event lacks the large value of %q: "+
 					"give the source table REPLICA IDENTITY FULL, and copy this row by hand", f.name)}
 			}
@@ -176,7 +182,7 @@ func (w *writer) render(c *change, fields []field) (err error) {
 		case f.Value.IsNull():
 			c.present[column] = 1
 		default:
-			if w.text, err = pgvalue.AppendText(w.text[:0], f.Datum, l.table.Columns[column].Type); err != nil {
+			if w.text, err = w.appendText(w.text[:0], f.Datum, &l.table.Columns[column], c.captured); err != nil {
 				return badRecord{fmt.Errorf("the field %q: %w", f.name, err)}
 			}
 			if c.values[column], c.present[column] = w.arena.Copy(w.text), 1; len(w.text) == 0 {

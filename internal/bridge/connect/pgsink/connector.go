@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
+	_ "time/tzdata" // a container may have no time zones
 
 	"github.com/polylog-mq/polylog/internal/bridge/connect/pgvalue"
 	"github.com/polylog-mq/polylog/internal/bridge/connect/plugin"
@@ -16,6 +18,8 @@ import (
 
 const (
 	confluentClass = "io.confluent.connect.jdbc.JdbcSinkConnector"
+
+	roundingSetting = "rounding.enabled"
 
 	connection = "Connection"
 	tables     = "Tables"
@@ -35,7 +39,7 @@ var supported = []plugin.Setting{
 		Doc: "`TABLE` or `SCHEMA.TABLE`, with `${topic}`, and for change events `${source.schema}` and `${source.table}`. Debezium's class turns the dots of a topic into underscores.",
 	},
 	{Name: "auto.create", Type: plugin.Boolean, Default: "false", Common: true, Group: tables, Doc: "Creates a missing table."},
-	{Name: "auto.evolve", Type: plugin.Boolean, Default: "false", Group: tables, Doc: "Adds missing columns."},
+	{Name: "auto.evolve", Type: plugin.Boolean, Default: "false", Group: tables, Doc: "Adds missing columns, with their fields' defaults, and lets a column that the source has dropped take NULL."},
 	{Name: "schema.evolution", Default: "none", Values: []string{"none", "basic"}, Group: tables, Doc: "`basic` does both."},
 	{Name: "quote.identifiers", Type: plugin.Boolean, Default: "false", Group: tables, Doc: "For Debezium's class: keeps the case of names. Otherwise they are in lower case."},
 	{Name: "quote.sql.identifiers", Default: "always", Values: []string{"always", "never"}, Group: tables, Doc: "The same for Confluent's class."},
@@ -51,11 +55,15 @@ var supported = []plugin.Setting{
 	{Name: "field.include.list", Aliases: []string{"fields.whitelist"}, Type: plugin.List, Group: rows, Doc: "The fields to write, as `FIELD` or `TOPIC:FIELD`. The default is all."},
 	{Name: "field.exclude.list", Type: plugin.List, Group: rows, Doc: "The fields to leave out."},
 	{Name: "unavailable.value.placeholder", Default: pgvalue.DefaultPlaceholder, Group: rows, Doc: "A field with this value leaves its column as it is."},
+	{Name: roundingSetting, Type: plugin.Boolean, Default: "false", Group: rows, Doc: "Lets a column with less precision round a captured row's value. Otherwise the record is refused."},
+	{
+		Name: "db.timezone", Aliases: []string{"use.time.zone", "database.time_zone"}, Default: "UTC", Group: rows,
+		Doc: "The zone, such as `Europe/Oslo`, in which Connect's times and timestamps and Debezium's zoned timestamps go to columns without a time zone.",
+	},
 	{Name: "batch.size", Type: plugin.Int, Default: "3000", Min: 1, Max: 100_000, Group: rows, Doc: "The most records in one transaction."},
 
-	{Name: "db.timezone", Aliases: []string{"use.time.zone", "database.time_zone"}, Default: "UTC", Support: plugin.Refused},
 	{Name: "dialect.name", Default: "PostgreSqlDatabaseDialect", Support: plugin.Refused},
-	{Name: "table.types", Default: "TABLE", Values: []string{"PARTITIONED TABLE", "TABLE,PARTITIONED TABLE"}, Support: plugin.Refused},
+	{Name: "table.types", Support: plugin.Ignored, Doc: "Tables, partitioned tables and views are all written."},
 }
 
 // ignored has the settings that only tune the JDBC sinks.
@@ -99,6 +107,11 @@ type connector struct {
 	include, exclude   []string
 	placeholder        string
 	batchSize          int
+	zone               *time.Location
+	// rounds is rounding.enabled, and tolerant is errors.tolerance=all.
+	rounds, tolerant bool
+	// topics are those of all its tasks, as CheckTopics got them before the run.
+	topics []string
 }
 
 var positionColumns = []string{"__connect_topic", "__connect_partition", "__connect_offset"}
@@ -114,6 +127,7 @@ func newConnector(config *plugin.Config, host *plugin.Host, open func() Database
 		deletes: config.Bool("delete.enabled"), truncates: config.Bool("truncate.enabled"),
 		include: config.List("field.include.list"), exclude: config.List("field.exclude.list"),
 		placeholder: config.String("unavailable.value.placeholder"), batchSize: int(config.Int("batch.size")),
+		rounds: config.Bool(roundingSetting), tolerant: config.String("errors.tolerance") == "all",
 	}
 	if c.keyMode == "kafka" && c.keyFields == nil {
 		c.keyFields = positionColumns
@@ -125,6 +139,8 @@ func newConnector(config *plugin.Config, host *plugin.Host, open func() Database
 			problems = append(problems, plugin.Invalid(setting, "%s", message))
 		}
 	}
+	c.zone, err = time.LoadLocation(config.String("db.timezone"))
+	refuse(err != nil || c.zone == time.Local, "db.timezone", "must name a time zone, such as Europe/Oslo")
 	refuse(c.action != Insert && c.keyMode == "none", "primary.key.mode", "must not be none if insert.mode is upsert or update")
 	refuse(c.deletes && c.keyMode != "record_key", "delete.enabled", "needs primary.key.mode=record_key")
 	refuse(c.keyMode == "kafka" && len(c.keyFields) != len(positionColumns), "primary.key.fields", "must name the columns for the topic, the partition and the offset")

@@ -22,8 +22,11 @@ type Database interface {
 	Describe(ctx context.Context, name Name) (*Table, error)
 	// Extend creates a table with a key if it does not exist, and adds the columns that it lacks.
 	Extend(ctx context.Context, name Name, columns []NewColumn, key []string) error
+	// AllowNull removes NOT NULL from a column.
+	AllowNull(ctx context.Context, name Name, column string) error
 	// Write moves offsets and runs statements, all or nothing. It returns ErrFenced if an offset is not
-	// at its move's From, and an error that wraps ErrRefused if the database refuses a row.
+	// at its move's From, ErrAltered if a table no longer has its Version, and an error that wraps
+	// ErrRefused if the database refuses a row.
 	Write(ctx context.Context, owner string, moves []Move, statements []*Statement) error
 	Close() error
 }
@@ -31,6 +34,7 @@ type Database interface {
 // The errors of Database.Write.
 var (
 	ErrFenced  = errors.New("another task has moved the offsets in the database")
+	ErrAltered = errors.New("a table has been altered")
 	ErrRefused = errors.New("the database refuses the row")
 )
 
@@ -41,6 +45,20 @@ type Name struct{ Schema, Table string }
 type Table struct {
 	Name    Name
 	Columns []Column
+	// Version changes with the other fields.
+	Version string
+	// Cascading says that a foreign key makes a delete change other rows. Cascades has those whose rows the user may read.
+	Cascading bool
+	Cascades  []Cascade
+}
+
+// Cascade is a foreign key whose rows a delete removes or changes.
+type Cascade struct {
+	From Name
+	// Match is the SQL that joins the rows child and parent.
+	Match string
+	// Own says that From is the table itself, and Continues that foreign keys refer to From in turn.
+	Own, Continues bool
 }
 
 // Column is a column of a table.
@@ -58,6 +76,8 @@ type NewColumn struct {
 	Name, Type string
 	// NotNull applies only to a new table: the rows of an old one have no value for the column.
 	NotNull bool
+	// Default is nil, or the text of the value that the rows of an old table get.
+	Default []byte
 }
 
 // Offsets is what the table of offsets has for a task's partitions.
@@ -104,6 +124,8 @@ type Statement struct {
 	Columns, Key []int
 	// Unsent has, for Amend, the columns whose values the first row's event lacks.
 	Unsent []int
+	// Guards has, for Delete, the cascades that must find no row. Otherwise the statement is refused.
+	Guards []Cascade
 	// Rows has the text of a value, or nil for NULL, for each of the table's columns.
 	Rows [][][]byte
 }

@@ -12,5 +12,8 @@
 // columns. If the database refuses a batch because of its data, the batch is halved until the bad
 // record is alone. That record is committed as a dead letter before the table's offset passes it.
 //
+// Each transaction checks that its tables are still as they were described, and otherwise the batch is
+// translated again. A record that a foreign key refuses waits for the other partitions (waiting.go).
+//
 // The logic reaches PostgreSQL only through Database, which the simulator fakes.
 package pgsink

@@ -40,7 +40,7 @@ func (c *connector) fold(name string) string {
 
 // CheckTopics implements plugin.TopicChecker. Topics that go to one table by mistake would overwrite each other's rows.
 func (c *connector) CheckTopics(names []string) error {
-	if !strings.Contains(c.format, "${") {
+	if c.topics = names; !strings.Contains(c.format, "${") {
 		return nil
 	}
 	first := map[string]string{}
@@ -111,6 +111,8 @@ type layout struct {
 	columns      []int
 	placeholders [][]data.Value
 	key          []int
+	// cascades has those of the table's that lead to tables which the connector fills.
+	cascades []Cascade
 }
 
 func (l *layout) fits(fields []field) bool {
@@ -151,7 +153,7 @@ func (w *writer) layoutOf(ctx context.Context, r route, fields []field, removes 
 	if err != nil || t == nil {
 		return nil, err
 	}
-	l := &layout{table: t}
+	l := &layout{table: t, cascades: slices.DeleteFunc(slices.Clone(t.Cascades), func(c Cascade) bool { return !c.Own && !w.fills(c.From) })}
 	for _, f := range fields {
 		column := w.columnOf(t, f.name)
 		if t.Columns[column].Generated && !f.inKey {
@@ -226,6 +228,12 @@ func (w *writer) extend(ctx context.Context, name Name, t *Table, fields []field
 		column := NewColumn{Name: w.fold(f.name), Type: pgvalue.ColumnType(f.Schema), NotNull: !f.Schema.Optional}
 		if err := postgres.CheckName(column.Name); err != nil {
 			return nil, badRecord{fmt.Errorf("a field cannot become a column: %w", err)}
+		}
+		if t != nil {
+			var err error
+			if column.Default, err = pgvalue.DefaultText(f.Schema); err != nil || slices.Contains(column.Default, 0) {
+				return nil, badRecord{fmt.Errorf("the default of the field %q cannot be that of a column: add the column to %s yourself", f.name, name.sql())}
+			}
 		}
 		if slices.ContainsFunc(columns, func(c NewColumn) bool { return c.Name == column.Name }) {
 			return nil, w.sameColumn(column.Name)

@@ -7,6 +7,9 @@ import (
 
 // planner turns changes into few statements with the same effect. It reorders the changes of different
 // keys. If a constraint objects to that, the halves of the batch come closer to the original order.
+//
+// A foreign key can act instead of objecting. So deletes that may cascade come last, when the rows that were
+// moved away from their parents are safe.
 type planner struct {
 	statements []*Statement
 	// tables has the changes that are not yet statements, in the order in which their tables came.
@@ -14,7 +17,7 @@ type planner struct {
 	key    []byte
 }
 
-// pending has the changes of one table: first deletes, and then writes.
+// pending has the changes of one table: first deletes, unless they may cascade, and then writes.
 type pending struct {
 	table           *Table
 	key             []int
@@ -47,13 +50,11 @@ func (p *planner) add(c change) {
 		t.writes = append(t.writes, c)
 		return
 	}
-	p.key = p.key[:0]
-	for _, column := range t.key {
-		p.key = append(binary.AppendUvarint(p.key, uint64(len(c.values[column]))), c.values[column]...)
-	}
+	p.key = c.appendKey(p.key[:0])
 	earlier, isWritten := t.written[string(p.key)]
 	switch {
-	case isWritten && t.writes[earlier].action == Insert: // two inserts are two rows, or an error
+	case isWritten && t.writes[earlier].action == Insert, // two inserts are two rows, or an error
+		t.table.Cascading && c.action != Delete && t.deleted[string(p.key)]:
 		p.flush()
 		p.add(c)
 	case c.action == Delete:
@@ -69,6 +70,14 @@ func (p *planner) add(c change) {
 	default:
 		t.written[string(p.key)], t.writes = len(t.writes), append(t.writes, c)
 	}
+}
+
+// appendKey appends the values of a change's key.
+func (c *change) appendKey(dst []byte) []byte {
+	for _, column := range c.layout.key {
+		dst = append(binary.AppendUvarint(dst, uint64(len(c.values[column]))), c.values[column]...)
+	}
+	return dst
 }
 
 // pendingFor flushes first if the table or its key has changed, so that indexes of columns and keys agree.
@@ -103,31 +112,47 @@ func overlay(earlier, later change) change {
 	return later
 }
 
-// flush makes one statement of the rows of a table that have the same action and columns.
+// flush turns the pending changes into statements.
 func (p *planner) flush() {
 	for _, t := range p.tables {
-		var shapes []*change
-		first := len(p.statements)
-		for _, changes := range [][]change{t.deletes, t.writes} {
-			for i := range changes {
-				c := &changes[i]
-				if c.layout == nil {
-					continue
-				}
-				n := slices.IndexFunc(shapes, func(s *change) bool { return s.action == c.action && string(s.present) == string(c.present) })
-				if n < 0 {
-					n, shapes, p.statements = len(shapes), append(shapes, c), append(p.statements, t.statementFor(c))
-				}
-				s := p.statements[first+n]
-				s.Rows = append(s.Rows, c.values)
-			}
+		if !t.table.Cascading {
+			p.group(t, t.deletes)
+		}
+		p.group(t, t.writes)
+	}
+	for _, t := range p.tables {
+		if t.table.Cascading {
+			p.group(t, t.deletes)
 		}
 	}
 	p.tables = nil
 }
 
+// group makes one statement of the changes that have the same action and columns.
+func (p *planner) group(t *pending, changes []change) {
+	var shapes []*change
+	first := len(p.statements)
+	for i := range changes {
+		c := &changes[i]
+		if c.layout == nil {
+			continue
+		}
+		n := slices.IndexFunc(shapes, func(s *change) bool {
+			return s.action == c.action && s.rekeys == c.rekeys && string(s.present) == string(c.present)
+		})
+		if n < 0 {
+			n, shapes, p.statements = len(shapes), append(shapes, c), append(p.statements, t.statementFor(c))
+		}
+		s := p.statements[first+n]
+		s.Rows = append(s.Rows, c.values)
+	}
+}
+
 func (t *pending) statementFor(c *change) *Statement {
 	s := &Statement{Action: c.action, Table: t.table, Key: t.key, Unsent: c.unsent}
+	if c.action == Delete {
+		s.Guards = c.layout.guards(c.rekeys)
+	}
 	for column, isSet := range c.present {
 		if isSet == 1 {
 			s.Columns = append(s.Columns, column)

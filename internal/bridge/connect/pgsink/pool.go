@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"sync/atomic"
 
 	"github.com/jackc/pgx/v5/pgconn"
@@ -108,61 +107,11 @@ func exists(ctx context.Context, conn *postgres.Conn, name Name) (bool, error) {
 	return len(rows) > 0, err
 }
 
-const columnsQuery = `
-SELECT attname, atttypid, atttypmod, attgenerated <> '' FROM pg_catalog.pg_attribute
-WHERE attrelid = to_regclass($1) AND attnum > 0 AND NOT attisdropped ORDER BY attnum`
-
-// Describe implements Database.
-func (p *pool) Describe(ctx context.Context, name Name) (t *Table, err error) {
-	err = p.transact(ctx, func(conn *postgres.Conn) error {
-		rows, err := conn.Query(ctx, columnsQuery, name.sql())
-		if len(rows) > 0 {
-			t = &Table{Name: name, Columns: make([]Column, len(rows))}
-		}
-		for i := 0; i < len(rows) && err == nil; i++ {
-			r, c := rows[i], &t.Columns[i]
-			c.Name, c.Generated = r[0], r.Bool(3)
-			if c.Type, c.Cast, err = conn.Type(ctx, uint32(r.Int(1)), int32(r.Int(2))); c.Cast == "money" {
-				c.Cast = "numeric" // the text of money depends on the locale
-			}
-		}
-		return err
-	})
-	return t, err
-}
-
-// Extend implements Database.
-func (p *pool) Extend(ctx context.Context, name Name, columns []NewColumn, key []string) error {
-	return p.transact(ctx, func(conn *postgres.Conn) error {
-		found, err := exists(ctx, conn, name)
-		if err != nil {
-			return err
-		}
-		var parts []string
-		for _, c := range columns {
-			switch definition := postgres.Quote(c.Name) + " " + c.Type; {
-			case found:
-				parts = append(parts, "ADD COLUMN IF NOT EXISTS "+definition)
-			case c.NotNull:
-				parts = append(parts, definition+" NOT NULL")
-			default:
-				parts = append(parts, definition)
-			}
-		}
-		if found {
-			return conn.Run(ctx, "ALTER TABLE "+name.sql()+" "+strings.Join(parts, ", "))
-		}
-		if key != nil {
-			parts = append(parts, "PRIMARY KEY ("+postgres.QuoteAll(key)+")")
-		}
-		return conn.Run(ctx, "CREATE TABLE "+name.sql()+" ("+strings.Join(parts, ", ")+")")
-	})
-}
-
 // Write implements Database.
 func (p *pool) Write(ctx context.Context, owner string, moves []Move, statements []*Statement) error {
 	// The parameters are built first, so that the transaction is not idle meanwhile.
 	batch := batchOf(statements)
+	tables := askVersions(batch, statements)
 	err := p.transact(ctx, func(conn *postgres.Conn) error {
 		for i := range moves {
 			if err := p.move(ctx, conn, owner, &moves[i]); err != nil {
@@ -177,12 +126,7 @@ func (p *pool) Write(ctx context.Context, owner string, moves []Move, statements
 		} else if err != nil {
 			return postgres.Classify(err)
 		}
-		for i, result := range results {
-			if len(result.Rows) > 0 {
-				return statements[i].missingRow()
-			}
-		}
-		return nil
+		return checkResults(results, statements, tables)
 	})
 	if postgres.RefusesData(err) {
 		return fmt.Errorf("%w: %w", ErrRefused, err)

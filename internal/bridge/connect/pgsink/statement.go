@@ -72,7 +72,7 @@ func textArray(rows [][][]byte, column int) []byte {
 }
 
 // sql returns the statement, whose parameter n is the nth of its columns. The rows are u, with the
-// columns c1, c2 and so on. Only Amend has a result, which is empty unless the table lacks a row.
+// columns c1, c2 and so on. The result is empty unless Amend lacks a row, or Delete meets a guard.
 func (s *Statement) sql() string {
 	var names, parameters, aliases, values, key, match, set, setExcluded []string
 	for i, column := range s.Columns {
@@ -99,7 +99,7 @@ func (s *Statement) sql() string {
 	case s.Action == Truncate: // TRUNCATE would need another right, and would wait for every reader
 		return "DELETE FROM " + table
 	case s.Action == Delete:
-		return "DELETE FROM " + table + " AS t USING " + rows + where
+		return s.guarded("DELETE FROM " + table + " AS t USING " + rows + where)
 	case s.Action == Insert && names == nil:
 		return fmt.Sprintf("INSERT INTO %s SELECT FROM generate_series(1, %d)", table, len(s.Rows))
 	case s.Action == Insert:
@@ -116,4 +116,21 @@ func (s *Statement) sql() string {
 		return insert + " ON CONFLICT (" + list(key) + ") DO NOTHING"
 	}
 	return insert + " ON CONFLICT (" + list(key) + ") DO UPDATE SET " + list(setExcluded)
+}
+
+// guarded extends a DELETE, so that it returns the name of a table with rows that it has cascaded to. The query still
+// sees those rows, since it has the snapshot from the statement's start.
+func (s *Statement) guarded(deletion string) string {
+	if len(s.Guards) == 0 {
+		return deletion
+	}
+	var checks []string
+	for _, g := range s.Guards {
+		check := "SELECT " + postgres.Literal(g.From.sql()) + " FROM polylog_deleted AS parent JOIN " + g.From.sql() + " AS child ON " + g.Match
+		if g.Own {
+			check += " WHERE (child.tableoid, child.ctid) NOT IN (SELECT polylog_table, polylog_row FROM polylog_deleted)"
+		}
+		checks = append(checks, check)
+	}
+	return "WITH polylog_deleted AS (" + deletion + " RETURNING t.*, t.tableoid AS polylog_table, t.ctid AS polylog_row) " + strings.Join(checks, " UNION ALL ") + " LIMIT 1"
 }

@@ -25,7 +25,14 @@ type writer struct {
 	tables  map[Name]*Table
 	layouts map[route][]*layout
 
+	// held has, for each partition, nil or the record at which it waits. No record is held before the monotonic
+	// time holdsFrom. reportsHold says that the status names one.
+	held        []*heldRecord
+	holdsFrom   time.Duration
+	reportsHold bool
+
 	// The memory of a batch, and of the record that is being translated.
+	batch  []change
 	arena  data.Arena
 	cells  [][]byte
 	fields []field
@@ -44,17 +51,31 @@ func (c *connector) RunSink(ctx context.Context, task plugin.SinkTask) error {
 		return err
 	}
 	task.Report(nil)
-	var changes []change
+	return w.writeAll(ctx)
+}
+
+// writeAll writes batches until the run ends.
+func (w *writer) writeAll(ctx context.Context) error {
+	w.held = make([]*heldRecord, len(w.partitions))
 	for {
-		records, err := task.Poll(ctx, c.batchSize, time.Minute)
+		records, err := w.task.Poll(ctx, w.batchSize, w.release())
 		if err != nil {
 			return err
 		}
-		if changes, err = w.translate(ctx, records, changes[:0]); err != nil {
+		if w.batch, err = w.translate(ctx, records, w.batch[:0]); err == nil {
+			err = w.write(ctx, w.batch, true)
+		}
+		switch {
+		case err == nil:
+			continue
+		case errors.Is(err, ErrAltered):
+			clear(w.layouts)
+			clear(w.tables)
+		case !errors.Is(err, errHeld):
 			return err
 		}
-		if err := w.write(ctx, changes, true); err != nil {
-			return err
+		for input, at := range w.stored { // the rest of the batch is read again
+			w.task.SeekTo(input, at.Offset)
 		}
 	}
 }
@@ -70,6 +91,7 @@ func (w *writer) translate(ctx context.Context, records []plugin.SinkRecord, cha
 	w.arena.Reset()
 	w.cells = w.cells[:0]
 	rejected := false
+	var checked *Table
 	for i := range records {
 		if envfault.On(envfault.DropRow) && records[i].Raw.Offset == 1 && w.partitions[records[i].Input].Number == 0 {
 			continue
@@ -83,8 +105,15 @@ func (w *writer) translate(ctx context.Context, records []plugin.SinkRecord, cha
 		if !isBad {
 			return nil, err
 		}
+		if c.layout != nil && c.layout.table != checked {
+			if err := w.checkCurrent(ctx, c.layout.table); err != nil {
+				return nil, errors.Join(err, w.task.Commit(ctx))
+			}
+			checked = c.layout.table
+		}
 		// Without errors.tolerance the connector stops here, exactly before the bad record.
 		if err := w.task.Reject(&records[i], bad); err != nil {
+			w.batch = changes
 			return nil, errors.Join(w.write(ctx, changes, false), err)
 		}
 		rejected = true
@@ -99,7 +128,7 @@ func (w *writer) translate(ctx context.Context, records []plugin.SinkRecord, cha
 // the records that Poll has left out.
 func (w *writer) write(ctx context.Context, changes []change, endsPoll bool) error {
 	err := w.transact(ctx, changes, endsPoll)
-	if err == nil || plugin.IsTemporary(err) || ctx.Err() != nil || len(changes) == 0 {
+	if err == nil || plugin.IsTemporary(err) || errors.Is(err, ErrAltered) || ctx.Err() != nil || len(changes) == 0 {
 		return err
 	}
 	if half := len(changes) / 2; half > 0 {
@@ -107,6 +136,9 @@ func (w *writer) write(ctx context.Context, changes []change, endsPoll bool) err
 			return err
 		}
 		return w.write(ctx, changes[half:], endsPoll)
+	}
+	if err = w.diagnose(ctx, &changes[0], err); err == nil {
+		return w.transact(ctx, []change{{record: changes[0].record}}, endsPoll)
 	}
 	if r := changes[0].record; !errors.Is(err, ErrRefused) { // not the record's fault, so it must not be skipped
 		return fmt.Errorf("offset %d of partition %d of %q: %w", r.Raw.Offset, w.partitions[r.Input].Number, w.partitions[r.Input].Topic, err)

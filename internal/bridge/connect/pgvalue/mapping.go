@@ -243,6 +243,12 @@ func (m *Mapping) Default(expression string) data.Value {
 	return v
 }
 
+// IsConstant reports whether a column's default expression is a constant.
+func IsConstant(expression string) bool {
+	_, is := constant(expression)
+	return is
+}
+
 // constant returns the text of a number, a boolean, or a quoted string with a cast.
 func constant(expression string) (text string, ok bool) {
 	if quoted, ok := strings.CutPrefix(expression, "'"); ok {

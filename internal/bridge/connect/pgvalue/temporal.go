@@ -34,6 +34,7 @@ const (
 var units = map[string]time.Duration{
 	data.TimeName: time.Millisecond, milliTimeName: time.Millisecond, microTimeName: time.Microsecond, nanoTimeName: time.Nanosecond,
 	data.TimestampName: time.Millisecond, milliTimestampName: time.Millisecond, microTimestampName: time.Microsecond, nanoTimestampName: time.Nanosecond,
+	data.AvroMicrosName: time.Microsecond, data.AvroLocalMicrosName: time.Microsecond,
 }
 
 // Debezium's values for infinity and -infinity. Timestamps in finer units have the limits of int64.

@@ -21,6 +21,7 @@ var logicalColumns = map[string]string{
 	data.TimeName: "time", milliTimeName: "time", microTimeName: "time", nanoTimeName: "time", isoTimeName: "time", zonedTimeName: "timetz",
 	data.TimestampName: "timestamp", milliTimestampName: "timestamp", microTimestampName: "timestamp", nanoTimestampName: "timestamp",
 	isoTimestampName: "timestamp", zonedTimestampName: "timestamptz", durationName: "interval", intervalName: "interval",
+	data.AvroMicrosName: "timestamp", data.AvroLocalMicrosName: "timestamp",
 	data.DecimalName: "numeric", variableDecimalName: "numeric",
 	JSONName: "jsonb", uuidName: "uuid", xmlName: "xml", tsvectorName: "tsvector", bitsName: "varbit", bitStringName: "varbit", pointName: "point",
 }
@@ -55,7 +56,7 @@ var mayBeEmpty = []string{"xml", "tsvector", "varbit", ""}
 // Errors do not quote the value.
 func AppendText(dst []byte, d data.Datum, column *Type) ([]byte, error) {
 	v := d.Value
-	if d.Schema != nil && d.Schema.Name != "" {
+	if d.Schema != nil && d.Schema.Name != "" && !keepsRawValue(v, column) {
 		if v.Kind() == data.KindString && v.Text() == "" && logicalColumns[d.Schema.Name] == column.Name && !slices.Contains(mayBeEmpty, column.Name) {
 			return nil, errors.New("the value is empty, as a null is in Protobuf if the source's converter has optional.for.nullables=false")
 		}
@@ -136,7 +137,7 @@ func appendLogical(dst []byte, d data.Datum, column *Type) ([]byte, bool) {
 	case data.TimeName, milliTimeName, microTimeName, nanoTimeName:
 		clock := time.Duration(v.Int()) * units[name]
 		return time.Unix(0, int64(clock)).UTC().AppendFormat(fmt.Appendf(dst, "%02d", clock/time.Hour), ":04:05.999999999"), true
-	case data.TimestampName, milliTimestampName, microTimestampName, nanoTimestampName:
+	case data.TimestampName, milliTimestampName, microTimestampName, nanoTimestampName, data.AvroMicrosName, data.AvroLocalMicrosName:
 		unit := units[name]
 		last, first := infinities(unit)
 		perSecond := int64(time.Second / unit)

@@ -37,6 +37,9 @@ type Class struct {
 	// network. It is called for each task and for each request that needs the connector. Its error
 	// should be a Problem, or several joined by errors.Join.
 	New func(config *Config, host *Host) (Connector, error)
+	// RequestSnapshot is nil, or returns a source's position with a user's request to read a table again. It must
+	// neither block nor change its argument. Its error says why there is no such table.
+	RequestSnapshot func(position []byte, table string) ([]byte, error)
 }
 
 // Connector is a class with a configuration. It holds no connection between calls.

@@ -96,6 +96,9 @@ func Quote(parts ...string) string {
 	return strings.Join(quoted, ".")
 }
 
+// Literal returns a text, which must have no zero byte, as a constant in SQL.
+func Literal(text string) string { return "'" + strings.ReplaceAll(text, "'", "''") + "'" }
+
 // QuoteAll returns names as a list in SQL.
 func QuoteAll(names []string) string {
 	quoted := make([]string, len(names))

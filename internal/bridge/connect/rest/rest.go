@@ -201,6 +201,12 @@ type TaskStatus struct {
 	State
 }
 
+// Snapshot asks a source to read a table again. Connect has no such request.
+type Snapshot struct {
+	// Table is SCHEMA.TABLE.
+	Table string `json:"table"`
+}
+
 // Topics lists the topics that a connector uses.
 type Topics struct {
 	Topics []string `json:"topics"`

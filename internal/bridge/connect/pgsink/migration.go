@@ -1,0 +1,88 @@
+package pgsink
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/polylog-mq/polylog/internal/bridge/connect/data"
+	"github.com/polylog-mq/polylog/internal/bridge/connect/pgvalue"
+	"github.com/polylog-mq/polylog/internal/bridge/connect/postgres"
+)
+
+// isCaptured reports whether a row comes from a table, as the name of its schema shows also after it has been
+// unwrapped. The sink's table is then a copy, whose values must equal those of the original.
+func isCaptured(row data.Datum) bool {
+	return row.Schema != nil && strings.HasSuffix(row.Schema.Name, ".Value")
+}
+
+// appendText appends a value that is not null as its column reads it.
+func (c *connector) appendText(dst []byte, d data.Datum, column *Column, captured bool) ([]byte, error) {
+	if c.zone != time.UTC {
+		d = pgvalue.InZone(d, column.Type, c.zone)
+	}
+	if !captured {
+		return pgvalue.AppendText(dst, d, column.Type)
+	}
+	text, err := pgvalue.AppendText(dst, pgvalue.Widened(d, column.Type), column.Type)
+	if err == nil && !c.rounds && pgvalue.Rounds(d, text[len(dst):], column.Type) {
+		err = fmt.Errorf("the column %q of the type %s would round the value: give it the type that it has at the source and restart the connector, "+
+			"or set %s=true", column.Name, column.Cast, roundingSetting)
+	}
+	return text, err
+}
+
+// checkCurrent returns ErrAltered if a table has changed since it was described. A record must not be blamed for
+// an outdated description.
+func (w *writer) checkCurrent(ctx context.Context, t *Table) error {
+	now, err := w.db.Describe(ctx, t.Name)
+	if err == nil && now != nil && now.Version != t.Version {
+		return ErrAltered
+	}
+	return err
+}
+
+// droppedColumn returns the NOT NULL column that has refused a captured row because the source has dropped it, or "".
+func (w *writer) droppedColumn(c *change, refusal error) string {
+	const notNullViolation = "23502"
+	answer, ok := errors.AsType[*pgconn.PgError](refusal)
+	if !ok || !c.captured || postgres.Code(refusal) != notNullViolation || answer.TableName != c.layout.table.Name.Table || w.include != nil || w.exclude != nil {
+		return ""
+	}
+	if column := w.columnOf(c.layout.table, answer.ColumnName); column < 0 || slices.Contains(c.layout.columns, column) {
+		return ""
+	}
+	return answer.ColumnName
+}
+
+// diagnose takes the error of a change that was written alone. It returns ErrAltered if the change should be
+// translated again, errHeld if it has to wait, nil if it is not needed, and otherwise the error to report.
+func (w *writer) diagnose(ctx context.Context, c *change, cause error) error {
+	if c.layout == nil {
+		return cause
+	}
+	if errors.Is(cause, errEarly) || postgres.Code(cause) == foreignKeyViolation {
+		if w.isSuperseded(c) {
+			return nil
+		}
+		return w.hold(c.record, cause)
+	}
+	if err := w.checkCurrent(ctx, c.layout.table); err != nil {
+		return err
+	}
+	column := w.droppedColumn(c, cause)
+	if column == "" {
+		return cause
+	} else if !w.evolves {
+		return fmt.Errorf("%w; the record has no such field: drop the column, let it take NULL, or set auto.evolve=true", cause)
+	}
+	if err := w.db.AllowNull(ctx, c.layout.table.Name, column); err != nil {
+		return fmt.Errorf("let the column %q of %s, which the source has dropped, take NULL: %w", column, c.layout.table.Name.sql(), err)
+	}
+	return ErrAltered
+}
