@@ -29,6 +29,7 @@ var events = []event{
 	{name: "more-partitions", run: morePartitions},
 	{name: "paused-query", run: pausedQuery},
 	{name: "new-schema", run: newSchema},
+	{name: "migration", run: migration},
 	{name: "join-and-retire", run: joinAndRetire},
 	{name: "come-and-go", run: comeAndGo},
 	{name: "wrong-clock", run: wrongClock},
