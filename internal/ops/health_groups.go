@@ -7,9 +7,6 @@ import (
 	"time"
 )
 
-// LossWarningTime is how long a loss is reported after it has ended.
-const LossWarningTime = time.Hour
-
 // measureGroups returns the groups that the checkup names, or all. It fails while a shard is silent.
 func (c *checkup) measureGroups(ctx context.Context) ([]Group, error) {
 	if err := c.silent().Err(); err != nil {
@@ -40,22 +37,4 @@ func checkLag(_ context.Context, c *checkup) report {
 		found = append(found, finding{lagging, int64(g.Behind), text})
 	}
 	return reportFindings(found, fmt.Sprintf("no group is %s behind", c.MaxLag))
-}
-
-// checkLosses warns of groups that are missing records, or have missed some within LossWarningTime.
-func checkLosses(_ context.Context, c *checkup) report {
-	groups, err := c.groups()
-	if err != nil {
-		return reportWarning("the losses are unknown: %v", err)
-	}
-	if c.Name != "" && len(groups) == 0 {
-		return reportWarning("there is no group %q", c.Name)
-	}
-	var found []finding
-	for i := range groups {
-		if g := &groups[i]; g.MissedRecently(c.meter.Now()) {
-			found = append(found, finding{loss, g.Missed, fmt.Sprintf("%q has missed %d (%s)", g.GroupID, g.Missed, g.MissedReason())})
-		}
-	}
-	return reportFindings(found, "none in the last hour")
 }

@@ -32,6 +32,7 @@ var events = []event{
 	{name: "migration", run: migration},
 	{name: "join-and-retire", run: joinAndRetire},
 	{name: "come-and-go", run: comeAndGo},
+	{name: "slow-consumer", run: slowConsumer},
 	{name: "wrong-clock", run: wrongClock},
 	{name: "long-stop", run: longStop},
 	{name: "site-failover", run: siteFailover, undo: &event{name: "failback", run: failback}},

@@ -215,3 +215,29 @@ func TestRetentionOfDeadLetters(t *testing.T) {
 	n.contains(n.page("/dead-letters"), "failed keeps them for at most 4 d")
 	n.contains(n.page("/"), "They are kept in failed for at most 4 d.")
 }
+
+func TestDeadLettersWithoutTarget(t *testing.T) {
+	t.Parallel()
+	n := single(t)
+	const queue = `{"name":%q,"vhost":"/","durable":true,"arguments":{"x-queue-type":"quorum","x-message-ttl":1,"x-overflow":"reject-publish",` +
+		`"x-dead-letter-exchange":"amq.direct","x-dead-letter-strategy":%q}}`
+	n.api("POST", "/v1/management/definitions", `{"queues":[`+fmt.Sprintf(queue+","+queue, "careful", "at-least-once", "careless", "at-most-once")+`]}`)
+	n.enqueue("careful", "waits")
+	n.reports("dead-letters", apitypes.HarmStopped, `dead letters stay in queue "careful"`)
+	n.cli("check", "losses")
+	n.enqueue("careless", "vanishes")
+	n.reports("losses", apitypes.HarmLoss, `"careless" in vhost "/" has dropped 1`)
+	n.cli("check", "losses", "careful")
+}
+
+func TestShareGroupMissesRecords(t *testing.T) {
+	t.Parallel()
+	n := single(t)
+	n.produceLines("poison\n", "jobs")
+	n.cli("group", "alter", "sharers", "-c", "share.auto.offset.reset=earliest")
+	n.rejectFirstRecord("sharers", "jobs")
+	n.produceLines("1\n2\n", "jobs")
+	n.cli("check", "losses")
+	n.cli("topic", "trim", "jobs", "--before", "end")
+	n.reports("losses", apitypes.HarmLoss, `"sharers" has missed`)
+}

@@ -62,7 +62,7 @@ var checkMarks = map[string]string{apitypes.StatusWarning: "warn", apitypes.Stat
 // checkPages has the page with the details of a check. The default is this node's page.
 var checkPages = map[string]string{
 	"placement": "cluster", "tier": "storage", "backup": "storage", "schemas": "schemas", "queries": "sql-queries", "lag": "groups", "dead-letters": "dead-letters",
-	"connectors": "connectors", "clock": "cluster", "losses": "groups", "queues": "queues", "redrives": "dead-letters", "mirrors": "mirrors",
+	"connectors": "connectors", "clock": "cluster", "losses": "queues", "queues": "queues", "redrives": "dead-letters", "mirrors": "mirrors",
 	"shovels": "shovels", "federation": "upstreams",
 }
 
