@@ -80,7 +80,7 @@ func Open(opts Options) (*Broker, error) {
 	})
 	b.Metadata, b.metadataHooks = metadata.New(metadata.Options{
 		Node: b.node, Cluster: meta.Cluster, Nodes: func() int { return len(b.DataNodes()) }, DefaultPartitions: opts.DefaultPartitions,
-		Started: func() { b.ready.led(incarnationStep) },
+		Started: func() { b.ready.led(incarnationStep) }, Trash: opts.Trash, SpaceWanted: b.spaceWanted,
 	})
 	b.Registry = registry.New(b.Metadata, b.Authorize, opts.Budget)
 	b.node.Schemas = b.Registry

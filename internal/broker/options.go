@@ -79,6 +79,8 @@ type Options struct {
 	// Background runs work that may wait for a disk, outside the loops. The default is a few
 	// goroutines; a deterministic test runs the work inline.
 	Background func(func())
+	// Trash says which deleted objects are kept, and for how long.
+	Trash metadata.TrashOptions
 	// Tiers holds the settings for object storage.
 	Tiers tiers.Options
 	// Cold describes the cache of records that are read from object storage; the broker sets its

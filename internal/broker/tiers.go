@@ -27,6 +27,16 @@ func (b *Broker) openTiers() {
 	b.node.Cold = store.NewCold(o)
 }
 
+// spaceWanted implements metadata.Options.SpaceWanted: the trash must neither fill the disk nor slow producers.
+func (b *Broker) spaceWanted() int64 {
+	h := b.opts.Store.Health()
+	wanted := max(int64(h.WarnBelow)-int64(h.Free), b.Tiers.SpaceWanted())
+	if h.State == store.DiskFull { // a quota can be reached while the file system has room
+		return max(wanted, int64(h.WarnBelow))
+	}
+	return wanted
+}
+
 // Cold returns the reader of records that are only in object storage, or nil without Options.Cold.
 func (b *Broker) Cold() *store.Cold { return b.node.Cold }
 

@@ -339,14 +339,15 @@ func (c *adminClient) declared(what, name, otherwise string) string {
 
 // refusals maps a fragment of a server's error message to a hint.
 var refusals = map[string]string{
-	"inequivalent arg 'x-":              "arguments cannot be changed after creation: delete it first, or use 'polylog policy set'",
-	"not recognised as policy settings": "'polylog policy set --help' lists the settings",
-	", but a topic":                     "use 'polylog topic' for topics",
-	"to an HTTPS server":                "use --tls, or https:// in --http",
-	"protected from deletion":           "run 'polylog vhost unprotect' first",
-	"unknown node":                      "'polylog cluster status' lists the nodes",
-	"no node is in that rack":           "'polylog cluster status' lists the nodes with their racks",
-	"no such user":                      "'polylog user list' shows the existing ones, 'polylog user create' creates one",
+	"inequivalent arg 'x-":                "arguments cannot be changed after creation: delete it first, or use 'polylog policy set'",
+	"not recognised as policy settings":   "'polylog policy set --help' lists the settings",
+	", but a topic":                       "use 'polylog topic' for topics",
+	"to an HTTPS server":                  "use --tls, or https:// in --http",
+	"protected from deletion":             "run 'polylog vhost unprotect' first",
+	"restore this one under another name": "use --replace or --as NAME",
+	"unknown node":                        "'polylog cluster status' lists the nodes",
+	"no node is in that rack":             "'polylog cluster status' lists the nodes with their racks",
+	"no such user":                        "'polylog user list' shows the existing ones, 'polylog user create' creates one",
 }
 
 // parseArguments parses name=value pairs. A value is a number, a boolean, JSON in quotes or

@@ -42,6 +42,7 @@ func (a *App) benchCommand() *cobra.Command {
 			if !ok || o.size < 1 || o.clients < 1 || o.duration <= 0 {
 				return usageError{errors.New("--compress, --size, --clients or --duration is out of range"), cmd.CommandPath()}
 			}
+			a.deletesPermanently = true // only its own topic
 			return a.withClient(cmd.Context(), func(c *kafkaclient.Client) error {
 				return a.bench(cmd.Context(), c, &o, codec)
 			})

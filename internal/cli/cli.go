@@ -20,6 +20,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/cli/kafkaclient"
 	"github.com/polylog-mq/polylog/internal/lib/textfile"
 )
@@ -48,6 +49,8 @@ type App struct {
 	timeout time.Duration
 	// readCommitted is consume's --read-committed.
 	readCommitted bool
+	// deletesPermanently makes the topics that the Kafka client deletes bypass the trash.
+	deletesPermanently bool
 }
 
 // Run executes one command line (without the program's name) and returns the exit code. It
@@ -115,7 +118,7 @@ func (a *App) root() *cobra.Command {
 		a.queueCommand(), a.exchangeCommand(), a.bindingCommand(), a.snsCommand(), a.vhostCommand(), a.userCommand(), a.permissionCommand(), a.accessKeyCommand(), a.tokenCommand(),
 		a.sortedSetCommand(), a.quotaCommand(), a.profileCommand(),
 		a.scheduleCommand(), a.operationCommand(), a.policyCommand(), a.shovelCommand(), a.federationCommand(), a.definitionsCommand(), a.connectionCommand(), a.channelCommand(), a.clusterCommand(),
-		a.connectorCommand(), a.mirrorCommand(), a.tierCommand(), a.backupCommand(), a.schemaCommand(), a.sqlCommand(), a.healthCommand(), a.checkCommand(), a.generateCommand(),
+		a.connectorCommand(), a.mirrorCommand(), a.tierCommand(), a.backupCommand(), a.trashCommand(), a.schemaCommand(), a.sqlCommand(), a.healthCommand(), a.checkCommand(), a.generateCommand(),
 		a.clockCommand(), a.configCommand(), a.envCommand(), a.debugCommand(), a.versionCommand(),
 	)
 	return root
@@ -286,8 +289,12 @@ func (a *App) connect(ctx context.Context) (*kafkaclient.Client, error) {
 	if err != nil {
 		return nil, err
 	}
+	id := metadata.CommandLineID
+	if a.deletesPermanently {
+		id = metadata.PermanentCommandLineID
+	}
 	return kafkaclient.Connect(ctx, kafkaclient.Options{
-		Brokers: brokers, ClientID: "polylog-cli", Timeout: a.timeout, TLS: secure, User: a.loginFor(brokers), ReadCommitted: a.readCommitted,
+		Brokers: brokers, ClientID: id, Timeout: a.timeout, TLS: secure, User: a.loginFor(brokers), ReadCommitted: a.readCommitted,
 	})
 }
 

@@ -275,6 +275,7 @@ func (a *App) queueAlter() *cobra.Command {
 
 func (a *App) queueDelete() *cobra.Command {
 	var c adminClient
+	var d deletion
 	var ifUnused, ifEmpty bool
 	cmd := &cobra.Command{
 		Use: "delete NAME...", Short: "Delete queues with their messages", Args: arguments(1, -1),
@@ -282,7 +283,10 @@ func (a *App) queueDelete() *cobra.Command {
 			return several(names, func(name string) error {
 				return c.disposable(cmd.Context(), name, ifUnused, ifEmpty)
 			}, func(name string) error {
-				path := with(with(c.path("queues", name, ""), "if-unused", strconv.FormatBool(ifUnused)), "if-empty", strconv.FormatBool(ifEmpty))
+				if d.dryRun {
+					return d.explain(cmd.Context(), a.Out, &c, name, "queue "+name+" would be deleted")
+				}
+				path := with(with(d.path(c.path("queues", name, "")), "if-unused", strconv.FormatBool(ifUnused)), "if-empty", strconv.FormatBool(ifEmpty))
 				var n apitypes.Count
 				if err := c.ask(cmd.Context(), "DELETE", path, nil, &n); err != nil {
 					return err
@@ -298,7 +302,7 @@ func (a *App) queueDelete() *cobra.Command {
 	}
 	cmd.Flags().BoolVar(&ifUnused, "if-unused", false, "delete only if it has no consumers")
 	cmd.Flags().BoolVar(&ifEmpty, "if-empty", false, "delete only if it has no messages")
-	return vhostFlag(a.adminFlags(cmd, &c), &c)
+	return vhostFlag(a.adminFlags(d.addFlags(cmd), &c), &c)
 }
 
 // disposable finds out in advance whether the server would refuse to delete or

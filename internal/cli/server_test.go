@@ -131,8 +131,8 @@ func TestProduceConsume(t *testing.T) {
 	if _, errs, code := s.run("", "consume", "t", "-e", "-o", "1"); code != exitRefused || !strings.Contains(errs, "(kept: 2 to 3)") {
 		t.Errorf("an offset that is gone: exit %d, %s", code, errs)
 	}
-	if out := s.ok("", "topic", "delete", "t", "--dry-run"); !strings.Contains(out, "1 offset in 1 partition") {
-		t.Errorf("dry run: %s", out)
+	if out, errs, code := s.run("", "topic", "delete", "t", "--dry-run"); code != 0 || !strings.Contains(out, "1 offset in 1 partition") || !strings.Contains(errs, "--http") {
+		t.Errorf("dry run: exit %d, %s%s", code, out, errs)
 	}
 }
 

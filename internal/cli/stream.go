@@ -253,7 +253,8 @@ func (a *App) streamConsumer(verb, short, method string) *cobra.Command {
 
 func (a *App) streamDelete() *cobra.Command {
 	var c adminClient
-	return a.streamFlags(&cobra.Command{
+	var d deletion
+	return a.streamFlags(d.addFlags(&cobra.Command{
 		Use: "delete NAME...", Short: "Delete streams with their entries, groups and consumers", Args: arguments(1, -1),
 		RunE: func(cmd *cobra.Command, names []string) error {
 			return several(names, func(name string) error {
@@ -263,8 +264,11 @@ func (a *App) streamDelete() *cobra.Command {
 				}
 				return err
 			}, func(name string) error {
-				return a.reportOn(c.ask(cmd.Context(), "DELETE", c.path("streams", name, ""), nil, nil), "stream %s deleted\n", name)
+				if d.dryRun {
+					return d.explain(cmd.Context(), a.Out, &c, name, "stream "+name+" would be deleted")
+				}
+				return a.reportOn(c.ask(cmd.Context(), "DELETE", d.path(c.path("streams", name, "")), nil, nil), "stream %s deleted\n", name)
 			})
 		},
-	}, &c)
+	}), &c)
 }

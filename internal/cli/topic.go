@@ -269,10 +269,12 @@ func (d *topicDetail) write(w io.Writer, wide bool) error {
 }
 
 func (a *App) topicDelete() *cobra.Command {
-	var dryRun bool
+	var d deletion
+	var api adminClient
 	cmd := &cobra.Command{
 		Use: "delete NAME...", Short: "Delete topics and everything in them", Args: arguments(1, -1),
 		RunE: func(cmd *cobra.Command, names []string) error {
+			a.deletesPermanently = d.permanent
 			return a.withClient(cmd.Context(), func(c *kafkaclient.Client) error {
 				return several(names, func(name string) error {
 					kafkaName, err := c.KafkaName(cmd.Context(), name)
@@ -281,18 +283,18 @@ func (a *App) topicDelete() *cobra.Command {
 					}
 					return about("topic", name, err)
 				}, func(name string) error {
-					return about("topic", name, a.deleteTopic(cmd.Context(), c, name, dryRun))
+					return about("topic", name, a.deleteTopic(cmd.Context(), c, name, &d, &api))
 				})
 			})
 		},
 	}
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show what would be lost")
+	d.addFlags(cmd).Flags().StringVar(&api.base, "http", a.env(httpEnv, ""), "HTTP address of the server, for --dry-run; also "+httpEnv+". Needed unless --brokers is the default")
 	cmd.ValidArgsFunction = a.completeTopics
 	return a.clientFlags(cmd)
 }
 
-func (a *App) deleteTopic(ctx context.Context, c *kafkaclient.Client, name string, dryRun bool) error {
-	if !dryRun {
+func (a *App) deleteTopic(ctx context.Context, c *kafkaclient.Client, name string, how *deletion, api *adminClient) error {
+	if !how.dryRun {
 		kafkaName, err := c.KafkaName(ctx, name)
 		if err != nil {
 			return err
@@ -311,6 +313,6 @@ func (a *App) deleteTopic(ctx context.Context, c *kafkaclient.Client, name strin
 	for _, p := range d.Partitions {
 		offsets += p.End - p.Start
 	}
-	_, err = fmt.Fprintf(a.Out, "topic %s would be deleted, with %s in %s\n", name, plural(int(offsets), "offset"), plural(len(d.Partitions), "partition"))
-	return err
+	headline := fmt.Sprintf("topic %s would be deleted, with %s in %s", name, plural(int(offsets), "offset"), plural(len(d.Partitions), "partition"))
+	return a.explainTopic(ctx, how, api, name, headline)
 }

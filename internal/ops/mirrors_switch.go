@@ -318,7 +318,7 @@ func (o *Operator) DeleteMirror(ctx context.Context, name string, asked *apitype
 		if now := o.broker.Jobs.Topic(t.ID); now == nil || !now.Mirror.Phase.Closed() {
 			done(nil)
 		} else {
-			client := o.broker.DeletingClient(shard.ClientOf(ctx), o.Who)
+			client := o.broker.DeletingClient(shard.ClientOf(ctx), o.Who, metadata.TrashAlways)
 			o.broker.Metadata.DeleteTopics(client, []metadata.TopicRef{{UUID: t.UUID}}, func(r []metadata.TopicResult) { done(r[0].Err) })
 		}
 	})

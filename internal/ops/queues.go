@@ -213,14 +213,15 @@ func (o *Operator) declareAMQP(ctx context.Context, name string, n *apitypes.New
 	return q, created, err
 }
 
-// DeleteQueue deletes a queue with its bindings, and returns how many messages were ready.
-func (o *Operator) DeleteQueue(ctx context.Context, name string, ifUnused, ifEmpty bool) (apitypes.Count, error) {
+// DeleteQueue deletes a queue with its bindings, into the trash unless permanent is set. It returns how many
+// messages were ready.
+func (o *Operator) DeleteQueue(ctx context.Context, name string, ifUnused, ifEmpty, permanent bool) (apitypes.Count, error) {
 	q, err := o.queue(access.Delete, name)
 	if err != nil {
 		return apitypes.Count{}, err
 	}
 	n, err := broker.AwaitValueContext(ctx, func(done func(int64, error)) {
-		o.broker.DeleteQueueOrCopy(o.broker.DeletingClient(shard.ClientOf(ctx), o.Who), q, ifUnused, ifEmpty, done)
+		o.broker.DeleteQueueOrCopy(o.deleter(ctx, permanent), q, ifUnused, ifEmpty, done)
 	})
 	return apitypes.Count{Messages: max(n, 0), Unknown: n == broker.UnknownCount}, err
 }

@@ -286,13 +286,13 @@ func (o *Operator) TrimStream(ctx context.Context, name string, trim apitypes.St
 	return deleted, nil
 }
 
-// DeleteStream deletes a stream with its entries, consumers and Redis groups.
-func (o *Operator) DeleteStream(ctx context.Context, name string) error {
+// DeleteStream deletes a stream with its entries, consumers and Redis groups, into the trash unless permanent is set.
+func (o *Operator) DeleteStream(ctx context.Context, name string, permanent bool) error {
 	t, err := o.deletableStream(name)
 	if err != nil {
 		return err
 	}
 	return broker.AwaitContext(ctx, func(done func(error)) {
-		o.broker.Metadata.DeleteQueue(o.broker.DeletingClient(shard.ClientOf(ctx), o.Who), t, done)
+		o.broker.Metadata.DeleteQueue(o.deleter(ctx, permanent), t, done)
 	})
 }

@@ -199,14 +199,14 @@ func (o *Operator) TrimTopic(ctx context.Context, name string, trim apitypes.Top
 	return deleted, nil
 }
 
-// DeleteTopic deletes a topic with its records.
-func (o *Operator) DeleteTopic(ctx context.Context, name string) error {
+// DeleteTopic deletes a topic with its records, into the trash unless permanent is set.
+func (o *Operator) DeleteTopic(ctx context.Context, name string, permanent bool) error {
 	t, err := o.kafkaTopic(access.Delete, name)
 	if err != nil {
 		return err
 	}
 	return awaitTopicResult(ctx, func(done func([]metadata.TopicResult)) {
-		o.broker.Metadata.DeleteTopics(o.broker.DeletingClient(shard.ClientOf(ctx), o.Who), []metadata.TopicRef{{UUID: t.UUID}}, done)
+		o.broker.Metadata.DeleteTopics(o.deleter(ctx, permanent), []metadata.TopicRef{{UUID: t.UUID}}, done)
 	})
 }
 

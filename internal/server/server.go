@@ -25,6 +25,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/bridge/mirror"
 	"github.com/polylog-mq/polylog/internal/bridge/shovel"
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/cluster/backup"
 	"github.com/polylog-mq/polylog/internal/cluster/membership"
 	"github.com/polylog-mq/polylog/internal/cluster/transport"
@@ -310,7 +311,7 @@ func (s *Server) open(ctx context.Context, defaultPorts []*protocol) (*entry, er
 		Policy: access.Policy{Insecure: c.Insecure}, Shards: c.Data.Shards, Observer: s.observer(node),
 		Memory: s.memory.now, DefaultPartitions: int32(c.Kafka.DefaultPartitions), AutoCreate: c.Kafka.AutoCreateTopics, Groups: s.groups(),
 		ConsumerTimeout: c.AMQP.ConsumerTimeout, Joins: e.folder.Shards, Gateway: e.folder.Gateway, Sparse: e.folder.Sparse,
-		Tiers: tiering, Cold: s.coldOptions(),
+		Tiers: tiering, Cold: s.coldOptions(), Trash: metadata.TrashOptions{Retention: c.Trash.ChosenRetention()},
 	})
 	if err == nil && !known { // only now, because an empty folder could still join a cluster of a lower level
 		err = st.RaiseFormat(cmp.Or(s.opts.InitialLevel, member.HighestLevel))

@@ -122,15 +122,20 @@ func (e *Engine) checkTopics(q *storedQuery) error {
 	}
 	gone := func(id record.TopicID) bool { return id != 0 && e.broker.Jobs.Topic(id) == nil }
 	var role, name string
+	var id record.TopicID
 	switch stage := slices.IndexFunc(q.spec.Sources, gone); {
 	case stage >= 0:
-		role, name = "source", p.Stages[stage].Source.Topic
+		role, name, id = "source", p.Stages[stage].Source.Topic, q.spec.Sources[stage]
 	case gone(q.spec.Sink):
-		role, name = "sink", p.Sink.Topic
+		role, name, id = "sink", p.Sink.Topic, q.spec.Sink
 	case gone(q.spec.DeadLetters):
-		role, name = "dead-letter topic", p.Settings.DeadLetterTopic
+		role, name, id = "dead-letter topic", p.Settings.DeadLetterTopic, q.spec.DeadLetters
 	default:
 		return nil
+	}
+	if e.broker.Metadata.InTrash(id) != nil {
+		return errorf(Invalid, nil, "the query's %s %s was deleted, and is in the trash: an administrator can run 'polylog trash restore --id %d --resume'",
+			role, syntax.QuoteString(name), id)
 	}
 	remedy := "TERMINATE " + q.Name
 	if !q.spec.Insert {

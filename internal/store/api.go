@@ -122,8 +122,8 @@ type Health struct {
 	// Free, Used and Total are the file system's bytes at the last check, or 0 if unknown. Total
 	// includes the blocks that the file system reserves, which are neither free nor used.
 	Free, Used, Total uint64
-	// FullBelow is the free space in bytes below which the disk counts as full.
-	FullBelow uint64
+	// WarnBelow and FullBelow are the free space in bytes below which the disk counts as filling up, and as full.
+	WarnBelow, FullBelow uint64
 	// ResumeAt is the free space in bytes at which a full disk takes records again, or 0 if it is not
 	// full. It includes the room for missing reserve files. It may be less than Free under a quota
 	// that the file system does not report.

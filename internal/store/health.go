@@ -64,11 +64,16 @@ func (s *Store) report(now HealthState, u vfs.DiskUsage, resumeAt uint64) {
 	}
 }
 
+// warnBelow returns the free bytes below which a disk of the given size counts as filling up.
+func (o *Options) warnBelow(total uint64) uint64 {
+	return max(o.fullBelow(total), cmp.Or(o.WarnBelow, min(total/warnShare, warnBytes)))
+}
+
 // judge classifies the disk's free space, with hysteresis so that the state does not
 // flap.
 func (o *Options) judge(u vfs.DiskUsage, before HealthState) HealthState {
 	full := o.fullBelow(u.TotalBytes)
-	warn := max(full, cmp.Or(o.WarnBelow, min(u.TotalBytes/warnShare, warnBytes)))
+	warn := o.warnBelow(u.TotalBytes)
 	if before == DiskFull {
 		full = fullUntil(full)
 	}
@@ -149,7 +154,7 @@ func (s *Store) Health() Health {
 	h.State, h.ResumeAt = s.disk.stateWith(needs), s.resumeAt(needs)
 	h.Free, h.Used, h.Total = s.disk.free, s.disk.used, s.disk.total
 	s.disk.mu.Unlock()
-	h.FullBelow = s.o.fullBelow(h.Total)
+	h.WarnBelow, h.FullBelow = s.o.warnBelow(h.Total), s.o.fullBelow(h.Total)
 	if s.sizing.small && h.Total < smallDiskBytes && h.State != DiskFull {
 		h.Reusable = min(uint64(pool), h.Used)
 	}

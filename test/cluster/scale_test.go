@@ -311,7 +311,7 @@ func TestMoveRate(t *testing.T) {
 		}
 		return len(steps) > 4
 	})
-	command(t, servers[1], "", "topic", "delete", "deleted")
+	command(t, servers[1], "", "topic", "delete", "deleted", "--permanent")
 	until(t, servers[2], "moved", func(s *status) bool { return len(s.Moves) == 0 && slices.Contains(s.Shards[1].Voters, 4) })
 	t.Logf("the move took %s", time.Since(began))
 	command(t, servers[4], "", "cluster", "drain", "1")

@@ -159,3 +159,10 @@ func createDefinitions(t *testing.T, s *harness.Server) {
 		}
 	}
 }
+
+// createTrash leaves a queue in the trash, and gives its name to another.
+func createTrash(t *testing.T, s *harness.Server) {
+	for _, verb := range []string{"create", "delete", "create"} {
+		command(t, s, "", "queue", verb, "deleted "+awkward)
+	}
+}

@@ -25,7 +25,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/polylog-mq/polylog/test/harness"
 )
@@ -148,9 +150,12 @@ func (w *world) checkpoint() {
 	for range 90 { // none of this reaches the archive
 		w.must(w.kafka.ProduceSync(w.ctx, &kgo.Record{Topic: "filler", Value: zeros}).FirstErr())
 	}
-	if out, errs, code := w.server.CLI("", "topic", "delete", "filler"); code != 0 {
-		w.t.Fatal(out, errs)
-	}
+	// The command line would keep the topic in the trash, and released binaries lack --permanent.
+	req := kmsg.NewPtrDeleteTopicsRequest()
+	req.TopicNames, req.Topics = []string{"filler"}, []kmsg.DeleteTopicsRequestTopic{{Topic: new("filler")}}
+	resp, err := req.RequestWith(w.ctx, w.kafka)
+	w.must(err)
+	w.must(kerr.ErrorForCode(resp.Topics[0].ErrorCode))
 	w.until("a checkpoint", func() bool { return w.metric("polylog_checkpoints_total") > before })
 }
 

@@ -95,6 +95,9 @@ func deleted(p *shard.Partition, role string) error {
 	if p.ID().Hidden() {
 		return ErrReopen
 	}
+	if p.Trashed() {
+		return fmt.Errorf("the %s %q %w", role, p.Topic().Name, errTrashed)
+	}
 	return fmt.Errorf("the %s %q %w", role, p.Topic().Name, errDeleted)
 }
 

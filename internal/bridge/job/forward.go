@@ -114,6 +114,8 @@ func (r *runner) deliver(o *outbox, end record.Offset) {
 	case errors.Is(err, errDeleted):
 		o.confirmed = end
 		r.fail(err)
+	case errors.Is(err, errTrashed):
+		r.fail(err)
 	case err != nil:
 	case !r.mayDeliver():
 		err = ErrNotYet

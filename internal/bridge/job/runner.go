@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"runtime/debug"
+	"strings"
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
@@ -148,11 +149,22 @@ func (r *runner) accepting() bool {
 // errDeleted marks the error for a deleted topic.
 var errDeleted = errors.New("was deleted")
 
+// errTrashed takes the place of errDeleted for a topic in the trash. The output for such a topic is kept.
+var errTrashed = errors.New("was deleted, and is in the trash: see 'polylog trash'")
+
+// FailedInTrash reports whether a job has failed because the named topic was in the trash.
+func FailedInTrash(j *Job, topic string) bool {
+	return j.State == jobstate.Failed && strings.Contains(j.Failure, fmt.Sprintf("%q %v", topic, errTrashed))
+}
+
 // topic returns a topic of the job. The error is ErrNotYet until this node knows either the
 // topic or its deletion.
 func (r *runner) topic(id record.TopicID) (*shard.Topic, error) {
 	if t := r.rt.broker.Jobs.Topic(id); t != nil {
 		return t, nil
+	}
+	if t := r.rt.broker.Metadata.InTrash(id); t != nil {
+		return nil, fmt.Errorf("the job's topic %q %w", t.Name, errTrashed)
 	}
 	deleted, asked := r.deletedTopics[id]
 	if deleted {

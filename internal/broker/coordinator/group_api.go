@@ -217,7 +217,7 @@ func (co *Coordinator) FetchOffsets(id string, parts []GroupPartition, done func
 
 func (g *groups) offsets(id string, parts []GroupPartition) []group.Offset {
 	if parts == nil {
-		found := slices.Collect(g.state.Offsets(id))
+		found := g.all.visibleOffsets(slices.Collect(g.state.Offsets(id)))
 		for i := range found {
 			found[i].Unstable = g.state.Unstable(id, found[i].Topic, found[i].Partition)
 		}

@@ -61,7 +61,7 @@ func (g *groups) rewind(id record.ShardID) {
 func (g *groups) topicsOf(ends []shard.PartitionEnd) (topics []group.CommitTopic, complete bool) {
 	n, index := g.all.node, map[record.TopicID]int{}
 	for _, e := range ends {
-		t, p := n.Topics.ByID(e.Topic), n.PartitionByID(e.Partition)
+		t, p := cmp.Or(n.Topics.ByID(e.Topic), n.Topics.InTrash(e.Topic)), n.PartitionByID(e.Partition)
 		if t == nil || p == nil {
 			if g.state.HasTopic(e.Topic) {
 				return nil, false

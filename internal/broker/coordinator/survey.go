@@ -25,7 +25,12 @@ const surveyBatch = 64
 // out of date. Errors are those of shard.Node.Query.
 func (co *Coordinator) SurveyGroups(id record.ShardID, name string, done func([]GroupSurvey, error)) {
 	q := &surveyQuery{co: co, name: name, withMissed: co.node.FeatureLevel() >= member.Level3}
-	co.node.Query(id, q, shard.Recent, func(err error) { done(q.found, err) })
+	co.node.Query(id, q, shard.Recent, func(err error) {
+		for i := range q.found {
+			q.found[i].Offsets = co.visibleOffsets(q.found[i].Offsets)
+		}
+		done(q.found, err)
+	})
 }
 
 // HomeOf returns the shard that holds a group.

@@ -34,9 +34,15 @@ type component struct {
 // are restored and published.
 func (m *machine) listComponents() []component {
 	return []component{{
-		kind:  shard.KindCatalog,
-		reset: func() shard.Section { m.catalog = topic.NewCatalog(); return m.catalog },
-		apply: m.applyCatalog, // no publish function: a topic is published when its shards have applied it
+		kind: shard.KindCatalog,
+		reset: func() shard.Section {
+			m.catalog = topic.NewCatalog()
+			m.catalog.SaveBindingsWith(func(id topic.ID) []byte { return m.routes.SaveBindings(id) })
+			return m.catalog
+		},
+		apply: m.applyCatalog,
+		// A topic is not published here, but when its shards have applied it.
+		publish: func() { m.meta.trashByDefault.Store(m.catalog.TrashByDefault()) },
 	}, {
 		kind:    shard.KindRoute,
 		reset:   func() shard.Section { m.routes = route.New(); return m.routes },

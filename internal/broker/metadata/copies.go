@@ -122,15 +122,3 @@ func (x *Metadata) mirrorName(m topic.Mirror) string {
 	}
 	return "NAME"
 }
-
-// MirrorManager marks a client that may manage mirrors. No other client may delete a mirror topic that has not
-// opened, since the copy may be all that is left of its source.
-type MirrorManager struct{ shard.Client }
-
-// deletionRefusal returns an error that wraps topic.ErrMirrored unless a client may delete a topic.
-func (x *Metadata) deletionRefusal(client shard.Client, t *topic.Topic) error {
-	if _, manages := client.(MirrorManager); manages || client == shard.NoClient || t == nil || !t.Mirror.Phase.Closed() {
-		return nil
-	}
-	return fmt.Errorf("only an administrator may delete a copy: %w", &CopyError{What: "'" + t.Name + "'", Mirror: x.mirrorName(t.Mirror)})
-}

@@ -116,6 +116,11 @@ func (m *machine) cascadeRoute(now record.LogTime, cmd route.Command) (deleted [
 				deleted = append(deleted, m.dropTopic(now, t.ID))
 			}
 		}
+		for _, t := range m.catalog.Trashed() {
+			if t.Tenant == cmd.Name {
+				deleted = append(deleted, m.eraseNow(t, topic.EraseRequested))
+			}
+		}
 	case *route.EndSession:
 		ids := m.owned[cmd.Session]
 		delete(m.owned, cmd.Session)
@@ -207,7 +212,7 @@ func (m *machine) checkTenant(cmd topic.CatalogCommand) error {
 	c, ok := cmd.(*topic.CreateTopic)
 	switch {
 	case !ok:
-		return nil
+		return m.checkTrashCommand(cmd)
 	case m.routes.Tenant(c.Tenant) == nil:
 		return fmt.Errorf("%w: '%s'", route.ErrUnknownTenant, c.Tenant)
 	case c.Lease != nil:
@@ -272,7 +277,7 @@ func (x *Metadata) DeclareQueue(client shard.Client, s *QueueSpec, done func(t *
 	})
 }
 
-// DeleteQueue deletes a queue or stream, and answers when its shard has dropped it.
+// DeleteQueue is DeleteTopics for a queue or stream.
 // ErrUnknownQueue.
 func (x *Metadata) DeleteQueue(client shard.Client, t *shard.Topic, done func(error)) {
 	x.machine.deleteQueue(client, t, done)
@@ -412,18 +417,21 @@ func (m *machine) proposeQueue(d *declaration, cmd *topic.CreateTopic) {
 // deleteQueue deletes a queue. Any goroutine may call it.
 func (m *machine) deleteQueue(client shard.Client, t *shard.Topic, done func(error)) {
 	m.changeBarrier(client, func(err error) {
-		if err == nil {
-			err = m.meta.deletionRefusal(client, m.catalog.ByUUID(t.UUID))
+		var cmd topic.CatalogCommand
+		unknown := &route.NotFoundError{What: "queue", Name: t.Name, Tenant: shard.TenantKey(t.Tenant)}
+		if now := m.catalog.ByUUID(t.UUID); err == nil && now != nil {
+			cmd, err = m.meta.deletion(client, now)
+		} else if err == nil {
+			err = unknown
 		}
 		if err != nil {
 			done(err)
 			return
 		}
-		cmd := &topic.DeleteTopic{UUID: t.UUID}
 		m.Proposer().Propose(client, shard.KindCatalog, cmd.AppendTo(nil), func(result any, err error) {
 			switch {
 			case errors.Is(err, topic.ErrUnknownTopic):
-				done(&route.NotFoundError{What: "queue", Name: t.Name, Tenant: shard.TenantKey(t.Tenant)})
+				done(unknown)
 			case err != nil:
 				done(err)
 			default:

@@ -23,6 +23,15 @@ const (
 	recentDeletionWindow = 500 * time.Millisecond
 	maxDeleted           = 1024
 
+	// DefaultTrashRetention is how long a new cluster keeps a deleted object. An object that an application
+	// deletes goes to the trash only if it has existed for minTrashAge.
+	DefaultTrashRetention = 6 * time.Hour
+	minTrashAge           = 10 * time.Minute
+	// trashInterval is how often a node looks for objects to erase. An erasure counts as freed space for
+	// freeingTime, until the disk shows it.
+	trashInterval = time.Second
+	freeingTime   = 15 * time.Second
+
 	// A stream's segments hold at most streamSegment bytes (RabbitMQ's default) and streamSpan
 	// ms. Retention removes whole segments, so a stream with a size or age limit gets segments
 	// of 1/streamSegments of that limit, but at least minStreamSegment bytes. A message has at

@@ -67,6 +67,9 @@ type machine struct {
 	// abandoned.
 	leadership int
 	policyPass policyPass
+	trashWatch trashWatch
+	// held is set if nothing may expire in the entry that is being applied.
+	held bool
 	// sweeping is set while a call of sweep is posted.
 	sweeping bool
 	// starting is set while this node's incarnation is being registered.
@@ -75,7 +78,7 @@ type machine struct {
 
 func newMachine(b *Metadata) *machine {
 	m := &machine{Member: b.node.NewMetadataMember(), meta: b}
-	m.components = m.listComponents()
+	m.components, m.trashWatch.erasing = m.listComponents(), map[topic.TrashEntry]erasure{}
 	m.reset()
 	return m
 }
@@ -171,7 +174,7 @@ func (m *machine) Apply(e replica.Entry, batch []replica.Proposal) {
 
 func (m *machine) apply(e *replica.Entry, batch []replica.Proposal) error {
 	m.locals.Begin(batch)
-	m.now, m.index = e.Now, e.Index
+	m.now, m.index, m.held = e.Now, e.Index, e.Hold
 	if e.Rewound > 0 {
 		m.members.RewindTime(e.Now)
 	}
@@ -194,6 +197,7 @@ func (m *machine) apply(e *replica.Entry, batch []replica.Proposal) error {
 			return err
 		}
 	}
+	m.tickTrash(e)
 	m.publish()
 	m.sendAll()
 	if !m.sweeping {
@@ -244,11 +248,18 @@ func (m *machine) applyCatalog(now record.LogTime, payload []byte) error {
 	} else if err = m.checkTenant(cmd); err == nil {
 		result, err = m.catalog.Apply(now, cmd)
 	}
-	if local != nil {
-		local.Result, local.Err = result, err
-	}
-	if err == nil {
+	var answer any = result
+	switch erasure, erases := cmd.(*topic.EraseTopic); {
+	case err != nil:
+	case result.LeftTrash == nil:
 		m.afterCatalogCommand(cmd, &result, local != nil)
+	case erases:
+		m.afterErasure(result.Topic, erasure.Reason)
+	default:
+		answer = m.afterRestore(&result)
+	}
+	if local != nil {
+		local.Result, local.Err = answer, err
 	}
 	return nil
 }
@@ -280,7 +291,7 @@ func (m *machine) afterCatalogCommand(cmd topic.CatalogCommand, result *topic.Re
 	}
 }
 
-// NextDeadline implements replica.StateMachine. No metadata expires, but a deadline is needed
+// NextDeadline implements replica.StateMachine. The trash has its own timer, but a deadline is needed
 // to log which definitions the shards have confirmed.
 func (m *machine) NextDeadline() (record.LogTime, bool) {
 	m.confirms = m.catalog.Unconfirmed(m.confirms[:0])
@@ -349,7 +360,8 @@ func (m *machine) Restore(source replica.PageSource) error {
 	m.allowTieredTopics()
 	m.meta.node.PublishSlots(m.catalog)
 	m.publish()
-	m.meta.publishOnly(m.catalog.Topics())
+	m.meta.publishOnly(m.catalog)
+	m.watchTrash()
 	return nil
 }
 

@@ -59,6 +59,7 @@ func (m *machine) applyMember(now record.LogTime, payload []byte) error {
 	}
 	if before.FeatureLevel() < member.Level3 && m.members.Snapshot().FeatureLevel() >= member.Level3 {
 		m.startPolicyPass(nil) // dead-letter-strategy takes effect
+		m.catalog.TrashBecameAvailable()
 	}
 	for _, n := range before.Nodes() {
 		if now := m.members.Snapshot().Node(n.ID); before.FeatureLevel() < member.Level2 || now == nil || !now.Retired {

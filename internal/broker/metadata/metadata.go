@@ -11,6 +11,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/lease"
 	"github.com/polylog-mq/polylog/internal/state/subject"
 	"github.com/polylog-mq/polylog/internal/state/tier"
+	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
 // Options holds the dependencies of a node's Metadata. All are required.
@@ -25,6 +26,10 @@ type Options struct {
 	// Started is called on the group's loop once this node's new incarnation is
 	// registered and the previous one's resources are deleted.
 	Started func()
+	// Trash may be zero.
+	Trash TrashOptions
+	// SpaceWanted returns how many bytes this node's disk lacks, which the trash must give up. It must not block.
+	SpaceWanted func() int64
 }
 
 // Queues is notified of queue changes, on the metadata group's loop.
@@ -74,6 +79,9 @@ type Metadata struct {
 	// queuesCreated and queuesDeleted count the creations and deletions that this node has
 	// applied.
 	queuesCreated, queuesDeleted atomic.Int64
+	// trashByDefault is that of the catalog, and erased belongs to Erased.
+	trashByDefault atomic.Bool
+	erased         [topic.EraseReasons]atomic.Int64
 	// incarnation is the number of times that this node has started. It is 0 until the current
 	// start is registered.
 	incarnation atomic.Uint64

@@ -196,8 +196,8 @@ func (x *Metadata) LogsFrom(tenant string, from topic.ID) iter.Seq[*shard.Topic]
 	return x.node.Topics.LogsFrom(tenant, from)
 }
 
-// DeleteTopics deletes topics and their data. It answers when the shards have
-// dropped them. ErrUnknownTopic, ErrUnknownTopicID, and ErrMirrored unless the client is a MirrorManager.
+// DeleteTopics deletes topics, permanently or into the trash; see Deleter. It answers when the shards have
+// applied that. ErrUnknownTopic, ErrUnknownTopicID, ErrMirrored.
 func (x *Metadata) DeleteTopics(client shard.Client, topics []TopicRef, done func([]TopicResult)) {
 	r := x.newRequest(client, len(topics), false, done)
 	r.deletes = true
@@ -205,14 +205,11 @@ func (x *Metadata) DeleteTopics(client shard.Client, topics []TopicRef, done fun
 		r.results[i].TopicRef = ref
 		r.change(i, func(c *topic.Catalog) (topic.CatalogCommand, error) {
 			t, err := x.lookup(c, ref)
-			if err == nil {
-				err = x.deletionRefusal(client, t)
-			}
 			if err != nil {
 				return nil, err
 			}
 			r.results[i].TopicRef = TopicRef{Name: t.Name, UUID: t.UUID}
-			return &topic.DeleteTopic{UUID: t.UUID}, nil
+			return x.deletion(client, t)
 		})
 	}
 }

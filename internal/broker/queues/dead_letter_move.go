@@ -167,7 +167,7 @@ func (q *shardQueues) applyMove(e *replica.Entry, kind shard.Kind, payload []byt
 func (q *shardQueues) deletedTargetsOf(m *move) (deleted deletedTargets) {
 	for i := range m.letters {
 		for _, t := range m.letters[i].targets {
-			if p := q.shard.Partition(t.Partition); (p == nil || p.LastReplica().State().Dropped()) && !slices.Contains(deleted, t.Partition) {
+			if p := q.shard.Partition(t.Partition); (p == nil || p.LastReplica().State().Deleted()) && !slices.Contains(deleted, t.Partition) {
 				deleted = append(deleted, t.Partition)
 			}
 		}

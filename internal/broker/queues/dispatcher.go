@@ -182,6 +182,12 @@ func (d *dispatcher) close(reason error) {
 	if isNotLeader(reason) && d.q.shard.Shared() {
 		d.saveLeases()
 	}
+	d.failClients(reason)
+	d.memory.close()
+}
+
+// failClients cancels the consumers, and fails the requests and the pending deliveries.
+func (d *dispatcher) failClients(reason error) {
 	for _, lc := range d.Consumers() {
 		c := lc.User.(*Consumer)
 		c.dispatcher = nil
@@ -207,7 +213,6 @@ func (d *dispatcher) close(reason error) {
 	d.pending.close(reason)
 	d.notifyAllWaiters()
 	d.releaseBuffers()
-	d.memory.close()
 }
 
 // workNow calls d.work and then sends the report. It is for callers that are not applying an
@@ -223,7 +228,7 @@ func (d *dispatcher) work() {
 		return
 	}
 	d.failures.blocked = false
-	if d.q.failover != nil {
+	if d.q.failover != nil || d.queue.trashed() {
 		d.q.report(d) // outcomes of timed leases need not wait: those leases are in the log
 		return
 	}

@@ -31,6 +31,11 @@ type sessionLease struct {
 	session *Session
 }
 
+// sortLeases orders leases, the newest first.
+func sortLeases(all []sessionLease) {
+	slices.SortStableFunc(all, func(a, b sessionLease) int { return b.Compare(a.ID) })
+}
+
 // beginFailover is called when this node begins to lead, before the dispatchers open.
 func (q *shardQueues) beginFailover() {
 	q.unattached, q.attached = nil, map[record.NodeID]bool{}
@@ -95,9 +100,9 @@ func (q *shardQueues) finishFailover() {
 	for _, n := range shard.SortedKeys(q.failover.leases) {
 		all = append(all, q.failover.leases[n]...)
 	}
-	slices.SortStableFunc(all, func(a, b sessionLease) int { return b.Compare(a.ID) })
+	sortLeases(all)
 	for _, o := range all {
-		if d := q.dispatcherOf(o.Partition); d != nil && !fault.On(fault.ForgetLeases) {
+		if d := q.dispatcherOf(o.Partition); d != nil && !d.queue.trashed() && !fault.On(fault.ForgetLeases) {
 			d.Adopt(&d.holder(o.session).Holder, o.Held)
 			if !o.session.join(q, d.part.Shard()) { // the session has ended, but its outcomes still apply
 				q.afterFailover(func() { q.endSession(o.session) })

@@ -190,7 +190,7 @@ func (q *shardQueues) withDispatcher(queue *Queue, session *Session, refuse func
 			refuse(route.ErrUnknownQueue)
 		case !q.shard.Leads():
 			refuse(replica.ErrNotLeader)
-		case p.LastReplica().State() == nil:
+		case p.LastReplica().State() == nil, queue.trashed():
 			q.refuseUnknown(refuse)
 		case queue.dispatcher == nil:
 			q.openSet(queue, refuse, func() { q.withDispatcher(queue, session, refuse, fn) })
@@ -415,7 +415,7 @@ func (q *Queue) asQueue(refuse func(error), fn func(*dispatcher)) {
 			refuse(route.ErrUnknownQueue)
 		case !s.shard.Leads():
 			refuse(replica.ErrNotLeader)
-		case q.part.LastReplica().State() == nil:
+		case q.part.LastReplica().State() == nil, q.trashed():
 			s.refuseUnknown(refuse)
 		case s.failover != nil:
 			s.afterFailover(func() { q.asQueue(refuse, fn) })

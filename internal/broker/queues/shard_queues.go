@@ -309,7 +309,9 @@ func (q *shardQueues) opened(x *Queue) {
 		x.dispatcher.Configure()
 		x.dispatcher.heads = nil // their deadlines may have changed
 		x.dispatcher.drainState = initialDrainState(x.set.Settings())
-		x.setGate()
+		if x.setGate(); x.trashed() {
+			x.dispatcher.dismissClients()
+		}
 	case q.shard.Leads():
 		q.openDispatcher(x)
 	default:
@@ -322,7 +324,7 @@ func (q *shardQueues) opened(x *Queue) {
 // setGate makes the dispatcher the partition's Gate if the queue refuses publishes when
 // it is full.
 func (q *Queue) setGate() {
-	if q.dispatcher == nil || !q.dispatcher.Set().Settings().Refuses() {
+	if q.dispatcher == nil || q.trashed() || !q.dispatcher.Set().Settings().Refuses() {
 		q.part.SetGate(nil)
 		return
 	}

@@ -83,7 +83,7 @@ func (c *component) Apply(e *replica.Entry, _ shard.Kind, payload []byte, _ int,
 	p := c.shard.Partition(in.Partition)
 	var result any
 	switch _, trims := cmd.(*redisstream.Shorten); {
-	case p == nil || p.LastReplica().State().Dropped():
+	case p == nil || p.LastReplica().State().Deleted():
 		err = redisstream.ErrUnknown
 	case p.LastReplica().State().Refusal() != nil: // a mirror's groups are read-only too, as at a Redis replica
 		err = p.LastReplica().State().Refusal()
@@ -163,6 +163,17 @@ func (c *component) Forget(id record.PartitionID) {
 	c.state.Drop(id)
 }
 
+// TrashChanged implements shard.TrashWatcher. The groups of a stream in the trash keep their state, and have no handles.
+func (c *component) TrashChanged(p *shard.Partition) {
+	for _, g := range c.state.Groups(p.ID()) {
+		if p.LastReplica().State().Trashed() {
+			c.unpublish(key{p.ID(), g.Name()})
+		} else if !c.shard.Remote() {
+			c.publish(p, g.Name())
+		}
+	}
+}
+
 // Tick implements shard.Component. A later tick retries a deletion that fails.
 func (c *component) Tick(e *replica.Entry) {
 	c.startCounting()
@@ -171,7 +182,7 @@ func (c *component) Tick(e *replica.Entry) {
 		return
 	}
 	for _, id := range c.state.Tick(e.Now) {
-		if t := c.shard.Partition(id).Topic(); t != nil && c.shard.Leads() && !t.Mirror.Phase.Closed() {
+		if t := c.shard.Partition(id).Topic(); t != nil && t.Trash == nil && c.shard.Leads() && !t.Mirror.Phase.Closed() {
 			c.x.remove(t, func(error) {})
 		}
 	}

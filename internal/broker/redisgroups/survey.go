@@ -25,7 +25,7 @@ func (x *Groups) surveyStreams(shards []record.ShardID, done func(map[*shard.Par
 		found := map[*shard.Partition]Stream{}
 		for _, q := range replies {
 			for _, s := range q.streams {
-				if p := x.node.PartitionByID(s.id); p != nil {
+				if p := x.node.PartitionByID(s.id); p != nil && !p.Deleted() {
 					found[p] = s.Stream
 				}
 			}

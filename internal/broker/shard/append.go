@@ -108,7 +108,7 @@ func (p *Partition) prepareFor(a *Append, anywhere bool) bool {
 
 // admit runs the checks that need no log state and charges the memory budget.
 func (p *Partition) admit(a *Append, anywhere bool) error {
-	settings := p.settings.Load()
+	settings := p.Settings()
 	switch {
 	case !anywhere && !p.shard.leads.Load(): // a follower may not know every partition yet
 		return replica.ErrNotLeader

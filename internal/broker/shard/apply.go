@@ -29,7 +29,7 @@ func (s *Shard) applyAppend(e *replica.Entry, payload []byte, end int) error {
 	for i := range targets.len() {
 		a := appender{s: s, e: e, target: targets.at(i), info: info, answers: i == 0, local: local}
 		a.encodedConds, a.hasConds = codec.NewReader(conds), len(conds) > 0
-		if p := s.parts[a.target.Partition]; p != nil && !p.state.Dropped() {
+		if p := s.parts[a.target.Partition]; p != nil && !p.state.Deleted() {
 			a.part = p
 		}
 		a.pos = uint32(e.Base + end - len(batches))
@@ -236,7 +236,7 @@ func (a *appender) notifyListener(h *record.Header, n int, base record.Offset) {
 // A deleted partition is skipped.
 func (s *Shard) Deliver(e *replica.Entry, t Target, batch []byte, pos uint32, bytes int64) error {
 	p := s.parts[t.Partition]
-	if p == nil || p.state.Dropped() {
+	if p == nil || p.state.Deleted() {
 		return nil
 	}
 	a := appender{s: s, e: e, target: t, part: p, pos: pos, info: BatchInfo{TTL: -1, Delay: -1, Bytes: bytes}}

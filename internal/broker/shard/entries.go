@@ -41,7 +41,7 @@ func (p *Replica) FindIDOrEarlier(id record.EntryID, limit record.Offset) (recor
 
 func (r logReader) offsetOfID(id record.EntryID, limit record.Offset) (record.Offset, error) {
 	p := r.part
-	if p.settings.Load() == nil {
+	if p.Settings() == nil {
 		return 0, topic.ErrUnknownPartition
 	}
 	logStart := p.LastReplica().LogStartOffset()

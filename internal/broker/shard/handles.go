@@ -65,7 +65,7 @@ func (n *Node) undefined(id record.PartitionID, earlier bool) bool {
 	n.handles.Lock()
 	defer n.handles.Unlock()
 	p := n.handles.byID[id]
-	return p != nil && (earlier || p.Undefined())
+	return p != nil && !p.Trashed() && (earlier || p.Undefined())
 }
 
 // Forget drops a deleted partition's handle.

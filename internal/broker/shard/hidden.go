@@ -26,7 +26,7 @@ func (s *Shard) DropHidden(id record.PartitionID) { s.topics.DropHidden(id, &s.f
 func (s *Shard) Appendable(id record.PartitionID) error {
 	p := s.parts[id]
 	switch {
-	case p == nil || p.state.Dropped():
+	case p == nil || p.state.Deleted():
 		return topic.ErrUnknownPartition
 	case p.state.Refusal() != nil:
 		return p.state.Refusal()

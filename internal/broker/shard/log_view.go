@@ -48,7 +48,7 @@ func (v *LogView) FindID(id record.EntryID) (record.Offset, error) {
 	switch {
 	case v.hold == nil:
 		return (*Log)(v.part).FindID(id, v.End)
-	case v.part.settings.Load() == nil:
+	case v.part.Settings() == nil:
 		return 0, topic.ErrUnknownPartition
 	case v.Start >= v.End: // the store may not know the partition yet
 		return v.End, nil

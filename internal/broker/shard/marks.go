@@ -6,6 +6,7 @@ import (
 	"math"
 
 	"github.com/polylog-mq/polylog/internal/lib/codec"
+	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/state/dedup"
@@ -125,7 +126,7 @@ func (s *Shard) applyMark(e *replica.Entry, payload []byte, end int) error {
 	for i, id := range m.Partitions {
 		p := s.parts[id]
 		switch {
-		case p == nil || p.state.Dropped():
+		case p == nil || p.state.Dropped(), p.state.Trashed() && fault.On(fault.TrashSkipsMarker):
 			each[i] = topic.ErrUnknownPartition
 		case p.state.Refusal() != nil: // its transactions are the source's, whose producer ids may equal ours
 			each[i] = m.mirrorRefusal(p)

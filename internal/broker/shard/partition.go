@@ -12,7 +12,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
-// Partition is the handle of one partition. It always stays valid; once the partition is
+// Partition is the handle of one partition. It always stays valid; while the partition is
 // deleted its operations fail with ErrUnknownPartition. All methods may be called from any
 // goroutine, and take no lock. Replica has the partition's bounds and records.
 type Partition struct {
@@ -32,6 +32,8 @@ type Partition struct {
 	// partition is dropped.
 	settings atomic.Pointer[topic.Settings]
 	dropped  atomic.Bool
+	// trashCount is the highest topic.TrashCount that this node knows; see trash.go.
+	trashCount atomic.Uint32
 	// held is set while this node's replica has the partition. uncataloged is set once the catalog
 	// has deleted it.
 	held, uncataloged atomic.Bool
@@ -153,7 +155,12 @@ func (p *Partition) Leader() record.NodeID { return p.shard.Leader() }
 
 // Settings returns the settings that appends are checked against, nil if the partition
 // is not defined on this node. They are immutable; a later call may return new ones.
-func (p *Partition) Settings() *topic.Settings { return p.settings.Load() }
+func (p *Partition) Settings() *topic.Settings {
+	if s := p.settings.Load(); s != nil && uint32(s.TrashCount) == p.trashCount.Load() && !s.TrashCount.Trashed() {
+		return s
+	}
+	return nil
+}
 
 // Result holds the batches that Read returns; see store.Result.
 type Result = store.Result
@@ -168,7 +175,7 @@ type Result = store.Result
 // the buffers have been written out. Errors: ErrOffsetOutOfRange if the requested offset lies
 // outside [LogStartOffset, HighWatermark], ErrUnknownPartition, ErrDamaged, ErrBucket, ErrStorage.
 func (p *Replica) Read(dst *Result, from, limit record.Offset, maxBytes int, minOne bool) error {
-	if p.settings.Load() == nil {
+	if p.Partition().Settings() == nil {
 		return topic.ErrUnknownPartition
 	}
 	// The high watermark is read first: the log start offset never passes it.
@@ -233,7 +240,7 @@ func (p *Replica) MaxTimestamp(limit record.Offset) (TimeOffset, error) {
 
 func (p *Replica) find(limit record.Offset, in func(from, limit record.Offset) (store.Found, bool, error)) (TimeOffset, error) {
 	none := TimeOffset{Offset: -1, Timestamp: -1, Epoch: -1}
-	if p.settings.Load() == nil {
+	if p.Partition().Settings() == nil {
 		return none, topic.ErrUnknownPartition
 	}
 	limit = min(limit, p.HighWatermark())
@@ -303,13 +310,13 @@ func (p *Partition) deleteRecords(client Client, c *topic.DeleteRecords, done fu
 // Topic returns the partition's topic, nil before any protocol has seen it.
 func (p *Partition) Topic() *Topic { return p.topic.Load() }
 
-// Deleted reports whether the partition is gone.
-func (p *Partition) Deleted() bool { return p.dropped.Load() }
+// Deleted reports whether the partition is gone. It returns only if it is Trashed.
+func (p *Partition) Deleted() bool { return p.dropped.Load() || p.inTrash() }
 
-// Undefined reports whether this node has yet to apply the partition's creation. A topic can
+// Undefined reports whether this node has yet to apply the partition's creation or restore. A topic can
 // be visible before that: after a restart, or where the shard lags behind the metadata. A remote
 // partition is undefined until the catalog has logged that its shard has it.
-func (p *Partition) Undefined() bool { return p.settings.Load() == nil && !p.Deleted() }
+func (p *Partition) Undefined() bool { return p.Settings() == nil && !p.Deleted() }
 
 // Queue returns the partition as a queue, calling create on first use.
 func (p *Partition) Queue(create func() Listener) Listener {
@@ -409,6 +416,7 @@ func (p *Partition) define(s *topic.Partition) {
 		p.gaps.lastMarker.Store(int64(s.LastMarker()))
 	}
 	p.state = s
+	p.noteTrashCount(s.Settings().TrashCount)
 	p.txnProducers.reset(s.Transactions())
 	p.epochBase.Store(int32(s.Epoch(0)))
 	p.hasEpochBase.Store(true)
@@ -423,7 +431,7 @@ func (p *Partition) define(s *topic.Partition) {
 
 // showSettings publishes the replica's settings.
 func (p *Partition) showSettings() {
-	if !p.Deleted() {
+	if !p.dropped.Load() {
 		p.settings.Store(p.state.Settings())
 	}
 }

@@ -16,7 +16,7 @@ const maxEpochsAsked = 4096
 // before the definition.
 func (t *Topic) defineRemote() {
 	for _, p := range t.Partitions {
-		if s := p.shard; s.Remote() && !p.Deleted() && p.settings.Swap(t.Settings) == nil {
+		if s := p.shard; s.Remote() && !p.dropped.Load() && p.settings.Swap(t.Settings) == nil {
 			s.Post(func() { s.wantEpoch(p) })
 		}
 	}
@@ -51,7 +51,7 @@ func (s *Shard) wantEpoch(p *Partition) {
 
 // askEpochs asks for the epoch bases that this node lacks. It is repeated with every announcement.
 func (s *Shard) askEpochs() {
-	wanted := slices.DeleteFunc(s.away.withoutEpoch, func(p *Partition) bool { return p.hasEpochBase.Load() && !p.remote.oldEpoch || p.Deleted() })
+	wanted := slices.DeleteFunc(s.away.withoutEpoch, func(p *Partition) bool { return p.hasEpochBase.Load() && !p.remote.oldEpoch || p.dropped.Load() })
 	s.away.lacksEpochs.Store(len(wanted) > 0)
 	if s.away.withoutEpoch = wanted; len(wanted) == 0 || s.Leader() == 0 {
 		return

@@ -87,7 +87,7 @@ func (p *appendProposal) judge(got *Append, err error, targets targetList, missi
 	for _, id := range missing {
 		// A missing queue was deleted only if it was defined before the batch was sent, or if the
 		// catalog has deleted it since.
-		if p.hadUndefined && p.partition.shard.node.PartitionByID(id) != nil && !fault.On(fault.MissingIsDeleted) {
+		if p.hadUndefined && p.partition.shard.node.undefined(id, true) && !fault.On(fault.MissingIsDeleted) {
 			p.current = id
 			p.fail(errUndefined)
 		}

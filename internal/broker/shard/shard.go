@@ -301,6 +301,7 @@ func (s *Shard) define(st *topic.Partition) {
 	if s.partitionComponent != nil {
 		s.partitionComponent.Defined(p)
 	}
+	s.notifyTrashWatchers(p)
 }
 
 func (s *Shard) drop(id record.PartitionID) {

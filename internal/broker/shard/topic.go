@@ -47,6 +47,9 @@ type Topic struct {
 	// Mirror is zero unless the topic is or was a mirror.
 	Mirror topic.Mirror
 
+	// Trash is nil unless the view is one of Topics.Trash.
+	Trash *topic.Trash
+
 	// Settled means that the catalog knew all shards to have applied this definition when the view
 	// was created.
 	Settled bool
@@ -90,6 +93,7 @@ func (n *Node) Show(t *Topic) {
 		if p.number < 0 { // no protocol has seen it yet
 			p.number = int32(i)
 		}
+		p.noteTrashCount(t.Settings.TrashCount)
 	}
 	if t.Settled {
 		t.defineRemote()

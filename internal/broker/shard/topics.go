@@ -83,6 +83,7 @@ type Topics struct {
 	byUUID     index[[16]byte]
 	byID       index[record.TopicID]
 	logs       logIndex
+	trash      trash
 	// changes is a version counter. sorted is built on demand and valid until the
 	// version changes.
 	changes atomic.Uint64
@@ -100,7 +101,7 @@ type sortedTopics struct {
 }
 
 func newTopics() *Topics {
-	v := &Topics{logs: logIndex{tenants: map[string]*idSet{}}}
+	v := &Topics{logs: logIndex{tenants: map[string]*idSet{}}, trash: trash{byID: map[record.TopicID]*Topic{}}}
 	v.byName.seed, v.byUUID.seed, v.byID.seed = maphash.MakeSeed(), maphash.MakeSeed(), maphash.MakeSeed()
 	v.bySpelling.seed = maphash.MakeSeed()
 	return v

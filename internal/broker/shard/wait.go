@@ -90,7 +90,7 @@ func (w *Waiter) Wait(parts []Interest, need int, timeout time.Duration) {
 		w.nodes[i] = waitNode{w: w, list: &p.waiters, stable: parts[i].Stable}
 		p.waiters.add(&w.nodes[i])
 		// Check after linking, so that no append or deletion is missed.
-		if p.watermarkSeen(parts[i].Stable) != parts[i].Seen || p.dropped.Load() {
+		if p.watermarkSeen(parts[i].Stable) != parts[i].Seen || p.Deleted() {
 			w.nodes = w.nodes[:i+1]
 			w.fire(generation)
 			return

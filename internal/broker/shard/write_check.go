@@ -156,7 +156,7 @@ func requireKeys(batch []byte) error {
 // replica lags behind the metadata, it returns the topic's settings. It returns nil for a
 // deleted partition, which discards publishes.
 func (p *Partition) publishSettings() *topic.Settings {
-	if s := p.settings.Load(); s != nil {
+	if s := p.Settings(); s != nil {
 		return s
 	}
 	if t := p.Topic(); t != nil && !p.Deleted() {

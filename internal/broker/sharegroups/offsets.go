@@ -53,7 +53,7 @@ func (x *Shares) gatherOffsets(group *string, f shard.Freshness, done func([]Off
 		var all []Offset
 		for _, q := range replies {
 			for _, s := range q.found {
-				if p := n.PartitionByID(s.key.Partition); p != nil && kafkaTopic(p) != nil {
+				if p := n.PartitionByID(s.key.Partition); p != nil && !p.Deleted() && kafkaTopic(p) != nil {
 					all = append(all, Offset{s.key.Group, kafkaTopic(p), p, s.Progress})
 				}
 			}

@@ -77,7 +77,7 @@ func (c *component) oldestLetters() (waiting []Refusal, transfers []*transfer) {
 			continue
 		}
 		h := &handle{c: c, group: x.Key().Group, part: c.shard.Partition(x.Key().Partition)}
-		if t := kafkaTopic(h.part); t != nil {
+		if t := kafkaTopic(h.part); t != nil && !h.part.Deleted() {
 			waiting = append(waiting, Refusal{Group: h.group, Topic: t.Name, Waiting: x.Set().DeadLettering()})
 			transfers = append(transfers, &transfer{
 				handle: h, settings: x.Settings(), deaths: slices.Clone(x.Set().Deaths(0, 1)), records: map[record.Offset]*record.Record{},

@@ -44,6 +44,15 @@ func (t *Tiers) watchFreeing() {
 	s.freeing.Store(status.Err == nil && status.Objects+status.WaitingBytes > 0 && now-s.progressAt < progressTimeout)
 }
 
+// SpaceWanted returns how many bytes must be freed to keep a margin before producers are slowed, or 0 if they
+// would not be.
+func (t *Tiers) SpaceWanted() int64 {
+	if !t.slowdown.freeing.Load() {
+		return 0
+	}
+	return max(t.usedAbove(shortPercent-2), 0)
+}
+
 // producersMustWait reports whether the node's writes are ahead of the limit. It counts everything
 // that the node logs, also as a follower. Each write calls it, from any goroutine.
 func (t *Tiers) producersMustWait(h *store.Health) bool {

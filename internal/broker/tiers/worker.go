@@ -126,7 +126,7 @@ func (w *worker) round() {
 			continue
 		}
 		how := w.conditions.tieringOf(p)
-		if leads {
+		if leads && !p.Deleted() {
 			sum.usage.WaitingBytes += w.considerUpload(p, how)
 		}
 		sum.add(objects, setting.Timeline)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/broker/tiers"
 	"github.com/polylog-mq/polylog/internal/lib/clock"
@@ -303,6 +304,7 @@ func (r *Restore) startMetadata(ctx context.Context, st *store.Store, timeline u
 	defer host.Close()
 	b, err := broker.Open(broker.Options{
 		Store: st, Host: host, Clock: r.o.Clock, Logger: r.o.Logger, Rand: r.o.Rand, Background: func(f func()) { f() },
+		Trash: metadata.TrashOptions{Frozen: true},
 		// The replayed metadata names the lost cluster's URL, which this node must not contact.
 		Tiers: tiers.Options{Open: func(string) (bucket.Bucket, error) { return r.o.Bucket, nil }},
 	})

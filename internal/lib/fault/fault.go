@@ -308,6 +308,18 @@ const (
 	PromoteBeforeDrained
 	// OpenTransactionAfterFailover opens a topic without aborting its transactions (broker/mirrors).
 	OpenTransactionAfterFailover
+	// TrashForgetsOffsets drops the groups' offsets when their topic goes to the trash (broker/metadata).
+	TrashForgetsOffsets
+	// TrashSkipsMarker does not end transactions in a partition that is in the trash (broker/shard).
+	TrashSkipsMarker
+	// RecoverDropsTrash lets a recovered shard drop the partitions that are in the trash (state/topic).
+	RecoverDropsTrash
+	// StaleHandle leaves the handle of a restored partition deleted (broker/shard).
+	StaleHandle
+	// EraseAfterRestore applies a late erasure to a topic that has been restored (state/topic).
+	EraseAfterRestore
+	// TrashFillsDisk keeps the trash although the disk is short (broker/metadata).
+	TrashFillsDisk
 	// RemoteIsEmpty takes a shard without a replica on this node for one that holds nothing (broker,
 	// cluster/membership).
 	RemoteIsEmpty
@@ -381,6 +393,7 @@ var names = [...]string{
 	"forget-start", "level-without-absent", "level-before-format", "ignore-level", "welcome-retired",
 	"mirror-closes-gaps", "mirror-keeps-epoch", "foreign-producer-in-dedup", "offsets-before-records", "offsets-before-marker",
 	"overwrite-moved-group", "promote-before-drained", "open-transaction-after-failover",
+	"trash-forgets-offsets", "trash-skips-marker", "recover-drops-trash", "stale-handle", "erase-after-restore", "trash-fills-disk",
 	"remote-is-empty", "result-on-leader-only", "missing-is-deleted", "await-members-only",
 	"learner-is-local", "promise-after-drop", "serve-after-drop",
 	"discard-before-mark", "marked-replica-serves", "full-stays-local", "repair-fills-target", "slow-leader-flaps",

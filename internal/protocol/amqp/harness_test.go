@@ -16,6 +16,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/store"
+	"github.com/polylog-mq/polylog/internal/testkit/brokertest"
 )
 
 // openBroker runs a broker on a store in memory until the test ends.
@@ -36,6 +37,7 @@ func openBrokerWith(tb testing.TB, change func(*broker.Options)) *broker.Broker 
 	if change != nil {
 		change(&o)
 	}
+	ready := brokertest.ForceTrash(tb, &o)
 	b, err := broker.Open(o)
 	if err != nil {
 		tb.Fatal(err)
@@ -63,6 +65,7 @@ func openBrokerWith(tb testing.TB, change func(*broker.Options)) *broker.Broker 
 	case <-time.After(20 * time.Second):
 		tb.Fatal("the broker does not get ready")
 	}
+	ready(b)
 	return b
 }
 

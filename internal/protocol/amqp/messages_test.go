@@ -305,7 +305,7 @@ func TestConsume(t *testing.T) {
 func TestCancel(t *testing.T) {
 	p := open(t, server(t, openBroker(t), nil))
 	p.channel(1)
-	p.queue(1, wire.QueueDeclare{Queue: []byte("q")})
+	p.queue(1, wire.QueueDeclare{Queue: []byte("q"), Durable: true})
 	p.put("q", "1")
 	p.consume(1, "q", nil)
 	p.delivered(1, 1, "1")

@@ -76,7 +76,7 @@ func TestLimitOfQueues(t *testing.T) {
 	p := open(t, server(t, b, nil))
 	p.channel(1)
 	limited(t, b, parameter.TenantLimits, "", parameter.MaxQueues, 1)
-	declare := func(name string) { p.send(1, &wire.QueueDeclare{Queue: []byte(name)}) }
+	declare := func(name string) { p.send(1, &wire.QueueDeclare{Queue: []byte(name), Durable: true}) }
 	declare("a")
 	expect[wire.QueueDeclareOk](p, 1)
 	declare("a")

@@ -45,7 +45,7 @@ func deleteTopics(c *call, req *kmsg.DeleteTopicsRequest) {
 		return
 	}
 	b := c.server.opts.Broker
-	b.Metadata.DeleteTopics(b.DeletingClient(c.session, c.principal), doomed, finish)
+	b.Metadata.DeleteTopics(b.DeletingClient(c.session, c.principal, metadata.DisposalOf(string(c.header.ClientID))), doomed, finish)
 }
 
 // deletions returns the request's topics in the form of version 6.

@@ -17,6 +17,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/store"
+	"github.com/polylog-mq/polylog/internal/testkit/brokertest"
 )
 
 // openBroker runs a broker on a store in fs, until the returned function is called. adjust may be
@@ -32,6 +33,7 @@ func openBroker(tb testing.TB, fs vfs.FS, adjust func(*broker.Options)) (b *brok
 	if adjust != nil {
 		adjust(&o)
 	}
+	ready := brokertest.ForceTrash(tb, &o)
 	if b, err = broker.Open(o); err != nil {
 		tb.Fatal(err)
 	}
@@ -58,6 +60,7 @@ func openBroker(tb testing.TB, fs vfs.FS, adjust func(*broker.Options)) (b *brok
 	case <-time.After(20 * time.Second):
 		tb.Fatal("the broker does not get ready")
 	}
+	ready(b)
 	return b, st, end
 }
 

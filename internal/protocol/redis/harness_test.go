@@ -35,6 +35,7 @@ func openBroker(tb testing.TB, fs vfs.FS, adjust ...func(*broker.Options)) (b *b
 	for _, f := range adjust {
 		f(&o)
 	}
+	ready := brokertest.ForceTrash(tb, &o)
 	if b, err = broker.Open(o); err != nil {
 		tb.Fatal(err)
 	}
@@ -47,6 +48,7 @@ func openBroker(tb testing.TB, fs vfs.FS, adjust ...func(*broker.Options)) (b *b
 	case <-time.After(20 * time.Second):
 		tb.Fatal("the broker does not get ready")
 	}
+	ready(b)
 	return b, func() {
 		drain, done := context.WithTimeout(context.Background(), 5*time.Second)
 		defer done()

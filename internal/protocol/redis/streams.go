@@ -20,6 +20,12 @@ type stream struct {
 	unchecked bool
 }
 
+// exists reports whether the key still names the partition, whose topic is now t. A topic that has been in the trash
+// since may have another name.
+func (st *stream) exists(t *shard.Topic) bool {
+	return !st.part.Deleted() && t != nil && t.Settings.TrashCount == st.topic.Settings.TrashCount
+}
+
 // largest returns how many bytes a batch may have.
 func (st *stream) largest() int {
 	if s := st.part.Settings(); s != nil {
@@ -63,7 +69,7 @@ func kindOfValue(isSet bool) kind {
 // A command for streams alone cannot be meant for the string, so it finds an existing stream even then.
 func (s *session) find(key []byte) (*stream, kind, error) {
 	if st := s.streams[string(key)]; st != nil {
-		if t := st.part.Topic(); !st.part.Deleted() && t != nil && (!st.alone || len(t.Partitions) == 1) && !s.shadowed(st, key) &&
+		if t := st.part.Topic(); st.exists(t) && (!st.alone || len(t.Partitions) == 1) && !s.shadowed(st, key) &&
 			(!st.unchecked || s.wantsStream()) {
 			return st, isStream, nil
 		}

@@ -92,7 +92,7 @@ func TestSubscriptions(t *testing.T) {
 
 	c.subscribe(topic, "q")
 	c.await(func(done func(error)) {
-		c.broker.DeleteQueue(nil, c.broker.Queue("", "q"), false, false, func(_ int64, err error) { done(err) })
+		c.broker.DeleteQueue(metadata.Deleter{}, c.broker.Queue("", "q"), false, false, func(_ int64, err error) { done(err) })
 	})
 	c.want("<Subscriptions></Subscriptions>", "ListSubscriptionsByTopic", topic)
 	c.subscribe(topic, "q")

@@ -25,6 +25,7 @@ type Config struct {
 	HTTP     HTTP
 	Tier     Tier
 	Backup   Backup
+	Trash    Trash
 	Restore  Restore
 	Cluster  struct {
 		MoveRate     Size
@@ -94,6 +95,7 @@ func Default() Config {
 	c.Tier.CacheBytes = "10%"
 	c.Backup.Interval = time.Minute
 	c.Backup.Retention = 24 * time.Hour
+	c.Trash.Retention = autoRetention
 	c.Log.Level = "info"
 	c.Log.Format = "text"
 	return c

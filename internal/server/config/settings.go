@@ -21,7 +21,7 @@ type setting struct {
 
 // settings is the table of everything that can be set, in the order in which
 // it is shown.
-var settings = slices.Concat(dataSettings, tierSettings, backupSettings, protocolSettings(), nodeSettings)
+var settings = slices.Concat(dataSettings, tierSettings, backupSettings, trashSettings, protocolSettings(), nodeSettings)
 
 var dataSettings = []setting{
 	{

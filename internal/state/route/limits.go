@@ -2,6 +2,8 @@ package route
 
 // Limits of what the state holds and of what its decoders accept.
 const (
+	// maxSavedBytes bounds the bindings that are kept for a queue in the trash. It is a part of the log's format.
+	maxSavedBytes = 1 << 20
 	// MaxDepth is how deep tables and arrays may be nested.
 	MaxDepth = 16
 	// MaxTableLen bounds the arguments of an exchange or a binding, in bytes.

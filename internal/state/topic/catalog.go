@@ -59,6 +59,9 @@ type Topic struct {
 	// Deleted marks a tombstone: the topic is gone, but shards may hold data
 	// of it yet.
 	Deleted bool
+	// Trash is set for a tombstone that can be restored.
+	Trash      *Trash
+	TrashCount TrashCount
 }
 
 // Placement says where a partition lives.
@@ -77,6 +80,9 @@ type Result struct {
 	// Topic is the topic after the change (a tombstone after DeleteTopic), nil
 	// for commands that concern none.
 	Topic *Topic
+	// LeftTrash is, for RestoreTopic and EraseTopic, the topic as it was in the trash. Replaced is the topic
+	// that a RestoreTopic has moved there, or nil.
+	LeftTrash, Replaced *Topic
 	// Revision is the catalog's revision after the command.
 	Revision Revision
 	// FirstProducerID is the first id of the block that AllocateProducerIDs reserved.
@@ -100,6 +106,9 @@ type Catalog struct {
 	defaults      []Config // topic defaults that differ from configDefs
 	tiered        bool     // see AllowTiered
 
+	trashByDefault bool
+	saveBindings   func(ID) []byte
+
 	topics    map[ID]*Topic // tombstones included
 	tierMarks map[ID]uint64 // the Upload of each marked topic's latest MarkTiered
 	pages     *page.Set[catalogPage]
@@ -107,6 +116,7 @@ type Catalog struct {
 	// The following fields are derived from those above.
 	byName     map[name]*Topic // has no tombstones; nor do c.byUUID and c.folded
 	byUUID     map[UUID]*Topic
+	trash      map[UUID]*Topic
 	folded     map[name][]*Topic // names with '.' or '_', by folded name
 	derived    map[string]int    // topic count per Kafka name, for topics whose Kafka name differs from Name
 	waiting    map[ID]int        // how many shards have not confirmed the last change
@@ -133,6 +143,7 @@ func NewCatalog() *Catalog {
 		tierMarks: map[ID]uint64{},
 		byName:    map[name]*Topic{},
 		byUUID:    map[UUID]*Topic{},
+		trash:     map[UUID]*Topic{},
 		folded:    map[name][]*Topic{},
 		derived:   map[string]int{},
 		waiting:   map[ID]int{},
@@ -197,10 +208,10 @@ func (c *Catalog) Next(id ID) *Topic {
 	return nil
 }
 
-// Gone reports whether a topic had this id and was deleted.
+// Gone reports whether a topic had this id and was deleted permanently.
 func (c *Catalog) Gone(id record.TopicID) bool {
 	t := c.topics[id]
-	return id <= c.lastTopic && (t == nil || t.Deleted)
+	return id <= c.lastTopic && (t == nil || t.erased())
 }
 
 // Topics returns all topics, without tombstones, sorted by tenant and name.
@@ -231,13 +242,16 @@ func (c *Catalog) CheckDistinct(cmd *CreateTopic) error {
 func (c *Catalog) put(t *Topic) {
 	old := c.topics[t.ID]
 	c.topics[t.ID] = t
+	if delete(c.trash, t.UUID); t.Trash != nil {
+		c.trash[t.UUID] = t
+	}
 	if t.Deleted {
 		c.unindex(old)
 		c.sweepIDs()
 		return
 	}
-	if n := len(c.ids); n == 0 || c.ids[n-1] < t.ID {
-		c.ids = append(c.ids, t.ID)
+	if i, listed := slices.BinarySearch(c.ids, t.ID); !listed {
+		c.ids = slices.Insert(c.ids, i, t.ID)
 	}
 	if c.byName[t.key()] == nil {
 		c.countDerived(t, 1)
@@ -263,7 +277,7 @@ func (c *Catalog) sweepIDs() {
 
 // unindex makes a topic invisible: it has become a tombstone.
 func (c *Catalog) unindex(t *Topic) {
-	if t == nil {
+	if t == nil || t.Deleted {
 		return
 	}
 	c.countDerived(t, -1)

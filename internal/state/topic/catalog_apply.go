@@ -19,6 +19,14 @@ func (c *Catalog) Check(cmd CatalogCommand) error {
 	case *DeleteTopic:
 		_, err := c.existing(cmd.UUID)
 		return err
+	case *TrashTopic:
+		return c.checkTrash(cmd)
+	case *RestoreTopic:
+		_, err := c.restored(cmd)
+		return err
+	case *EraseTopic:
+		_, err := c.erasable(cmd)
+		return err
 	case *AlterConfigs:
 		_, _, err := c.altered(cmd)
 		return err
@@ -65,6 +73,12 @@ func (c *Catalog) Apply(now record.LogTime, cmd CatalogCommand) (Result, error) 
 		res.Topic = c.create(now, cmd)
 	case *DeleteTopic:
 		res.Topic = c.delete(cmd)
+	case *TrashTopic:
+		res.Topic = c.moveToTrash(now, cmd)
+	case *RestoreTopic:
+		res = c.restore(now, cmd)
+	case *EraseTopic:
+		res = c.erase(cmd)
 	case *AlterConfigs:
 		res.Topic = c.alter(cmd)
 	case *AlterQueue:
@@ -175,7 +189,9 @@ func (c *CreateTopic) checkName() error {
 
 // uuidTaken reports whether a topic has this UUID. The zero UUID counts as taken, because
 // protocols use it to mean "none".
-func (c *Catalog) uuidTaken(u UUID) bool { return u == UUID{} || c.byUUID[u] != nil }
+func (c *Catalog) uuidTaken(u UUID) bool {
+	return u == UUID{} || c.byUUID[u] != nil || c.trash[u] != nil
+}
 
 // configured returns the settings that a new topic gets.
 func (c *Catalog) configured(cmd *CreateTopic) ([]Config, *Settings, error) {

@@ -83,7 +83,7 @@ func (w *courier) checkReported(t *rapid.T) {
 func (w *courier) checkSettled(t *rapid.T, topic *Topic) {
 	for _, p := range topic.Partitions {
 		have := w.shards[p.Shard].Lookup(p.ID)
-		if topic.Deleted != (have == nil) {
+		if topic.erased() != (have == nil) {
 			t.Fatalf("%s is settled, but partition %d is %v", topicLine(topic), p.ID, have)
 		}
 		if have != nil && (*have.Settings() != *topic.Settings || have.topic.revision != topic.Revision) {
@@ -98,6 +98,13 @@ func (w *courier) pick(t *rapid.T) UUID {
 		return UUID{}
 	}
 	return topics[rapid.IntRange(0, len(topics)-1).Draw(t, "topic")].UUID
+}
+
+func (w *courier) pickTrashed(t *rapid.T) TrashEntry {
+	if w.catalog.TrashLen() == 0 {
+		return TrashEntry{}
+	}
+	return rapid.SampledFrom(w.catalog.Trashed()).Draw(t, "trashed").Entry()
 }
 
 func (w *courier) send(t *rapid.T) {
@@ -140,6 +147,12 @@ func (w *courier) actions() map[string]func(*rapid.T) {
 			})
 		},
 		"delete": func(t *rapid.T) { w.apply(t, &DeleteTopic{UUID: w.pick(t)}) },
+		"trash":  func(t *rapid.T) { w.apply(t, &TrashTopic{UUID: w.pick(t), KeepMs: 5}) },
+		"restore": func(t *rapid.T) {
+			name := rapid.SampledFrom([]string{"", "", "a", "b_c"}).Draw(t, "name")
+			w.apply(t, &RestoreTopic{TrashEntry: w.pickTrashed(t), Name: name, Replace: TrashTopic{UUID: w.pick(t)}})
+		},
+		"erase": func(t *rapid.T) { w.apply(t, &EraseTopic{TrashEntry: w.pickTrashed(t)}) },
 		"alter": func(t *rapid.T) {
 			v := strconv.Itoa(rapid.IntRange(1, 9).Draw(t, "value"))
 			w.apply(t, &AlterConfigs{UUID: w.pick(t), Changes: []ConfigChange{{Op: ConfigSet, Name: "retention.ms", Value: v}}})
@@ -203,7 +216,7 @@ func (w *courier) finish(t *rapid.T) {
 		t.Fatalf("%d topics are not settled in the end", len(left))
 	}
 	want := map[record.PartitionID]bool{}
-	for _, topic := range w.catalog.Topics() {
+	for _, topic := range append(w.catalog.Topics(), w.catalog.Trashed()...) {
 		if !w.catalog.Settled(topic.ID) {
 			t.Fatalf("%s is not settled in the end", topic.Name)
 		}
@@ -212,7 +225,7 @@ func (w *courier) finish(t *rapid.T) {
 			want[p.ID] = true
 		}
 	}
-	if len(w.catalog.topics) != len(w.catalog.Topics()) || len(w.catalog.waiting) > 0 {
+	if len(w.catalog.topics) != len(w.catalog.Topics())+w.catalog.TrashLen() || len(w.catalog.waiting) > 0 {
 		t.Fatal("tombstones are left")
 	}
 	for _, s := range w.shards {

@@ -32,16 +32,19 @@ const (
 	pageAlias              = 'k' // the alias of a topic that has one
 	pageTierMark           = 'm' // the mark of a topic that may have tiered records
 	pageMirror             = 'f' // the state of a topic that is or was a mirror
+	pageTrash              = 'd' // the state of a topic that is or was in the trash
+	pageTrashDefault       = 'D' // empty; see Catalog.TrashByDefault
 )
 
 var (
-	rootPage  = catalogPage{kind: pageRoot}
-	slotsPage = catalogPage{kind: pageSlots}
+	rootPage         = catalogPage{kind: pageRoot}
+	slotsPage        = catalogPage{kind: pageSlots}
+	trashDefaultPage = catalogPage{kind: pageTrashDefault}
 )
 
 func (k catalogPage) appendKey(dst []byte) []byte {
 	dst = append(dst, k.kind)
-	if k.kind != pageRoot && k.kind != pageSlots {
+	if k.kind != pageRoot && k.kind != pageSlots && k.kind != pageTrashDefault {
 		dst = binary.BigEndian.AppendUint64(dst, uint64(k.topic))
 	}
 	if k.kind == pagePlacements {
@@ -75,6 +78,9 @@ func (c *Catalog) encodePage(dst []byte, k catalogPage) ([]byte, bool) {
 		}
 		return dst, true
 	}
+	if k.kind == pageTrashDefault {
+		return dst, c.trashByDefault
+	}
 	t := c.topics[k.topic]
 	if t == nil {
 		return dst, false
@@ -91,6 +97,9 @@ func (c *Catalog) encodePage(dst []byte, k catalogPage) ([]byte, bool) {
 	}
 	if k.kind == pageMirror {
 		return t.Mirror.appendTo(dst), t.Mirror.Phase != NotMirrored
+	}
+	if k.kind == pageTrash {
+		return trashPage{t.TrashCount, t.Trash}.appendTo(dst), t.TrashCount > 0
 	}
 	if k.kind == pageAlias {
 		return codec.AppendBytes(dst, t.Alias), t.Alias != ""
@@ -146,12 +155,13 @@ type restoring struct {
 	lineages           map[ID]*Lineage
 	aliases            map[ID]string
 	mirrors            map[ID]Mirror
+	trash              map[ID]trashPage
 }
 
 func newRestoring() restoring {
 	return restoring{
 		partitions: map[ID]int{}, placements: map[catalogPage][]Placement{}, protocolAttributes: map[ID][]byte{},
-		lineages: map[ID]*Lineage{}, aliases: map[ID]string{}, mirrors: map[ID]Mirror{},
+		lineages: map[ID]*Lineage{}, aliases: map[ID]string{}, mirrors: map[ID]Mirror{}, trash: map[ID]trashPage{},
 	}
 }
 
@@ -182,6 +192,10 @@ func (c *Catalog) RestorePage(key, value []byte) error {
 		c.tierMarks[k.topic] = r.Uvarint(math.MaxUint64)
 	case pageMirror:
 		c.restoring.mirrors[k.topic] = readMirror(&r)
+	case pageTrash:
+		c.restoring.trash[k.topic] = readTrashPage(&r)
+	case pageTrashDefault:
+		c.trashByDefault = true
 	case pageAlias:
 		c.restoring.aliases[k.topic] = r.String(MaxNameLen)
 	}
@@ -203,6 +217,7 @@ func openPage(value []byte) codec.Reader {
 func parseCatalogPage(key []byte) (k catalogPage, err error) {
 	length := map[byte]int{
 		pageRoot: 1, pageSlots: 1, pageTopic: 9, pagePlacements: 13, pageProtocolAttributes: 9, pageLineage: 9, pageAlias: 9, pageTierMark: 9, pageMirror: 9,
+		pageTrash: 9, pageTrashDefault: 1,
 	}
 	if len(key) == 0 || len(key) != length[key[0]] {
 		return k, fmt.Errorf("%w: %q is not a page of the catalog", codec.ErrMalformed, key)
@@ -290,8 +305,8 @@ func (c *Catalog) Restored() error {
 		}
 	}
 	if n := len(c.restoring.placements) + len(c.restoring.protocolAttributes) + len(c.restoring.lineages) + len(c.restoring.aliases) +
-		len(c.restoring.mirrors); n > 0 {
-		return fmt.Errorf("restoring the catalog: %w: %d pages of partitions, protocol attributes, lineages, aliases or mirrors without a topic", codec.ErrMalformed, n)
+		len(c.restoring.mirrors) + len(c.restoring.trash); n > 0 {
+		return fmt.Errorf("restoring the catalog: %w: %d pages of partitions, protocol attributes, lineages, aliases, mirrors or the trash without a topic", codec.ErrMalformed, n)
 	}
 	c.restoring = newRestoring()
 	slices.SortFunc(ids, func(a, b ID) int { return cmp.Compare(c.topics[a].Revision, c.topics[b].Revision) })
@@ -314,7 +329,12 @@ func (c *Catalog) assemble(t *Topic) error {
 	t.Alias = c.restoring.aliases[t.ID]
 	delete(c.restoring.aliases, t.ID)
 	t.Mirror = c.restoring.mirrors[t.ID]
-	t.Settings = t.Settings.withMirror(t.Mirror)
+	t.TrashCount, t.Trash = c.restoring.trash[t.ID].count, c.restoring.trash[t.ID].trash
+	delete(c.restoring.trash, t.ID)
+	if t.Trash != nil && !t.Deleted {
+		return fmt.Errorf("%w: topic %d is in the trash, but not deleted", codec.ErrMalformed, t.ID)
+	}
+	t.Settings = t.Settings.withMirror(t.Mirror).withTrashCount(t.TrashCount)
 	delete(c.restoring.mirrors, t.ID)
 	t.Lineage = c.restoring.lineages[t.ID]
 	delete(c.restoring.lineages, t.ID)
@@ -335,7 +355,7 @@ func (c *Catalog) assemble(t *Topic) error {
 		return fmt.Errorf("%w: topic %d: %w", codec.ErrMalformed, t.ID, err)
 	}
 	c.partitions += want
-	if !t.Deleted {
+	if !t.erased() {
 		c.put(t)
 	}
 	return nil

@@ -4,7 +4,8 @@ import "github.com/polylog-mq/polylog/internal/record"
 
 // CatalogCommand is a command of the metadata group: *Bootstrap, *CreateTopic,
 // *DeleteTopic, *AlterConfigs, *AlterQueue, *Annotate, *CreatePartitions, *Reshard,
-// *AllocateProducerIDs, *Confirm, *ChangeMirror, *CopyDeclaration, *MarkTiered or *UnmarkTiered.
+// *AllocateProducerIDs, *Confirm, *ChangeMirror, *CopyDeclaration, *MarkTiered, *UnmarkTiered,
+// *TrashTopic, *RestoreTopic or *EraseTopic.
 type CatalogCommand interface {
 	// AppendTo appends the logged form, to be read by DecodeCatalogCommand.
 	AppendTo(dst []byte) []byte

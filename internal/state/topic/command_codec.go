@@ -33,6 +33,9 @@ const (
 	kindCreateMirror                 = 40 // a Mirror, then any other CreateTopic
 	kindChangeMirror                 = 41
 	kindCopyDeclaration              = 42
+	kindTrashTopic                   = 50
+	kindRestoreTopic                 = 51
+	kindEraseTopic                   = 52
 
 	kindDefineOld       = 1 // Define with TermIsEpoch
 	kindDeleteRecords   = 2
@@ -163,6 +166,12 @@ func DecodeCatalogCommand(b []byte) (CatalogCommand, error) {
 		cmd = &AlterQueue{UUID: readUUID(&r), Lease: readBlob(&r)}
 	case kindDeleteTopic:
 		cmd = &DeleteTopic{UUID: readUUID(&r)}
+	case kindTrashTopic:
+		cmd = new(readTrashTopic(&r))
+	case kindRestoreTopic:
+		cmd = &RestoreTopic{readTrashEntry(&r), readText(&r), readTrashTopic(&r)}
+	case kindEraseTopic:
+		cmd = &EraseTopic{readTrashEntry(&r), EraseReason(r.Uvarint(uint64(EraseReasons - 1)))}
 	case kindAlterConfigs:
 		cmd = &AlterConfigs{UUID: readUUID(&r), Replace: r.Bool(), Changes: kafkaconfig.ReadChanges(&r)}
 	case kindCreatePartitions:

@@ -28,7 +28,7 @@ func (t *Topic) settingsWith(config, defaults []Config) (*Settings, error) {
 	if err != nil {
 		return nil, err
 	}
-	return s.withLease(t.Lease).withMirror(t.Mirror), nil
+	return s.withLease(t.Lease).withMirror(t.Mirror).withTrashCount(t.TrashCount), nil
 }
 
 // checkedSettings is t.settingsWith for a command. It also applies the rules of tiered storage.

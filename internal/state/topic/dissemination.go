@@ -106,8 +106,8 @@ func (c *Catalog) Pending(s record.ShardID) (*Define, bool) {
 
 // definition is topic t as shard s needs it.
 func definition(t *Topic, s record.ShardID) Definition {
-	d := Definition{Topic: t.ID, Revision: t.Revision, Dropped: t.Deleted}
-	if !t.Deleted {
+	d := Definition{Topic: t.ID, Revision: t.Revision, Dropped: t.erased()}
+	if !d.Dropped {
 		d.Settings = t.Settings
 	}
 	for i, p := range t.Partitions {
@@ -196,7 +196,7 @@ func (c *Catalog) confirm(cmd *Confirm) (settled []*Topic) {
 		t := c.topics[e.topic]
 		delete(c.waiting, e.topic)
 		settled = append(settled, t)
-		if t.Deleted {
+		if t.erased() {
 			c.forget(t)
 		}
 	}
@@ -210,6 +210,7 @@ func (c *Catalog) forget(t *Topic) {
 	c.touchProtocolAttributes(t)
 	c.touchAlias(t)
 	c.touchMirror(t)
+	c.touchTrash(t)
 	c.touchLineage(t)
 	delete(c.topics, t.ID)
 	c.partitions -= len(t.Partitions)

@@ -22,6 +22,9 @@ func FuzzCatalogCommand(f *testing.F) {
 		&DeleteTopic{UUID: uuid("t", 1)},
 		&AlterConfigs{UUID: uuid("t", 1), Replace: true, Changes: []ConfigChange{{Op: ConfigAppend, Name: "cleanup.policy", Value: "delete"}}},
 		&CreatePartitions{UUID: uuid("t", 1), Count: 5},
+		&TrashTopic{UUID: uuid("t", 1), KeepMs: 5},
+		&RestoreTopic{TrashEntry: TrashEntry{uuid("t", 1), 1}, Name: "u", Replace: TrashTopic{UUID: uuid("t", 2), KeepMs: 5}},
+		&EraseTopic{TrashEntry: TrashEntry{uuid("t", 1), 1}, Reason: EraseForSpace},
 		&AllocateProducerIDs{Count: 1000},
 		&Confirm{Shard: 1, Revision: 2},
 	} {
@@ -95,6 +98,7 @@ func FuzzCatalogPages(f *testing.F) {
 		&CreateTopic{UUID: uuid("t", 1), Name: "t", Partitions: 3, Config: sampleConfig()},
 		&DeleteTopic{UUID: uuid("t", 1)},
 		&CreateTopic{UUID: uuid("t", 2), Name: "t", Partitions: 3},
+		&TrashTopic{UUID: uuid("t", 2), KeepMs: 5},
 	} {
 		if _, err := c.Apply(1, cmd); err != nil {
 			f.Fatal(err)

@@ -303,7 +303,7 @@ func (s *Partitions) touchMarks(p *Partition) {
 func (s *Partitions) setID(cmd *SetID) error {
 	p := s.partitions[cmd.Partition]
 	switch {
-	case p == nil:
+	case p == nil || p.Trashed():
 		return ErrUnknownPartition
 	case p.Refusal() != nil:
 		return p.Refusal()

@@ -29,6 +29,9 @@ const (
 	justOpenedMs = 60_000
 	// MaxTopics bounds the topics of a cluster, tombstones included.
 	MaxTopics = 1 << 18
+	// MaxTrashed bounds the topics in the trash, and MaxTrashMs the time that one stays there.
+	MaxTrashed = 10_000
+	MaxTrashMs = 365 * 86_400_000
 	// MaxPartitionsPerTopic bounds the partitions of one topic.
 	MaxPartitionsPerTopic = 100_000
 	// MaxPartitions bounds the partitions of a cluster.

@@ -88,6 +88,7 @@ func dumpCatalog(c *Catalog) dump {
 	keys := []catalogPage{rootPage, slotsPage}
 	for id, t := range c.topics {
 		keys = append(keys, catalogPage{kind: pageTopic, topic: id}, catalogPage{kind: pageLineage, topic: id}, catalogPage{kind: pageTierMark, topic: id})
+		keys = append(keys, catalogPage{kind: pageTrash, topic: id}, catalogPage{kind: pageAlias, topic: id})
 		if len(t.ProtocolAttributes) > 0 {
 			keys = append(keys, catalogPage{kind: pageProtocolAttributes, topic: id})
 		}

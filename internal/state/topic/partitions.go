@@ -226,7 +226,7 @@ func (s *Partitions) drop(d *Definition, fx *Effects) {
 
 func (s *Partitions) deleteRecords(now record.LogTime, cmd *DeleteRecords, fx *Effects) error {
 	p := s.partitions[cmd.Partition]
-	if p == nil {
+	if p == nil || p.Trashed() {
 		return fmt.Errorf("%w: %d", ErrUnknownPartition, cmd.Partition)
 	}
 	if err := p.Refusal(); err != nil {

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/polylog-mq/polylog/internal/lib/codec"
+	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
@@ -17,7 +18,7 @@ type Recover struct {
 	// Count is the number of the shard's recoveries, this one included.
 	Count    uint32
 	Revision Revision
-	// Topics are all topics that have partitions in the shard, by id. Any other is dropped.
+	// Topics are all topics that have partitions in the shard, by id, including those in the trash. Any other is dropped.
 	Topics []Definition
 }
 
@@ -26,7 +27,11 @@ func (*Recover) shard() {}
 // Recover returns the command that brings a recovered shard to the catalog's present revision.
 func (c *Catalog) Recover(s record.ShardID, count uint32) *Recover {
 	cmd := &Recover{Count: count, Revision: c.revision}
-	for t := c.Next(0); t != nil; t = c.Next(t.ID) {
+	for _, id := range slices.Sorted(maps.Keys(c.topics)) {
+		t := c.topics[id]
+		if t.erased() || t.Deleted && fault.On(fault.RecoverDropsTrash) {
+			continue
+		}
 		if d := definition(t, s); len(d.Partitions) > 0 {
 			cmd.Topics = append(cmd.Topics, d)
 		}

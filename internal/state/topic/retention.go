@@ -34,7 +34,7 @@ func (s *Partitions) Tick(now record.LogTime, hold bool, fx *Effects) {
 		}
 		p := s.due.First()
 		s.touch(p)
-		if !hold {
+		if !hold && !p.Trashed() {
 			s.retain(now, p, fx)
 			s.compact(now, p, fx)
 		}
@@ -112,6 +112,9 @@ const never = record.LogTime(math.MaxInt64)
 // nextLook returns when a tick should next check p: after now, and rounded up so that many
 // partitions share a tick.
 func (p *Partition) nextLook(now record.LogTime) record.LogTime {
+	if p.Trashed() {
+		return never
+	}
 	set := p.topic.settings
 	c, at := p.compactable(now)
 	if c != p.compaction {

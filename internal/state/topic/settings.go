@@ -47,6 +47,8 @@ type Settings struct {
 	Lease string
 	// Mirror is zero unless the topic is or was a mirror.
 	Mirror MirrorSettings
+	// TrashCount is 0 unless the topic is or was in the trash.
+	TrashCount TrashCount
 }
 
 // withLease returns a copy of s for a queue, or s itself if lease is nil. A queue's lease set
@@ -193,11 +195,12 @@ func (s *Settings) rollMs() int64 {
 
 // settingsVersion is the first byte of encoded Settings. A queue's settings start with
 // queueSettingsVersion instead, and end with Lease. A mirror's settings are preceded by
-// mirrorSettingsVersion and Mirror.
+// mirrorSettingsVersion and Mirror. Before all that come trashSettingsVersion and TrashCount, unless that is 0.
 const (
 	settingsVersion       = 1
 	queueSettingsVersion  = 2
 	mirrorSettingsVersion = 3
+	trashSettingsVersion  = 4
 )
 
 const (
@@ -216,6 +219,9 @@ func (s *Settings) appendTo(dst []byte) []byte {
 		if f.on {
 			flags |= f.bit
 		}
+	}
+	if s.TrashCount > 0 {
+		dst = codec.AppendUvarint(append(dst, trashSettingsVersion), s.TrashCount)
 	}
 	if s.Mirror.Phase != NotMirrored {
 		dst = s.Mirror.appendTo(append(dst, mirrorSettingsVersion))
@@ -240,6 +246,10 @@ func (s *Settings) appendTo(dst []byte) []byte {
 
 func readSettings(r *codec.Reader) *Settings {
 	version := r.Byte()
+	var trashCount TrashCount
+	if version == trashSettingsVersion {
+		trashCount, version = readTrashCount(r), r.Byte()
+	}
 	var mirror MirrorSettings
 	if version == mirrorSettingsVersion {
 		mirror, version = readMirrorSettings(r), r.Byte()
@@ -260,6 +270,7 @@ func readSettings(r *codec.Reader) *Settings {
 		Recompress:    flags&flagRecompress != 0,
 		Codec:         codecByte,
 		Mirror:        mirror,
+		TrashCount:    trashCount,
 
 		RetentionMs:               long(-1),
 		RetentionBytes:            long(-1),

@@ -38,9 +38,7 @@ func Running(tb testing.TB) *broker.Broker {
 // RunningAlone is like Running, but never at a gateway. It also returns the broker's host.
 func RunningAlone(tb testing.TB) (*broker.Broker, *replica.Host) {
 	tb.Helper()
-	b, host := new(Cluster).run(tb, 1, nil)
-	<-b.Ready()
-	return b, host
+	return new(Cluster).run(tb, 1, nil)
 }
 
 // Cluster is a node with data and its gateway. It is safe for concurrent use.
@@ -58,7 +56,6 @@ func RunningCluster(tb testing.TB, adjust func(*broker.Options)) *Cluster {
 	c := new(Cluster)
 	var host *replica.Host
 	c.Data, host = c.run(tb, 1, adjust)
-	<-c.Data.Ready()
 	change := func(cmd member.Command) member.Result {
 		r, err := broker.AwaitValue(func(done func(member.Result, error)) { c.Data.Metadata.ChangeMembers(cmd, done) })
 		if err != nil {
@@ -89,7 +86,7 @@ func RunningCluster(tb testing.TB, adjust func(*broker.Options)) *Cluster {
 	}
 }
 
-// run starts a node, which is a gateway unless its id is 1.
+// run starts a node, which is a gateway unless its id is 1. It waits until node 1 is ready.
 func (c *Cluster) run(tb testing.TB, id record.NodeID, adjust func(*broker.Options)) (*broker.Broker, *replica.Host) {
 	tb.Helper()
 	quiet := slog.New(slog.DiscardHandler)
@@ -103,6 +100,7 @@ func (c *Cluster) run(tb testing.TB, id record.NodeID, adjust func(*broker.Optio
 	if adjust != nil {
 		adjust(&o)
 	}
+	ready := ForceTrash(tb, &o)
 	if o.Gateway = id != 1; o.Gateway {
 		o.Joins, err = c.Data.Shards(), st.Bootstrap(store.Meta{Cluster: c.Data.ClusterID(), Node: id}, nil)
 	}
@@ -128,6 +126,10 @@ func (c *Cluster) run(tb testing.TB, id record.NodeID, adjust func(*broker.Optio
 			tb.Error(err)
 		}
 	})
+	if !o.Gateway {
+		<-n.broker.Ready()
+		ready(n.broker)
+	}
 	return n.broker, n.host
 }
 

@@ -125,6 +125,10 @@ var testedElsewhere = map[string]string{
 	"console POST /put-connector":                        "as connect POST /connectors",
 	"console POST /resume-connector":                     "as connect POST /connectors",
 	"console POST /restart-connector":                    "as connect POST /connectors",
+	"http POST /v1/trash/{name}/restore":                 "brings back records that were checked, and can move the name's holder to the trash: package opstest",
+	"http DELETE /v1/trash/{name}":                       "erases an object that is deleted already: package opstest",
+	"console POST /restore-trashed":                      "as /v1/trash",
+	"console POST /erase-trashed":                        "as /v1/trash",
 	"console POST /take-over":                            "as /v1/tier/take-over",
 }
 

@@ -102,6 +102,7 @@ var teamRoutes = []teamRoute{
 	{pattern: "PATCH /v1/topics/{name}", name: "a-topic", body: `{"partitions":2}`, needs: "c"},
 	{pattern: "POST /v1/topics/{name}/trim", name: "a-topic", body: `{"before":0}`, needs: "c"},
 	{pattern: "POST /v1/topics/{name}/purge", name: "a-topic", needs: "c"},
+	{pattern: "GET /v1/deletions/{name}", name: "a-topic", needs: "c"},
 	{pattern: "DELETE /v1/topics/{name}", name: "a-topic", needs: "c"},
 	{pattern: "DELETE /v1/queues/{name}", name: "a-queue", needs: "c"},
 

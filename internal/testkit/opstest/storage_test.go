@@ -132,7 +132,7 @@ func withBucket(t *testing.T, test func(n *node, folder string)) {
 // upload does not need that object.
 func loseLaterObject(n *node, folder string, earlier apitypes.Cut) {
 	n.eventually("both topics are tiered", func() bool { return n.tier().Objects == 2 })
-	n.api("DELETE", "/v1/topics/brief", "")
+	n.api("DELETE", "/v1/topics/brief?permanent=true", "")
 	n.eventually("the object is released", func() bool { return n.tier().Objects == 1 })
 	partitions, err := filepath.Glob(filepath.Join(folder, earlier.Timeline, "data", "*"))
 	n.must(err)
@@ -234,7 +234,7 @@ func (n *node) wantNoFinding(noun string) {
 
 func verifyReleasedObjects(n *node, folder, timeline string) {
 	cut := decoded[apitypes.Cut](n, n.cli("backup", "now", "-o", "json"))
-	n.api("DELETE", "/v1/topics/old", "")
+	n.api("DELETE", "/v1/topics/old?permanent=true", "")
 	n.eventually("the object is released", func() bool { return n.tier().Objects == 0 })
 	n.must(os.RemoveAll(filepath.Join(folder, timeline, "data")))
 	n.contains(n.fails(1, "backup", "verify", "--at", cut.Time.Format(apitypes.CutTimeLayout)), "deleted after the cut", "can be restored, but")

@@ -49,6 +49,7 @@ func (w *world) makeAccountingActors() {
 		&reader{w: w, name: "reader", topic: bounded},
 		&member{w: w, name: "member", group: groupName(0), topic: bounded},
 		&accountant{w: w, queues: accountedQueues(), bounded: bounded},
+		&trashClient{w: w},
 	)
 	if w.o.ShareConsumers > 0 {
 		w.actors = append(w.actors, &producer{w: w, name: "share-producer", topic: log, id: -1, window: 1})

@@ -88,6 +88,9 @@ func (w *world) makeUsualActors() {
 	if w.o.SortedSets {
 		w.actors = append(w.actors, &delayQueue{w: w})
 	}
+	if w.o.Trash {
+		w.actors = append(w.actors, &trashClient{w: w})
+	}
 	w.makeProbingActors()
 	first.begin()
 }

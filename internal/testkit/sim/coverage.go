@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/polylog-mq/polylog/internal/record"
@@ -33,6 +34,7 @@ type Coverage struct {
 	Checkpoints, Rewrites, Freed     int
 	Aged                             int // records removed for their age
 	Removals                         int // entries of removal histories that were checked
+	Untrashed                        int // rounds in which a topic and a queue came back from the trash
 	Compacted                        int // offsets that readers found compacted away
 	Settled                          int // bytes of settled messages dropped by rewrites
 	Replacements                     int // members replaced
@@ -102,7 +104,7 @@ type counter struct {
 
 // counters lists the counters with their names and minimums.
 func (c *Coverage) counters() []counter {
-	return append([]counter{
+	return slices.Concat([]counter{
 		{"acked", &c.Acked, 500, 500},
 		{"unknown", &c.Unknown, 2, 2},
 		{"refused", &c.Refused, 1, 1},
@@ -136,6 +138,7 @@ func (c *Coverage) counters() []counter {
 		{"files freed", &c.Freed, 1, 2},
 		{"aged out", &c.Aged, 20, 20},
 		{"removals checked", &c.Removals, 0, 0},
+		{"rounds through the trash", &c.Untrashed, 0, 0},
 		{"compacted away", &c.Compacted, 500, 500},
 		{"settled bytes", &c.Settled, 100, 100},
 		{"replacements", &c.Replacements, 0, 0.2},
@@ -163,13 +166,18 @@ func (c *Coverage) counters() []counter {
 		{"messages", &c.Messages, 0, 5000},
 		{"messages lost", &c.Lost, 0, 100},
 		{"forwarded", &c.Forwarded, 0, 100},
+	}, c.tierCounters(), c.connectorCounters())
+}
+
+func (c *Coverage) tierCounters() []counter {
+	return []counter{
 		{"objects uploaded", &c.Uploads, 2, 2},
 		{"objects deleted", &c.ObjectsDeleted, 0.1, 0.1},
 		{"cold loads", &c.ColdLoads, 1, 1},
 		{"late writes", &c.LateWrites, 0.05, 0.05},
 		{"cuts", &c.Cuts, 0.5, 0.5},
 		{"restores", &c.Restores, 0.1, 0.1},
-	}, c.connectorCounters()...)
+	}
 }
 
 func (c *Coverage) connectorCounters() []counter {

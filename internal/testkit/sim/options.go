@@ -57,6 +57,7 @@ type Options struct {
 	Queues          int           // number of queues besides "jobs"; 0 disables all queues
 	Streams         bool          // clients of Redis' streams
 	SortedSets      bool          // clients of a sorted set
+	Trash           bool          // a client of the trash
 	Schemas         bool          // a client of the schema registry
 	Jobs            bool          // jobs and their clients
 	SQL             bool          // see OnlySQL
@@ -118,7 +119,7 @@ func Derive(seed uint64, nodes int) Options {
 		SyncTime: one(ms, 5*ms, 30*ms),
 		Survival: []float64{0, 0.5, 0.9}[rng.IntN(3)],
 		Cache:    map[uint64]int64{0: 1 << 20, 7: 64 << 20}[seed%9],
-		Streams:  seed%4 == 1, Schemas: seed%7 == 6, Jobs: seed%11 == 10, SortedSets: seed%8 == 2,
+		Streams:  seed%4 == 1, Schemas: seed%7 == 6, Jobs: seed%11 == 10, SortedSets: seed%8 == 2, Trash: seed%10 == 7,
 		// Elections take seconds, so more frequent faults would prevent all progress.
 		FaultEvery:   one(4*time.Second, 8*time.Second, 16*time.Second),
 		TxnProducers: rng.IntN(3), Keyed: rng.IntN(3), Queues: rng.IntN(3),

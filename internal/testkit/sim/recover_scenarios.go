@@ -112,6 +112,7 @@ func (r *recovery) create() {
 		metadata.NewTopic{Name: "expiring", Queue: &expiring}, metadata.NewTopic{Name: "expired", Queue: &plain},
 		metadata.NewTopic{Name: "in", Config: keptForever()}, metadata.NewTopic{Name: "out", Config: keptForever()},
 		metadata.NewTopic{Name: "transactional"}, metadata.NewTopic{Name: "beside"},
+		metadata.NewTopic{Name: "binned"}, metadata.NewTopic{Name: "beside-binned"},
 	)
 }
 
@@ -124,8 +125,14 @@ func transactionalID() string {
 	}
 }
 
-// start creates the job, and opens a transaction in shard 1.
+// start creates the job. In shard 1 it opens a transaction, and moves a topic to the trash.
 func (r *recovery) start() {
+	r.write("binned", "kept")
+	r.w.after(time.Second, func() {
+		r.do("deleting binned", func(b *broker.Broker, done func(error)) {
+			b.Metadata.DeleteQueue(byPerson, b.Metadata.Topic("binned"), done)
+		})
+	})
 	r.do("creating the job", func(b *broker.Broker, done func(error)) {
 		b.Metadata.ChangeJob(nil, jobtest.Define("copy", b.Metadata.Topic("in"), b.Metadata.Topic("out")), func(_ *job.Job, err error) { done(err) })
 	})
@@ -260,6 +267,9 @@ func (r *recovery) resume() {
 		w.after(time.Second, func() {
 			r.send("later", 3)
 			r.write("late", "defined")
+			r.do("restoring binned", func(b *broker.Broker, done func(error)) {
+				b.Metadata.Restore(nil, b.Metadata.Trash()[0], metadata.RestoreSpec{}, func(_ metadata.Restored, err error) { done(err) })
+			})
 		})
 		w.after(6*time.Second, r.check)
 	})
@@ -268,6 +278,7 @@ func (r *recovery) resume() {
 func (r *recovery) check() {
 	w := r.w
 	r.wantEnd("late", 1)
+	r.wantEnd("binned", 1)
 	if a, b := w.leader(1).broker.Metadata.Topic("late"), r.client.broker.Metadata.Topic("late"); a.Partitions[0].Epoch() != b.Partitions[0].Epoch() {
 		w.fail("the leader has epoch %d, and node %d names %d", a.Partitions[0].Epoch(), r.client.id, b.Partitions[0].Epoch())
 	}

@@ -51,6 +51,8 @@ var scenarios = []scenario{
 	{"long-stop", timersOnly(3, 55*time.Second), (*world).stopForLong},
 	{"single-long-stop", timersOnly(1, 55*time.Second), (*world).stopForLong},
 	{"restored-rewind", tiered(60*time.Second, oneNode), (*world).restoreRewound},
+	{"trash", func(o *Options) { o.Queues, o.Shards, o.KeepLog = 0, 2, 1 }, (*world).useTrash},
+	{"trash-on-full-disk", func(o *Options) { o.Queues, o.Safety = 0, 20*time.Second }, (*world).fillDiskWithTrash},
 	{"schema-ids", withoutQueues, (*world).registerSchemas},
 	{"sns", func(o *Options) { o.Queues, o.Shards, o.Safety = 0, 3, 40*time.Second }, (*world).notifyOverPowerCuts},
 	{"sns-too-early", func(o *Options) { oldPrograms(o); o.Safety = 10 * time.Second }, (*world).notifyTooEarly},

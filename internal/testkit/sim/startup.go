@@ -146,6 +146,7 @@ func (p *process) open() error {
 		Shards: o.Shards, Joins: p.folder.Shards, Gateway: p.folder.Gateway, Sparse: p.folder.Sparse,
 		Background: func(f func()) { f() }, Observer: dispatches{&n.w.queues},
 	}
+	bo.Trash.Retention = new(trashRetention)
 	p.useBucket(&bo)
 	if p.broker, err = broker.Open(bo); err != nil {
 		return err

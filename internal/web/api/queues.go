@@ -17,7 +17,7 @@ func queueRoutes() []endpoint {
 		withBodyAndResult("PATCH /v1/queues/{name}", "Change a queue's settings", changeQueue).
 			needs("alter on the queue; for a dead-letter target, read on the queue and write on the target"),
 		withResult("DELETE /v1/queues/{name}", "Delete a queue", deleteQueue,
-			flagParam("if-unused", "Fail if the queue has consumers."), flagParam("if-empty", "Fail if the queue has messages.")).
+			flagParam("if-unused", "Fail if the queue has consumers."), flagParam("if-empty", "Fail if the queue has messages."), permanentParam()).
 			needs("delete on the queue"),
 		withResult("POST /v1/queues/{name}/purge", "Delete a queue's ready messages", purgeQueue,
 			flagParam("all", "Also delete the messages that are in flight, scheduled or being dead-lettered.")).needs("read on the queue"),
@@ -54,8 +54,9 @@ func changeQueue(c *call, change apitypes.QueueChange) (apitypes.Queue, error) {
 func deleteQueue(c *call) (n apitypes.Count, err error) {
 	ifUnused, errUnused := c.flag("if-unused")
 	ifEmpty, errEmpty := c.flag("if-empty")
-	if err = cmp.Or(errUnused, errEmpty); err == nil {
-		n, err = c.ops.DeleteQueue(c.Context(), c.name(), ifUnused, ifEmpty)
+	permanent, errPermanent := c.permanent()
+	if err = cmp.Or(errUnused, errEmpty, errPermanent); err == nil {
+		n, err = c.ops.DeleteQueue(c.Context(), c.name(), ifUnused, ifEmpty, permanent)
 	}
 	return n, err
 }

@@ -36,6 +36,7 @@ func allRoutes() []endpoint {
 		tenantRoutes(),
 		tokenRoutes(),
 		topicRoutes(),
+		trashRoutes(),
 		userRoutes(),
 		webhookRoutes(),
 	)

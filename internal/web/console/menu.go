@@ -66,6 +66,7 @@ func (q *request) navigation(page string) (all []link) {
 	add(true, "node", "This node", "")
 	add(true, "connections", "Connections", "")
 	add(q.all, "storage", "Object storage", "")
+	add(q.all, "trash", "Trash", "")
 	add(q.all, "definitions", "Export and import", "")
 
 	heading = "Control access"

@@ -283,7 +283,7 @@ func purge(q *request) (*view, error) {
 
 func removeQueue(q *request) (*view, error) {
 	name := q.FormValue("name")
-	n, err := q.ops.DeleteQueue(q.Context(), name, false, false)
+	n, err := q.ops.DeleteQueue(q.Context(), name, false, false, q.permanent())
 	if err != nil {
 		return nil, err
 	}

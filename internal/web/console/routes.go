@@ -209,6 +209,11 @@ var routes = []pageRoute{
 	{pattern: "POST /finish-upgrade", need: administrator, handle: finishUpgrade},
 	{pattern: "POST /reset-clock", need: administrator, handle: resetClock},
 
+	{pattern: "GET /deletion", need: deleteQueue, handle: deletionView},
+	{pattern: "GET /trash", need: administrator, handle: trashView, live: true},
+	{pattern: "POST /restore-trashed", need: administrator, handle: restoreTrashed},
+	{pattern: "POST /erase-trashed", need: administrator, handle: eraseTrashed},
+
 	{pattern: "GET /storage", need: administrator, handle: storageView, live: true},
 	{pattern: "POST /verify-tier", need: administrator, handle: verifyTier},
 	{pattern: "POST /take-over", need: administrator, handle: takeOver},

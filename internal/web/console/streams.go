@@ -193,7 +193,7 @@ func deregisterConsumer(q *request) (*view, error) {
 
 func deleteStream(q *request) (*view, error) {
 	name := q.FormValue("name")
-	if err := q.ops.DeleteStream(q.Context(), name); err != nil {
+	if err := q.ops.DeleteStream(q.Context(), name, q.permanent()); err != nil {
 		return nil, err
 	}
 	return q.done("streams", nil, "The stream %s was deleted.", name)

@@ -242,7 +242,7 @@ func growTopic(q *request) (*view, error) {
 
 func deleteTopic(q *request) (*view, error) {
 	name := q.FormValue("name")
-	if err := q.ops.DeleteTopic(q.Context(), name); err != nil {
+	if err := q.ops.DeleteTopic(q.Context(), name, q.permanent()); err != nil {
 		return nil, err
 	}
 	return q.done("topics", nil, "The topic %s was deleted.", name)

@@ -303,3 +303,9 @@ groups:
         annotations:
           summary: "The source of {{ $labels.topic }} has got {{ $value }} records beyond the switch."
           description: Move the producer that still writes there, then run 'polylog mirror diverged'.
+      - alert: PolylogTrashErasedEarly
+        expr: max by (job, reason) (increase(polylog_trash_erased_total{reason=~"disk|limit"}[1h])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "Deleted objects were erased before trash.retention was over (reason: {{ $labels.reason }})."
+          description: Until the disks have room, or the trash has fewer objects, a deletion may not be undone. The log names the objects.

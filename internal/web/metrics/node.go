@@ -32,6 +32,7 @@ func writeNode(s *scrape) {
 	writeCluster(s)
 	writeClock(s)
 	writeTier(s)
+	writeTrash(s)
 	writeBackup(s)
 	writeRegistry(s)
 	writeSQL(s)

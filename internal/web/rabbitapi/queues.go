@@ -355,7 +355,7 @@ func (a *api) putQueue(q *request) {
 func (a *api) deleteQueue(q *request) {
 	name := q.r.PathValue("name")
 	if q.named() != nil && a.operate(q, name, func(ctx context.Context, o *ops.Operator) error {
-		_, err := o.DeleteQueue(ctx, name, q.r.FormValue("if-unused") == "true", q.r.FormValue("if-empty") == "true")
+		_, err := o.DeleteQueue(ctx, name, q.r.FormValue("if-unused") == "true", q.r.FormValue("if-empty") == "true", false)
 		return unlessMissing(err)
 	}) {
 		q.done(false)

@@ -140,7 +140,14 @@ document.addEventListener("click", (e) => {
     $$(`[data-f="${key}"]`, box).forEach((node) => { node.textContent = value; });
   }
   box.showModal();
+  $$("[data-load]", box).forEach(load);
 });
+// An element with data-load takes the content of #loaded on that page. After a failure it keeps its link to the page.
+async function load(into) {
+  const answer = await fetch(into.dataset.load).catch(() => null);
+  const loaded = answer?.ok && new DOMParser().parseFromString(await answer.text(), "text/html").getElementById("loaded");
+  if (loaded) into.replaceChildren(...loaded.childNodes);
+}
 // Prevent a form from being submitted twice.
 document.addEventListener("submit", (e) => {
   if (e.target.method !== "post") return;

@@ -1,0 +1,11 @@
+package kinesis
+
+import (
+	"testing"
+
+	"github.com/polylog-mq/polylog/internal/testkit/brokertest"
+)
+
+func TestDeletionsWithTheTrash(t *testing.T) {
+	brokertest.WithTrash(t, TestIterators, TestDialogue)
+}

@@ -1,0 +1,11 @@
+package sns
+
+import (
+	"testing"
+
+	"github.com/polylog-mq/polylog/internal/testkit/brokertest"
+)
+
+func TestDeletionsWithTheTrash(t *testing.T) {
+	brokertest.WithTrash(t, TestSubscriptions)
+}
