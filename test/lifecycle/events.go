@@ -33,6 +33,7 @@ var events = []event{
 	{name: "join-and-retire", run: joinAndRetire},
 	{name: "come-and-go", run: comeAndGo},
 	{name: "slow-consumer", run: slowConsumer},
+	{name: "delete-and-restore", run: deleteAndRestore},
 	{name: "wrong-clock", run: wrongClock},
 	{name: "long-stop", run: longStop},
 	{name: "site-failover", run: siteFailover, undo: &event{name: "failback", run: failback}},

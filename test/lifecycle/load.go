@@ -63,6 +63,10 @@ func allSources() []string { return slices.Sorted(maps.Keys(producers)) }
 
 func (w *world) startClients() {
 	w.startProducers(allSources()...)
+	w.startWorkers()
+}
+
+func (w *world) startWorkers() {
 	for queue, work := range workers {
 		w.workers.start(w.Context(), queue, func(ctx context.Context) error { return work(w, ctx, queue) })
 	}

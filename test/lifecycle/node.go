@@ -76,6 +76,7 @@ func (n *node) install(binary string, more ...string) {
 	}
 	n.Server = harness.StartOn(n.w, harness.Machine{Binary: binary, Env: []string{
 		fmt.Sprint("GOMEMLIMIT=", memoryLimit*9/10), "CLOCK_SHIFT_FILE=" + n.clockFile, "POLYLOG_FIRST_USER=" + n.administrator + ":" + password,
+		"POLYLOG_TRASH_RETENTION=5m", // an upgraded cluster has no trash by default, and the released binary would refuse the flag
 	}}, n.disk, slices.Concat(flags, more)...)
 }
 
