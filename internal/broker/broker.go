@@ -159,6 +159,7 @@ func (b *Broker) Close(ctx context.Context) error {
 // Drain refuses new operations with ErrClosed and returns a channel that is closed once the
 // pending ones are answered.
 func (b *Broker) Drain() <-chan struct{} {
+	b.Metadata.LogUnroutable()
 	drained := b.node.Close()
 	b.Groups.EndWaits()
 	return drained

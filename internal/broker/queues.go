@@ -5,6 +5,7 @@ import (
 	"iter"
 
 	"github.com/polylog-mq/polylog/internal/broker/deadletter"
+	"github.com/polylog-mq/polylog/internal/broker/ignored"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
@@ -62,6 +63,9 @@ func (b *Broker) DeclareQueue(client shard.Client, s *QueueSpec, done func(q *qu
 		}
 		q := b.queueHooks.Of(t.Partitions[0])
 		q.Use()
+		if t.Definition == nil {
+			b.Metadata.LogIgnored(ignored.TopicAsStream, t.Tenant, "topic "+t.Name, "", ignored.InTable(s.Arguments))
+		}
 		if created {
 			done(q, created, nil)
 			return

@@ -116,7 +116,7 @@ func (a *App) root() *cobra.Command {
 	root.AddCommand(
 		a.serveCommand(), a.topicCommand(), a.produceCommand(), a.consumeCommand(), a.groupCommand(), a.streamCommand(), a.benchCommand(),
 		a.queueCommand(), a.exchangeCommand(), a.bindingCommand(), a.snsCommand(), a.vhostCommand(), a.userCommand(), a.permissionCommand(), a.accessKeyCommand(), a.tokenCommand(),
-		a.sortedSetCommand(), a.quotaCommand(), a.profileCommand(),
+		a.sortedSetCommand(), a.messageCommand(), a.quotaCommand(), a.profileCommand(),
 		a.scheduleCommand(), a.operationCommand(), a.policyCommand(), a.shovelCommand(), a.federationCommand(), a.definitionsCommand(), a.connectionCommand(), a.channelCommand(), a.clusterCommand(),
 		a.connectorCommand(), a.mirrorCommand(), a.tierCommand(), a.backupCommand(), a.trashCommand(), a.schemaCommand(), a.sqlCommand(), a.healthCommand(), a.checkCommand(), a.generateCommand(),
 		a.clockCommand(), a.configCommand(), a.envCommand(), a.debugCommand(), a.versionCommand(),

@@ -5,6 +5,7 @@ import (
 	"io"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -71,16 +72,37 @@ func (a *App) exchangeDescribe() *cobra.Command {
 			if err := c.ask(cmd.Context(), "GET", c.path("exchanges", names[0], ""), nil, &x); err != nil {
 				return err
 			}
-			return a.show(x, func(w io.Writer, _ bool) error { return writeExchanges(w, []apitypes.Exchange{x}, true) })
+			return a.show(x, func(w io.Writer, _ bool) error {
+				if err := writeExchanges(w, []apitypes.Exchange{x}, true); err != nil || x.Unroutable == nil && len(x.Warnings) == 0 {
+					return err
+				}
+				fmt.Fprintln(w)
+				if x.Unroutable != nil {
+					fmt.Fprintf(w, "unroutable: %s\n", unroutableText(x.Unroutable))
+				}
+				for _, warning := range x.Warnings {
+					fmt.Fprintf(w, "warning: %s\n", warning)
+				}
+				return nil
+			})
 		},
 	}
 	return a.formatFlag(vhostFlag(a.adminFlags(cmd, &c), &c))
 }
 
+// unroutableText describes the counts and the latest message.
+func unroutableText(u *apitypes.Unroutable) string {
+	text := fmt.Sprintf("%s; the last at %s", u, time.UnixMilli(u.Last).UTC().Format(time.RFC3339))
+	if u.LastKey != "" {
+		text += fmt.Sprintf(", with the routing key %q", u.LastKey)
+	}
+	return text
+}
+
 func writeExchanges(w io.Writer, exchanges []apitypes.Exchange, wide bool) error {
 	columns := []string{"NAME", "TYPE"}
 	if wide {
-		columns = append(columns, "FEATURES", "ARGUMENTS")
+		columns = append(columns, "FEATURES", "ARGUMENTS", "UNROUTABLE")
 	}
 	t := newTable(w, columns...)
 	for i := range exchanges {
@@ -92,7 +114,7 @@ func writeExchanges(w io.Writer, exchanges []apitypes.Exchange, wide bool) error
 		cells := []any{name, x.Type}
 		if wide {
 			features := listed(yes("durable", x.Durable), yes("auto-delete", x.AutoDelete), yes("internal", x.Internal))
-			cells = append(cells, features, words(x.Arguments))
+			cells = append(cells, features, words(x.Arguments), x.Unroutable.Total())
 		}
 		t.row(cells...)
 	}

@@ -16,7 +16,7 @@ var helpGroups = []struct {
 	{"Queues and routing", []string{"queue", "exchange", "binding", "sns", "policy", "schedule", "operation"}},
 	{"Process and move data", []string{"sql", "connector", "mirror", "shovel", "federation"}},
 	{"Control access", []string{"user", "permission", "token", "access-key", "vhost", "quota"}},
-	{"Monitor and troubleshoot", []string{"health", "check", "connection", "generate", "bench", "debug"}},
+	{"Monitor and troubleshoot", []string{"health", "check", "message", "connection", "generate", "bench", "debug"}},
 	{"Configure, scale and back up", []string{"config", "definitions", "cluster", "clock", "tier", "backup", "trash"}},
 	{"This command line", []string{"profile", "completion", "version", "help"}},
 }

@@ -142,6 +142,7 @@ func (a *App) policyList() *cobra.Command {
 				for i := range policies {
 					p := &policies[i]
 					t.row(p.Name, p.Pattern, p.ApplyTo, p.Priority, words(p.Definition))
+					a.remarks("warning: policy "+p.Name, p.Warnings)
 				}
 				return t.flush()
 			})

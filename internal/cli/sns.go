@@ -118,6 +118,9 @@ func writeSNSTopic(w io.Writer, topic *apitypes.SNSTopic) error {
 	for _, name := range slices.Sorted(maps.Keys(topic.Attributes)) {
 		t.row(name, oneLineJSON(topic.Attributes[name]))
 	}
+	if topic.Unroutable != nil {
+		t.row("unroutable", unroutableText(topic.Unroutable))
+	}
 	for _, name := range topic.Exchanges {
 		t.row("bound exchange", name)
 	}

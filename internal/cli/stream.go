@@ -111,7 +111,7 @@ func writeStream(w io.Writer, s *apitypes.Stream, wide bool) error {
 			t.row(fact[:]...)
 		}
 	}
-	err := t.flush()
+	err := flushWithWarnings(t, s.Warnings)
 	if err == nil && len(s.Shards) > 0 {
 		err = writeStreamShards(w, s.Shards, wide)
 	}

@@ -217,7 +217,7 @@ func describeTopic(ctx context.Context, c *kafkaclient.Client, name string) (*to
 	if err != nil {
 		return nil, err
 	}
-	d := &topicDetail{Name: topic.Name, ID: uuid.UUID(topic.ID).String(), Mirrored: topic.Mirrored, SettingsHidden: hidden, Warnings: settingWarnings(settings)}
+	d := &topicDetail{Name: topic.Name, ID: uuid.UUID(topic.ID).String(), Mirrored: topic.Mirrored, SettingsHidden: hidden, Warnings: settingWarnings(&topic, settings)}
 	for _, s := range settings {
 		d.Settings = append(d.Settings, settingLine(s))
 	}

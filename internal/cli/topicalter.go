@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/polylog-mq/polylog/internal/broker/ignored"
 	"github.com/polylog-mq/polylog/internal/cli/kafkaclient"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
@@ -81,13 +82,14 @@ func (a *App) warnOfSettings(ctx context.Context, c *kafkaclient.Client, name st
 		return
 	}
 	settings, _ := c.TopicSettings(ctx, name) // changing settings does not need the permission to read them
-	for _, text := range settingWarnings(settings) {
+	described, _ := c.Topic(ctx, name, false) // without it, the number of replicas is unknown
+	for _, text := range settingWarnings(&described, settings) {
 		fmt.Fprintf(a.Err, "warning: topic %s: %s\n", name, text)
 	}
 }
 
-// settingWarnings is topic.TieringWarnings for the settings that a server has described.
-func settingWarnings(settings []kafkaclient.Setting) []string {
+// settingWarnings explains those of a topic's described settings that have no effect.
+func settingWarnings(t *kafkaclient.Topic, settings []kafkaclient.Setting) []string {
 	var own, defaults []topic.Config
 	for _, s := range slices.SortedFunc(slices.Values(settings), func(a, b kafkaclient.Setting) int { return strings.Compare(a.Name, b.Name) }) {
 		if c := (topic.Config{Name: s.Name, Value: s.Value}); s.Default {
@@ -97,7 +99,12 @@ func settingWarnings(settings []kafkaclient.Setting) []string {
 		}
 	}
 	// The server describes remote.storage.enable as false by default if it has no object storage.
-	return topic.TieringWarnings(own, defaults, topic.TieringOf(own, defaults).Evict)
+	warnings := topic.TieringWarnings(own, defaults, topic.TieringOf(own, defaults).Evict)
+	isPolylog := slices.ContainsFunc(settings, func(s kafkaclient.Setting) bool { return strings.HasPrefix(s.Name, "polylog.") })
+	if !isPolylog || len(t.Partitions) == 0 {
+		return warnings
+	}
+	return append(warnings, ignored.Check(ignored.TopicSetting, ignored.InConfig(own, defaults), ignored.Facts{Replicas: len(t.Partitions[0].Replicas)})...)
 }
 
 func (a *App) topicTrim() *cobra.Command {

@@ -22,7 +22,7 @@ const (
 func (o *Operator) describeExchange(x *metadata.Exchange) apitypes.Exchange {
 	return apitypes.Exchange{
 		Tenant: o.Tenant, Name: x.Name, Type: x.Type, Durable: x.Durable, AutoDelete: x.AutoDelete, Internal: x.Internal,
-		Arguments: decodeArguments(x.Arguments),
+		Arguments: decodeArguments(x.Arguments), Unroutable: o.Unroutable(x.Name), Warnings: o.broker.Metadata.ExchangeWarnings(x),
 	}
 }
 
@@ -50,8 +50,24 @@ func (o *Operator) exchange(need access.Action, name string) (apitypes.Exchange,
 }
 
 // Exchange describes an exchange.
-func (o *Operator) Exchange(name string) (apitypes.Exchange, error) {
-	return o.exchange(access.Describe, name)
+func (o *Operator) Exchange(ctx context.Context, name string) (apitypes.Exchange, error) {
+	d, err := o.exchange(access.Describe, name)
+	x := o.broker.Metadata.Exchange(o.Tenant, name)
+	if err != nil || x == nil || name == "" {
+		return d, err
+	}
+	bindings, err := broker.AwaitValueContext(ctx, func(done func(iter.Seq[metadata.Binding], error)) {
+		o.broker.Metadata.BindingsFrom(o.Tenant, name, func(all iter.Seq[metadata.Binding]) { done(all, nil) })
+	})
+	if err != nil {
+		return d, err
+	}
+	for b := range bindings {
+		for _, w := range o.broker.Metadata.BindingWarnings(x, b.Arguments) {
+			d.Warnings = append(d.Warnings, "in the binding to '"+b.Destination+"', "+w)
+		}
+	}
+	return d, nil
 }
 
 // DeclareExchange creates an exchange. If an equivalent one exists, created is false; one that

@@ -70,10 +70,11 @@ type Components interface {
 	Audit() *audit.Log
 	Budget() *budget.Budget
 	Calls() *membership.Calls
-	// Meter, Sampler and Operations are shared by all front ends, and also available from the start.
+	// Meter, Sampler, Operations and Searches are shared by all front ends, and also available from the start.
 	Meter() *Meter
 	Sampler() *Sampler
 	Operations() *Operations
+	Searches() *Searches
 
 	// Broker, Store, Members and Backup return nil until the data folder is open.
 	Broker() *broker.Broker

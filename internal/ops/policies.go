@@ -23,7 +23,10 @@ func (o *Operator) Policies(ctx context.Context, operator bool) ([]apitypes.Poli
 	})
 	list := []apitypes.Policy{}
 	for _, p := range policies {
-		list = append(list, apitypes.Policy{Name: p.Name, Pattern: p.Pattern, ApplyTo: p.ApplyTo, Priority: p.Priority, Definition: decodeArguments(p.Definition)})
+		list = append(list, apitypes.Policy{
+			Name: p.Name, Pattern: p.Pattern, ApplyTo: p.ApplyTo, Priority: p.Priority, Definition: decodeArguments(p.Definition),
+			Warnings: o.broker.Metadata.PolicyWarnings(p),
+		})
 	}
 	return list, err
 }

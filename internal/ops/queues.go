@@ -129,6 +129,11 @@ func (o *Operator) describeQueue(ctx context.Context, q *queues.Queue) (apitypes
 	if out.AtLeastOnce = q.AtLeastOnce(); !out.Unknown {
 		out.DeadLettersStuck, out.Account = stuckDeadLetters(ctx, q), o.queueAccount(ctx, q)
 	}
+	ineffective, err := o.settingWarnings(ctx, q.Topic())
+	if err != nil {
+		return out, err
+	}
+	out.Warnings = append(out.Warnings, ineffective...)
 	if d, _ := sqs.DefinitionOf(q); d != nil {
 		out.Attributes, out.Tags = d.Effective(), d.Tags
 	}

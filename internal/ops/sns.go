@@ -23,11 +23,15 @@ func (o *Operator) describeSNSTopic(t *metadata.SNSTopic, withSubscriptions bool
 	if err := o.broker.Metadata.CheckProtected(t); err != nil {
 		d.Warnings = []string{"SNS clients are refused: " + err.Error()}
 	}
+	d.Unroutable, d.Warnings = o.Unroutable(t.Name), append(d.Warnings, o.broker.Metadata.ExchangeWarnings(t.Exchange)...)
 	if withSubscriptions {
 		d.Exchanges = o.broker.Metadata.BoundExchanges(t.Exchange)
 	}
 	for i := 0; withSubscriptions && i < len(all); i++ {
 		d.Subscriptions = append(d.Subscriptions, describeSubscription(&all[i]))
+		for _, w := range o.broker.Metadata.SubscriptionWarnings(&all[i]) {
+			d.Warnings = append(d.Warnings, "in the subscription of '"+all[i].Queue+"', "+w)
+		}
 	}
 	return d
 }

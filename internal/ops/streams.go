@@ -107,6 +107,9 @@ func (o *Operator) Stream(ctx context.Context, name string) (s apitypes.Stream, 
 		return s, err
 	}
 	s.Account = o.topicAccount(ctx, t)
+	if s.Warnings, err = o.settingWarnings(ctx, t); err != nil {
+		return s, err
+	}
 	withGroups, err := silent.partitionsWithGroups(ctx, o.broker)
 	if err != nil {
 		return s, err

@@ -13,3 +13,6 @@ func (s *Server) Sampler() *ops.Sampler {
 
 // Operations returns the redrives that run on this node.
 func (s *Server) Operations() *ops.Operations { return &s.operations }
+
+// Searches returns what this node's searches for messages share.
+func (s *Server) Searches() *ops.Searches { return &s.searches }

@@ -121,6 +121,7 @@ type Server struct {
 	sampler    *ops.Sampler
 	newSampler sync.Once
 	operations ops.Operations
+	searches   ops.Searches
 	haltLinks  func(context.Context) // returns once shovels and federation have stopped, or ctx is done
 
 	halt    context.CancelFunc // stops the background goroutines

@@ -41,7 +41,7 @@ func busy(t *testing.T) *server.Server {
 	for from, to := range map[string]string{"work": "failed", "retry": "work"} {
 		manage(t, s, "PUT", "/api/queues/%2F/"+from, `{"arguments":{"x-dead-letter-exchange":"","x-dead-letter-routing-key":"`+to+`"}}`)
 	}
-	for to := range strings.FieldsSeq("orders orders orders orders orders work work") {
+	for to := range strings.FieldsSeq("orders orders orders orders orders work work nowhere") {
 		manage(t, s, "POST", "/api/exchanges/%2F/amq.default/publish", `{"routing_key":"`+to+`","payload":"x","payload_encoding":"string","properties":{}}`)
 	}
 	b := s.Broker()

@@ -22,6 +22,7 @@ func TestConsole(t *testing.T) {
 	t.Run("what SQS gave up is shown", func(t *testing.T) { b.t = t; givenUp(t, s, b) })
 	t.Run("a group that is behind is moved", func(t *testing.T) { b.t = t; move(t, s, b) })
 	t.Run("a topic is made, followed, written to and decoded", func(t *testing.T) { b.t = t; follow(t, s, b) })
+	t.Run("a search continues by itself", func(t *testing.T) { b.t = t; search(t, s, b) })
 	t.Run("a queue is subscribed to an SNS topic", func(t *testing.T) { b.t = t; subscribe(t, s, b) })
 	t.Run("the finder opens its matches", func(t *testing.T) { b.t = t; finder(t, s, b) })
 	t.Run("a message is published through a binding with arguments", func(t *testing.T) { b.t = t; route(t, s, b) })
@@ -191,6 +192,17 @@ func move(t *testing.T, s *harness.Server, b *browser) {
 	if len(next) != 1 || string(next[0].Value) != "the next one" {
 		t.Errorf("billing goes on with %v", next)
 	}
+}
+
+// search finds a record that one request does not reach, and then one in any topic.
+func search(t *testing.T, s *harness.Server, b *browser) {
+	command(t, s, strings.Repeat("hay\n", 25_000)+`{"name":"M\u00fcller"}`+"\n", "produce", "haystack")
+	b.to("messages?name=haystack&from=start&find=M%C3%BCller", "1 message.")
+	b.to("search", "Find a message")
+	b.fill("[name=find]", "müller")
+	b.press("form.bar .primary")
+	b.see("haystack")
+	b.see("retained")
 }
 
 // follow makes a topic in the console and watches what a client writes to it.

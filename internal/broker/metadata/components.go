@@ -14,6 +14,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/subject"
 	"github.com/polylog-mq/polylog/internal/state/tier"
 	"github.com/polylog-mq/polylog/internal/state/topic"
+	"github.com/polylog-mq/polylog/internal/state/unroutable"
 )
 
 // component is one state machine of the metadata group. Its functions run on the group's loop.
@@ -87,6 +88,11 @@ func (m *machine) listComponents() []component {
 		reset:   func() shard.Section { m.backup = backup.New(); return m.backup },
 		apply:   m.applyBackup,
 		publish: m.publishBackup,
+	}, {
+		kind:    shard.KindUnroutable,
+		reset:   func() shard.Section { m.unroutable = unroutable.New(); return m.unroutable },
+		apply:   m.applyUnroutable,
+		publish: func() { m.meta.unroutable.logged.Store(m.unroutable.Snapshot()) },
 	}, {
 		kind:    shard.KindMember,
 		reset:   func() shard.Section { m.members = member.New(); return m.members },

@@ -88,6 +88,9 @@ func (m *machine) applyRoute(now record.LogTime, payload []byte) error {
 	r.Result, err = m.routes.Apply(cmd, m)
 	if err == nil {
 		r.deleted = m.cascadeRoute(now, cmd)
+		if local != nil {
+			m.logIgnoredOfRoute(cmd)
+		}
 		if r.Queues != nil {
 			m.startPolicyPass(r.Queues)
 		}

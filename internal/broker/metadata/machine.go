@@ -19,6 +19,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/subject"
 	"github.com/polylog-mq/polylog/internal/state/tier"
 	"github.com/polylog-mq/polylog/internal/state/topic"
+	"github.com/polylog-mq/polylog/internal/state/unroutable"
 )
 
 // machine is the metadata group's replica.StateMachine. It holds the catalog and, on
@@ -44,6 +45,7 @@ type machine struct {
 	// tierLocation is the cluster's object storage.
 	tierLocation *tier.Location
 	backup       *backup.State
+	unroutable   *unroutable.State
 	// members holds the nodes and the placement of shards.
 	members *member.State
 	pages   shard.Pages
@@ -271,6 +273,9 @@ func (m *machine) afterCatalogCommand(cmd topic.CatalogCommand, result *topic.Re
 	}
 	if t := result.Topic; t != nil {
 		m.updateIndexes(cmd, t)
+		if own && !t.Deleted {
+			m.logIgnoredOfTopic(t)
+		}
 		if _, ok := cmd.(*topic.CreateTopic); ok && !own {
 			m.reconcileQueue(t) // the declaring node may have known other policies
 		}

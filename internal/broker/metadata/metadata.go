@@ -3,6 +3,7 @@ package metadata
 import (
 	"sync/atomic"
 
+	"github.com/polylog-mq/polylog/internal/broker/ignored"
 	"github.com/polylog-mq/polylog/internal/broker/metadata/frozen"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
@@ -12,6 +13,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/subject"
 	"github.com/polylog-mq/polylog/internal/state/tier"
 	"github.com/polylog-mq/polylog/internal/state/topic"
+	"github.com/polylog-mq/polylog/internal/state/unroutable"
 )
 
 // Options holds the dependencies of a node's Metadata. All are required.
@@ -88,6 +90,8 @@ type Metadata struct {
 	// verifierChanges orders this node's changes of SCRAM credentials below feature level 2.
 	verifierChanges serialQueue
 	contact         contact
+	unroutable      unroutableCounts
+	ignored         ignored.Log
 }
 
 // New returns a node's Metadata and its internal API.
@@ -95,6 +99,8 @@ func New(o Options) (*Metadata, Hooks) {
 	o.Node.RegisterQuery(func() shard.Query { return new(tieredQuery) })
 	b := &Metadata{node: o.Node, opts: o}
 	b.frozen = b.newFrozen()
+	b.unroutable.unsent = map[unroutable.Exchange]*unsentCounts{}
+	b.unroutable.logged.Store(unroutable.New().Snapshot())
 	b.machine, o.Node.NeedsTombstones = newMachine(b), b.needsTombstones
 	return b, Hooks{b}
 }

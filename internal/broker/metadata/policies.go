@@ -111,6 +111,10 @@ func (m *machine) continuePass() {
 			left -= settingsCost + m.routes.MatchesPerQueue(t.Tenant)
 			m.reconcileTopic(t)
 			m.reconcileQueue(t)
+			if m.Leads() {
+				left -= settingsCost + m.routes.MatchesPerQueue(t.Tenant)
+				m.logIgnoredOfTopic(t)
+			}
 		}
 	}
 	m.Post(m.continuePass)
@@ -140,8 +144,16 @@ func (m *machine) reconcileQueue(t *topic.Topic) {
 	}
 }
 
-// withPolicies returns a queue's declared settings merged with its policies.
+// withPolicies returns a queue's declared settings merged with its policies. If the result is
+// invalid, the policies have no effect; policyWarnings reports that.
 func (m *machine) withPolicies(tenant, name string, q *route.Queue, declared *lease.Settings) *lease.Settings {
+	if s := m.mergePolicies(tenant, name, q, declared); s.Check() == nil {
+		return s
+	}
+	return declared
+}
+
+func (m *machine) mergePolicies(tenant, name string, q *route.Queue, declared *lease.Settings) *lease.Settings {
 	s := *declared
 	user, operator := m.queuePolicies(tenant, name, q)
 	quorum := m.routes.IsQuorum(tenant, q)
@@ -152,9 +164,6 @@ func (m *machine) withPolicies(tenant, name string, q *route.Queue, declared *le
 		}
 	}
 	s.AtLeastOnce = user != nil && user.Definition.Text("dead-letter-strategy") == "at-least-once" && m.members.Snapshot().FeatureLevel() >= member.Level3
-	if s.Check() != nil { // the merged settings are inconsistent
-		return declared
-	}
 	return &s
 }
 

@@ -5,7 +5,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/tier"
-	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
 // TierSetting returns this node's snapshot of the cluster's object storage. It takes no lock.
@@ -15,15 +14,6 @@ func (x *Metadata) TierSetting() *tier.Setting { return x.tierSetting.Load() }
 func (x *Metadata) HasObjectStorage() bool {
 	s := x.TierSetting()
 	return s != nil && s.URL != ""
-}
-
-// SettingWarnings explains the settings of a topic that are accepted but have no effect.
-func (x *Metadata) SettingWarnings(t *shard.Topic) []string {
-	var defaults []Config
-	if t.InheritsDefaults() {
-		defaults = x.DynamicSettings().Defaults(topic.ConfigDefs())
-	}
-	return topic.TieringWarnings(t.Config, defaults, x.HasObjectStorage())
 }
 
 // WatchTierSetting sets the only function that is called after a change of TierSetting. The

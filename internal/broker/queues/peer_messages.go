@@ -50,6 +50,8 @@ const (
 	reqRefresh // asks again for the counts and settings of all queues
 	reqScheduled
 	reqAttempts
+
+	reqStatuses // since feature level 3
 )
 
 // Responses from the leader to the client's node.

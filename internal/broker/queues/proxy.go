@@ -216,7 +216,7 @@ func (p *proxy) session(number uint64) *Session {
 	s := p.sessions[number]
 	if s == nil {
 		s = p.q.all.OpenSession()
-		s.remote = true
+		s.remote, s.origin = true, SessionID{p.from, number}
 		s.OnTimeout(func(q *Queue) { p.send(respTimeout, number, codec.AppendUvarint(nil, q.part.ID())) })
 		p.sessions[number] = s
 	}
@@ -331,6 +331,8 @@ func (p *proxy) serveQueue(q *Queue, typ msgType, number uint64, r *codec.Reader
 	case reqInFlight:
 		from, to := record.Offset(r.Varint(0, math.MaxInt64)), record.Offset(r.Varint(0, math.MaxInt64))
 		q.inFlight(from, to, func(list []Span, err error) { p.reply(number, err, appendSpans(nil, list)) })
+	case reqStatuses:
+		q.statuses(shard.ReadList(r, readOffset), listReply(p, number, appendStatus))
 	case reqReserve:
 		p.reserve(q, number, r)
 	case reqStats:

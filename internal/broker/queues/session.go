@@ -19,8 +19,9 @@ import (
 type Session struct {
 	number uint64
 	ended  atomic.Bool
-	// remote is set if it is a proxy for a session of another node.
+	// remote is set if it is a proxy for origin, a session of another node.
 	remote bool
+	origin SessionID
 	// timedOut is the function set by OnTimeout.
 	timedOut atomic.Pointer[func(*Queue)]
 

@@ -17,6 +17,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/awskey"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/route"
+	"github.com/polylog-mq/polylog/internal/state/unroutable"
 )
 
 // HeaderSNSMessageID holds the id of an SNS message without a group, which Kinesis shows as the partition
@@ -164,6 +165,11 @@ func (x *Queues) Notify(topic *route.Exchange, n *Notification, done func(Notifi
 	if err := CheckForms(envelopes, shard.CurrentSchemas); err != nil {
 		done(Notified{}, err)
 		return
+	}
+	if len(routes.Queues) == 0 {
+		x.definitions.CountUnroutable(topic.Tenant, topic.Name, nil, unroutable.Dropped)
+	} else if len(parts) == 0 {
+		x.definitions.CountUnroutable(topic.Tenant, topic.Name, nil, unroutable.Filtered)
 	}
 	x.publishParts(parts, dedupKey, n.Client, Notified{MessageID: id, SequenceNumber: e.SequenceNumber}, done)
 }

@@ -57,6 +57,7 @@ const (
 	KindTierLocation Kind = 45 // tier.LocationCommand, in the metadata group
 	KindBackup       Kind = 46 // backup.Command, in the metadata group
 	KindGuarded      Kind = 47 // a route or catalog command with a precondition, in the metadata group
+	KindUnroutable   Kind = 49 // unroutable.Add, in the metadata group
 )
 
 // ofMetadata reports whether commands of this kind are for the metadata group. All others are

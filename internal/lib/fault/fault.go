@@ -355,6 +355,10 @@ const (
 	CountBeforeStart
 	// UnroutableCountsAsDelivered counts a dead letter without a target as dead-lettered (broker).
 	UnroutableCountsAsDelivered
+	// UnsearchedMeansAbsent does not report the offsets that a search could not read (ops/inspect).
+	UnsearchedMeansAbsent
+	// EvictedMeansAcknowledged takes a removal that the history has forgotten for an acknowledgement (state/lease).
+	EvictedMeansAcknowledged
 	end
 )
 
@@ -399,6 +403,7 @@ var names = [...]string{
 	"discard-before-mark", "marked-replica-serves", "full-stays-local", "repair-fills-target", "slow-leader-flaps",
 	"tombstone-on-return", "create-shard-twice",
 	"purge-counts-as-ack", "count-before-start", "unroutable-counts-as-delivered",
+	"unsearched-means-absent", "evicted-means-acknowledged",
 }
 
 // String returns the bug's name.

@@ -150,6 +150,7 @@ type Policy struct {
 	ApplyTo    string    `json:"applyTo" yaml:"applyTo"`
 	Priority   int32     `json:"priority" yaml:"priority"`
 	Definition Arguments `json:"definition" yaml:"definition"`
+	Warnings   []string  `json:"warnings,omitempty" yaml:"warnings,omitempty" doc:"Keys that have no effect. A request may have this field, which is ignored."`
 	// Table replaces Definition for callers inside the server that have an AMQP field table.
 	Table []byte `json:"-" yaml:"-"`
 }
@@ -202,13 +203,15 @@ type NewExchange struct {
 
 // Exchange is an exchange.
 type Exchange struct {
-	Tenant     string    `json:"tenant" yaml:"tenant"`
-	Name       string    `json:"name" yaml:"name"`
-	Type       string    `json:"type" yaml:"type"`
-	Durable    bool      `json:"durable" yaml:"durable"`
-	AutoDelete bool      `json:"autoDelete" yaml:"autoDelete"`
-	Internal   bool      `json:"internal" yaml:"internal"`
-	Arguments  Arguments `json:"arguments,omitempty" yaml:"arguments,omitempty"`
+	Tenant     string      `json:"tenant" yaml:"tenant"`
+	Name       string      `json:"name" yaml:"name"`
+	Type       string      `json:"type" yaml:"type"`
+	Durable    bool        `json:"durable" yaml:"durable"`
+	AutoDelete bool        `json:"autoDelete" yaml:"autoDelete"`
+	Internal   bool        `json:"internal" yaml:"internal"`
+	Arguments  Arguments   `json:"arguments,omitempty" yaml:"arguments,omitempty"`
+	Unroutable *Unroutable `json:"unroutable,omitempty" yaml:"unroutable,omitempty" doc:"The messages that no queue has received since it was created. Those published at other nodes are up to 10 s late."`
+	Warnings   []string    `json:"warnings,omitempty" yaml:"warnings,omitempty" doc:"Arguments of the exchange and its bindings that have no effect. A list omits those of bindings."`
 }
 
 // Binding routes messages from an exchange to a queue or to another exchange.

@@ -45,7 +45,7 @@ type Queue struct {
 	// policies that apply. Lists of queues omit both.
 	Settings []QueueSetting `json:"settings,omitempty" yaml:"settings,omitempty"`
 	Policies []string       `json:"policies,omitempty" yaml:"policies,omitempty"`
-	Warnings []string       `json:"warnings,omitempty" yaml:"warnings,omitempty" doc:"Settings that lose messages, such as a dead-letter target that does not exist. Lists of queues omit them."`
+	Warnings []string       `json:"warnings,omitempty" yaml:"warnings,omitempty" doc:"Settings that have no effect or lose messages, such as a dead-letter target that does not exist. Lists of queues omit them."`
 	// Attributes and Tags are those of SQS. Lists of queues omit both.
 	Attributes map[string]string `json:"attributes,omitempty" yaml:"attributes,omitempty"`
 	Tags       map[string]string `json:"tags,omitempty" yaml:"tags,omitempty"`

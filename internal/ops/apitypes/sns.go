@@ -18,7 +18,8 @@ type SNSTopic struct {
 	// Attributes are those that have been set, by SNS's names.
 	Attributes map[string]string `json:"attributes,omitempty" yaml:"attributes,omitempty"`
 	Tags       map[string]string `json:"tags,omitempty" yaml:"tags,omitempty"`
-	// Warnings say why SNS refuses to use the topic, and what to do about it.
+	Unroutable *Unroutable       `json:"unroutable,omitempty" yaml:"unroutable,omitempty" doc:"The messages that no queue has received since it was created. Those published at other nodes are up to 10 s late."`
+	// Warnings say why SNS refuses to use the topic, and which attributes have no effect.
 	Warnings []string `json:"warnings,omitempty" yaml:"warnings,omitempty"`
 
 	SubscriptionCount int `json:"subscriptionCount" yaml:"subscriptionCount"`

@@ -11,7 +11,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// Filter reports whether a record matches a search.
+// Filter reports whether a record matches a search. It is not safe for concurrent use.
 type Filter func(*record.Record) bool
 
 // ParseFilter parses a search: a list of terms, all of which must match. A term is one of
@@ -21,7 +21,7 @@ type Filter func(*record.Record) bool
 //	header.name:text  the header contains text; without text, the header exists
 //	$.path=value      a JSON path has the value; also != > < >= <= and ~ (contains)
 //
-// Quotes group words into one term: "two words".
+// Quotes group words into one term: "two words". Text also matches where JSON has escaped it.
 func ParseFilter(text string) (Filter, error) {
 	var all []Filter
 	for _, word := range words(text) {
@@ -71,25 +71,28 @@ func parseWord(word string) (Filter, error) {
 		return parsePath(word)
 	}
 	if want, ok := strings.CutPrefix(word, "key:"); ok {
-		return func(r *record.Record) bool { return has(r.Key, want) || has(routingKey(r), want) }, nil
+		text := newNeedle(want)
+		return func(r *record.Record) bool { return text.in(r.Key) || text.in(routingKey(r)) }, nil
 	}
 	if rest, ok := strings.CutPrefix(word, "header."); ok {
 		name, want, _ := strings.Cut(rest, ":")
+		text := newNeedle(want)
 		return func(r *record.Record) bool {
 			for n, v := range r.Headers.All() {
-				if strings.EqualFold(string(n), name) && has(v, want) {
+				if strings.EqualFold(string(n), name) && text.in(v) {
 					return true
 				}
 			}
 			return false
 		}, nil
 	}
+	text := newNeedle(word)
 	return func(r *record.Record) bool {
-		if has(r.Value, word) || has(r.Key, word) {
+		if text.in(r.Value) || text.in(r.Key) {
 			return true
 		}
 		for n, v := range r.Headers.All() {
-			if has(n, word) || has(v, word) {
+			if text.in(n) || text.in(v) {
 				return true
 			}
 		}
@@ -100,11 +103,6 @@ func parseWord(word string) (Filter, error) {
 func routingKey(r *record.Record) []byte {
 	key, _ := r.Headers.Get("amqp.routing-key")
 	return key
-}
-
-// has reports whether b contains want, ignoring case.
-func has(b []byte, want string) bool {
-	return bytes.Contains(b, []byte(want)) || bytes.Contains(bytes.ToLower(b), []byte(strings.ToLower(want)))
 }
 
 // operators are the comparison operators, longest first.
@@ -190,7 +188,7 @@ func compare(v any, op, want string) bool {
 	case "<=":
 		return order <= 0
 	}
-	return has([]byte(text), want)
+	return newNeedle(want).in([]byte(text))
 }
 
 // orderOf compares two strings, numerically if both are numbers.

@@ -1,5 +1,6 @@
 // Package inspect reads the messages of queues and topics without delivering them, so that
-// nothing changes. It also has the filters and JSON edits that operators apply to messages.
+// nothing changes. It also has the search (search.go), and the filters and JSON edits that
+// operators apply to messages.
 package inspect
 
 import (

@@ -43,7 +43,9 @@ func basicConsume(ch *channel, m *wire.BasicConsume) error {
 	if err != nil {
 		return err
 	}
-	if readsAsStream(queues[0], m.Arguments) {
+	ofStream := readsAsStream(queues[0], m.Arguments)
+	ch.logIgnoredOfConsumer(m, name, ofStream)
+	if ofStream {
 		return ch.consumeStream(queues, m, tag, where)
 	}
 	priority, err := consumerPriority(m.Arguments, queueType(wire.Table(argumentsOf(queues[0]))), where)

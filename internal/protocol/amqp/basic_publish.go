@@ -12,6 +12,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 	"github.com/polylog-mq/polylog/internal/state/lease"
 	"github.com/polylog-mq/polylog/internal/state/route"
+	"github.com/polylog-mq/polylog/internal/state/unroutable"
 )
 
 // basic.publish routes a message to queues by its exchange, routing key and headers. Messages
@@ -79,7 +80,7 @@ func (ch *channel) publishMessage(body []byte) error {
 			return err
 		}
 	}
-	var envelopes []queues.Envelope
+	envelopes, candidates := []queues.Envelope(nil), len(routes.Queues)
 	if routes.Selection != nil {
 		if routes.Queues, envelopes, err = ch.selectQueues(routes.Selection, body); err != nil {
 			return err
@@ -88,7 +89,7 @@ func (ch *channel) publishMessage(body []byte) error {
 	c.routed(len(routes.Queues))
 	ch.tracePublish(routes.Queues, body)
 	if len(routes.Queues) == 0 {
-		ch.unroutable(body)
+		ch.noRoute(candidates > 0, body)
 		return nil
 	}
 	if routes.Delayed {
@@ -281,6 +282,21 @@ func negateDelay(t wire.Table, ms int64) wire.Table {
 		return rest.AppendValue("x-delay", wire.Value{Tag: v.Tag, Raw: raw[len(raw)-len(v.Raw):]})
 	}
 	return rest.AppendInt("x-delay", -ms)
+}
+
+// noRoute counts the channel's message for its exchange, and handles it as unroutable. filtered means
+// that it had queues, but their filter policies have rejected it.
+func (ch *channel) noRoute(filtered bool, body []byte) {
+	c, outcome := &ch.content, unroutable.Dropped
+	if c.mandatory {
+		outcome = unroutable.Returned
+	} else if filtered {
+		outcome = unroutable.Filtered
+	}
+	if len(c.exchange)+len(c.key)+len(body) > 0 { // a federation link publishes an empty message for each one that it skips
+		ch.server.opts.Broker.Metadata.CountUnroutable(ch.tenant, string(c.exchange), c.key, outcome)
+	}
+	ch.unroutable(body)
 }
 
 // unroutable handles a message that matches no queue: it is returned if mandatory, then

@@ -65,6 +65,8 @@ type ChannelInfo struct {
 	Unconfirmed, Uncommitted, UncommittedAcks int
 	Counts                                    Counts
 	Consumers                                 []ConsumerInfo
+	// Session is the number of the queues.Session that holds its messages, or 0.
+	Session uint64
 }
 
 // ConsumerInfo is a consumer of a channel.
@@ -205,6 +207,7 @@ func (ch *channel) describe() ChannelInfo {
 	defer ch.mu.Unlock()
 	info := ChannelInfo{Number: ch.number, Prefetch: ch.limit, PerConsumer: ch.prefetch, Unacked: ch.unacked.live, Tx: ch.tx != nil}
 	info.Confirms, info.Unconfirmed = ch.confirms.state()
+	info.Session = ch.leases.Number()
 	info.Counts.add(ch.counts)
 	if ch.tx != nil {
 		info.UncommittedAcks, info.Uncommitted = len(ch.tx.settles), ch.tx.count-len(ch.tx.settles)

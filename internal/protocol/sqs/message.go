@@ -17,7 +17,7 @@ func (r *request) message(d *queues.Delivery, in *receiveInput) message {
 	m := sqsmessage.FromRecord(&d.Record, r.queue.ID())
 	cluster := r.engine.Cluster()
 	out := message{
-		MessageID:     messageID(cluster, m.Partition, m.Offset),
+		MessageID:     MessageID(cluster, m.Partition, m.Offset).String(),
 		ReceiptHandle: receiptOf(cluster, d.Lease),
 		Body:          m.Body, BodyMD5: bodySum(m.Body),
 	}

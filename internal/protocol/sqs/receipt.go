@@ -62,9 +62,9 @@ func parseReceipt(cluster [16]byte, handle string) (id queues.LeaseID, ok bool) 
 	}, len(rest) == 0
 }
 
-// messageID derives a message's id from the partition and offset where it was first written. It
+// MessageID derives a message's id from the partition and offset where it was first written. It
 // is deterministic but looks random.
-func messageID(cluster [16]byte, partition record.PartitionID, offset record.Offset) string {
+func MessageID(cluster [16]byte, partition record.PartitionID, offset record.Offset) uuid.UUID {
 	b := make([]byte, 0, 32)
 	b = append(b, cluster[:]...)
 	b = binary.BigEndian.AppendUint64(b, uint64(partition))
@@ -73,7 +73,7 @@ func messageID(cluster [16]byte, partition record.PartitionID, offset record.Off
 	id := uuid.UUID(sum[:16])
 	id[6] = id[6]&0x0f | 0x40 // version bits of a random UUID
 	id[8] = id[8]&0x3f | 0x80
-	return id.String()
+	return id
 }
 
 // sequenceNumber returns the number of a message in a FIFO queue: 20 digits, so that

@@ -170,7 +170,7 @@ func deduplicationKey(c *Config, group, id []byte) (key [16]byte) {
 // sent returns the response entry for a sent message.
 func (r *request) sent(e *sendEntry, o record.Offset) sentEntry {
 	x := sentEntry{
-		ID: e.ID, MessageID: messageID(r.engine.Cluster(), r.queue.ID(), o), BodyMD5: bodySum(e.Body),
+		ID: e.ID, MessageID: MessageID(r.engine.Cluster(), r.queue.ID(), o).String(), BodyMD5: bodySum(e.Body),
 		AttributesMD5: attributesSum(e.Attributes), SystemAttributesMD5: attributesSum(e.SystemAttributes),
 	}
 	if r.queue.Config().FIFO() {

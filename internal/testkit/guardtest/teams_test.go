@@ -36,6 +36,7 @@ var teamRoutes = []teamRoute{
 	{pattern: "PUT /v1/queues/{name}", name: "a-new", body: `{"durable":true}`, needs: "c"},
 	{pattern: "PUT /v1/queues/{name}", name: "a-sqs", body: `{"type":"sqs","settings":{"dead-letter-target":"a-failed-sqs","delivery-limit":"3"}}`, needs: "crw"},
 	{pattern: "PATCH /v1/queues/{name}", name: "a-queue", body: `{"settings":{"max-length":"9"}}`, needs: "c"},
+	{pattern: "GET /v1/messages", query: "text=x&in=a-queue", needs: "r"},
 	{pattern: "POST /v1/queues/{name}/peek", name: "a-queue", needs: "r"},
 	{pattern: "POST /v1/queues/{name}/purge", name: "a-queue", needs: "r"},
 	{pattern: "POST /v1/queues/{name}/purge", name: "a-queue", query: "all=true", needs: "r"},

@@ -53,7 +53,10 @@ func unavailable(path string) func(*node) {
 var silentChecks = map[string]func(*node){
 	"queue list":     func(n *node) { n.contains(n.cli("queue", "list"), "mails", "unknown") },
 	"queue describe": func(n *node) { n.contains(n.cli("queue", "describe", "mails"), "unknown") },
-	"stream list":    func(n *node) { n.contains(n.cli("stream", "list"), "clicks", "unknown") },
+	"message find": func(n *node) {
+		n.exits(5, "", "message find one", "0 found", "does not answer", `"orders" 0/0 and later`)
+	},
+	"stream list": func(n *node) { n.contains(n.cli("stream", "list"), "clicks", "unknown") },
 	"topics": func(n *node) {
 		if list := decoded[[]apitypes.Topic](n, n.api("GET", "/v1/topics", "")); len(list) != 1 || !list[0].Partitions[0].Unknown {
 			n.t.Errorf("the topics are %+v", list)

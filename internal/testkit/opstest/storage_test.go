@@ -112,6 +112,10 @@ func TestObjectStorage(t *testing.T) {
 	withBucket(t, func(n *node, folder string) {
 		tierOneRecord(n, folder)
 		verifyTieredObjects(n, folder)
+		n.eventually("a cold search finds the record", func() bool { // only now, since it caches the record
+			out, _, _ := n.tryCLI("", "message", "find", "record", "--in", "old", "--cold")
+			return strings.Contains(out, "an old record")
+		})
 		backUpAndVerify(n, folder)
 		timeline := n.tier().Timeline
 		restoreAndResume(n, folder)
@@ -163,6 +167,9 @@ func tierOneRecord(n *node, folder string) {
 	n.contains(n.page("/topic", "name", "old"), "in object storage, 0 bytes on disk")
 	n.contains(n.api("GET", "/metrics", ""), "\npolylog_tier_enabled 1\n", `polylog_tier_objects{state="live"} 1`)
 	n.contains(n.cli("check", "tier"), folder)
+	if got := unsearchedOf(n.finds("record --in old"), "old"); !slices.Equal(got, []string{"tiered 0/0"}) {
+		n.t.Errorf("a search without --cold has left out %q", got)
+	}
 }
 
 // compactAfterTrim follows the guide's steps for switching a tiered topic to compaction.

@@ -164,6 +164,8 @@ func (c *accountant) tick() {
 		c.purge(q)
 	case n < 77:
 		c.discard(q)
+	case n < 83:
+		c.askStates(q)
 	case n < 95:
 		c.audit(q)
 	default:

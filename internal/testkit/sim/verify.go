@@ -42,6 +42,7 @@ func (w *world) verify() {
 	// leader as time advances.
 	w.verifyQueues()
 	w.shares.verify()
+	w.verifyStates()
 	w.verifyAccounts()
 	w.verifyTransactions()
 	w.linear.verify()

@@ -18,7 +18,7 @@ func exchangeRoutes() []endpoint {
 
 func listExchanges(c *call) ([]apitypes.Exchange, error) { return c.ops.Exchanges(), nil }
 
-func getExchange(c *call) (apitypes.Exchange, error) { return c.ops.Exchange(c.name()) }
+func getExchange(c *call) (apitypes.Exchange, error) { return c.ops.Exchange(c.Context(), c.name()) }
 
 func putExchange(c *call, n apitypes.NewExchange) (apitypes.Exchange, error) {
 	x, created, err := c.ops.DeclareExchange(c.Context(), c.name(), &n)

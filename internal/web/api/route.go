@@ -17,6 +17,7 @@ func allRoutes() []endpoint {
 		clusterRoutes(),
 		connectionRoutes(),
 		exchangeRoutes(),
+		findRoutes(),
 		groupRoutes(),
 		healthRoutes(),
 		ingestRoutes(),

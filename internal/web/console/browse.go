@@ -59,11 +59,9 @@ type browsing struct {
 	from    cursor // the start offset in each partition
 	match   inspect.Filter
 	decoder decoder
-	// b.looked is the number of records read, b.next is the cursor of the next page, and b.more
-	// is set if records remain.
-	looked int
-	next   cursor
-	more   bool
+	// b.next is the cursor of the next page, and b.more is set if records remain.
+	next cursor
+	more bool
 }
 
 // rows returns up to pageRows matching records from all partitions, ordered by time.
@@ -123,7 +121,7 @@ func (b *browsing) read(ctx context.Context, q *queues.Queue, most int) (some []
 	}
 	from, ok := b.from[p.Number()]
 	take := func(rec *record.Record, _ int64) bool {
-		if b.looked++; b.match(rec) {
+		if b.match(rec) {
 			some = append(some, b.decoder.apply(newMessage(q, rec, false), rec))
 		}
 		return len(some) < pageRows

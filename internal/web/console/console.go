@@ -16,7 +16,6 @@ type console struct {
 	notes    notes
 	history  *history
 	scans    scans
-	schemas  schemas
 	health   healthReport
 }
 

@@ -18,6 +18,7 @@ type exchangeRow struct {
 	IsSNSTopic bool
 	Bindings   int
 	In, Out    int64 // messages since the server started
+	Unroutable *apitypes.Unroutable
 }
 
 type exchangesPage struct {
@@ -60,6 +61,7 @@ func exchanges(q *request) (*view, error) {
 			continue
 		}
 		r := &exchangeRow{Exchange: x, IsSNSTopic: q.b.Metadata.SNSTopic(q.vhost, x.Name) != nil, Bindings: q.b.Metadata.CountBindings(x)}
+		r.Unroutable = q.ops.Unroutable(x.Name)
 		if s := q.c.node.AMQP(); s != nil {
 			c := s.ExchangeCounts(q.vhost, x.Name)
 			r.In, r.Out = c.In, c.Out
@@ -67,11 +69,12 @@ func exchanges(q *request) (*view, error) {
 		all = append(all, r)
 	}
 	p.table = arrange(q, all, columns[*exchangeRow]{
-		"exchange": func(a, b *exchangeRow) int { return cmp.Or(ownLast(a.Name, b.Name), compareNames(a.Name, b.Name)) },
-		"type":     func(a, b *exchangeRow) int { return cmp.Or(cmp.Compare(a.Type, b.Type), compareNames(a.Name, b.Name)) },
-		"bindings": func(a, b *exchangeRow) int { return cmp.Compare(a.Bindings, b.Bindings) },
-		"in":       func(a, b *exchangeRow) int { return cmp.Compare(a.In, b.In) },
-		"out":      func(a, b *exchangeRow) int { return cmp.Compare(a.Out, b.Out) },
+		"exchange":   func(a, b *exchangeRow) int { return cmp.Or(ownLast(a.Name, b.Name), compareNames(a.Name, b.Name)) },
+		"type":       func(a, b *exchangeRow) int { return cmp.Or(cmp.Compare(a.Type, b.Type), compareNames(a.Name, b.Name)) },
+		"bindings":   func(a, b *exchangeRow) int { return cmp.Compare(a.Bindings, b.Bindings) },
+		"in":         func(a, b *exchangeRow) int { return cmp.Compare(a.In, b.In) },
+		"out":        func(a, b *exchangeRow) int { return cmp.Compare(a.Out, b.Out) },
+		"unroutable": func(a, b *exchangeRow) int { return cmp.Compare(a.Unroutable.Total(), b.Unroutable.Total()) },
 	}, "exchange", func(r *exchangeRow) string { return r.Name + " " + r.Type })
 	var err error
 	p.Drawing, err = q.drawBindings("")
@@ -163,6 +166,7 @@ type exchangePage struct {
 	MayAlter   bool
 	MayPublish bool
 	SNS        *snsPart
+	Warnings   []string
 }
 
 func exchangeView(q *request) (*view, error) {
@@ -176,7 +180,11 @@ func exchangeView(q *request) (*view, error) {
 		c := s.ExchangeCounts(q.vhost, name)
 		p.In, p.Out = c.In, c.Out
 	}
-	var err error
+	described, err := q.ops.Exchange(q.Context(), name)
+	if err != nil {
+		return nil, err
+	}
+	p.Unroutable, p.Warnings = described.Unroutable, described.Warnings
 	p.MayPublish = !x.Internal && q.may(access.Produce, access.Exchange, name) == nil
 	p.SNS = q.snsPartOf(name)
 	p.Drawing, err = q.drawBindings(name)

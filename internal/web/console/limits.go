@@ -47,8 +47,6 @@ const (
 	maxPreview = 300
 	// maxIndent is the depth beyond which JSON is indented no further.
 	maxIndent = 20
-	// maxSchemas bounds the compiled schemas that are cached.
-	maxSchemas = 64
 
 	// maxSQLStatements bounds the statements of one run of the SQL editor, maxSQLRows the rows that
 	// it shows for each, and maxSQLCell the bytes that it shows of a value.

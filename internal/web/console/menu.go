@@ -38,6 +38,7 @@ func (q *request) navigation(page string) (all []link) {
 	}
 	add(true, "", "Overview", "")
 	add(true, "messages", "Messages", "")
+	add(true, "search", "Find a message", "")
 
 	heading = "Queues and routing"
 	add(true, "queues", "Queues", "")

@@ -14,6 +14,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/ops/inspect"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/record/schema"
@@ -59,8 +60,8 @@ type messagesPage struct {
 	Readers                []*groupTrack
 	Groups                 []string
 	Written                *chart
-	Older                  string // the cursor of the next page
-	Looked                 int
+	Older                  string           // the cursor of the next page
+	Search                 *apitypes.Search // set if the rows are the newest matches of a filter
 	Follow                 bool
 	Shell                  string
 	MayWrite, MaySetSchema bool
@@ -103,16 +104,21 @@ func messages(q *request) (*view, error) {
 	if err != nil {
 		return nil, err
 	}
-	if p.Rows, err = b.rows(q.Context()); err != nil {
+	if p.Find != "" && b.back {
+		err = p.filter(q, b)
+	} else {
+		p.Rows, err = b.rows(q.Context())
+	}
+	if err != nil {
 		return nil, err
 	}
 	if b.more {
-		p.Older, p.Looked = b.next.String(), b.looked
+		p.Older = b.next.String()
 	}
 	if err := p.choose(q, parts); err != nil {
 		return nil, err
 	}
-	return &view{page: "messages", Title: name, Scripts: []string{"messages.js"}, Data: p}, nil
+	return &view{page: "messages", Title: name, Scripts: []string{"messages.js", "search.js"}, Data: p}, nil
 }
 
 func partitionsOf(parts []*queues.Queue) (all []*shard.Partition) {

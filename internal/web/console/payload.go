@@ -33,6 +33,10 @@ type message struct {
 	keyDecoded bool
 	// InFlight is set if a consumer holds the message.
 	InFlight bool
+	// State says what has become of a message that a search has found. Unread is set if the search
+	// knows only its position.
+	State  string
+	Unread bool
 	// As is the display format: JSON, text, hex or a schema's format. Cut is set if the value
 	// is truncated.
 	As     string

@@ -12,13 +12,14 @@ import (
 
 // policyRow is a row of the list of policies, and the data of the form that changes it.
 type policyRow struct {
-	Name       string `json:"name"`
-	Pattern    string `json:"pattern"`
-	ApplyTo    string `json:"applyTo"`
-	Priority   int32  `json:"priority"`
-	Kind       string `json:"kind"`       // "policy" or operatorPolicy
-	Definition string `json:"definition"` // a JSON object
-	Shown      string `json:"shown"`      // kind and name; empty for a new policy
+	Name       string   `json:"name"`
+	Pattern    string   `json:"pattern"`
+	ApplyTo    string   `json:"applyTo"`
+	Priority   int32    `json:"priority"`
+	Kind       string   `json:"kind"`       // "policy" or operatorPolicy
+	Definition string   `json:"definition"` // a JSON object
+	Shown      string   `json:"shown"`      // kind and name; empty for a new policy
+	Warnings   []string `json:"-"`
 }
 
 const operatorPolicy = "operator policy"
@@ -40,7 +41,7 @@ func policiesView(q *request) (*view, error) {
 			if err != nil {
 				return nil, fmt.Errorf("encoding policy %s: %w", x.Name, err)
 			}
-			p.Rows = append(p.Rows, policyRow{x.Name, x.Pattern, x.ApplyTo, x.Priority, kind, string(definition), kind + ":" + x.Name})
+			p.Rows = append(p.Rows, policyRow{x.Name, x.Pattern, x.ApplyTo, x.Priority, kind, string(definition), kind + ":" + x.Name, x.Warnings})
 		}
 	}
 	return &view{page: "policies", Title: "Policies", Data: p}, nil

@@ -12,13 +12,11 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/linediff"
 	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/ops/inspect"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/record/schema"
 	"github.com/polylog-mq/polylog/internal/state/subject"
 )
-
-// formatNames holds the display names of the registry's formats.
-var formatNames = map[schema.Format]string{schema.Avro: "Avro", schema.Protobuf: "Protobuf", schema.JSON: "JSON Schema"}
 
 // versionRow is a version of a subject as pages show it.
 type versionRow struct {
@@ -28,7 +26,7 @@ type versionRow struct {
 
 func newVersionRow(view *subject.Registry, name subject.Name, v subject.Version) versionRow {
 	version := registry.VersionOf(view, name, v)
-	return versionRow{version, formatNames[schema.Format(version.Schema.Format)]}
+	return versionRow{version, inspect.FormatNames[schema.Format(version.Schema.Format)]}
 }
 
 // subjectRow is a row of the list of subjects.
@@ -267,35 +265,4 @@ func (q *request) encode(t *shard.Topic, part, idOrSubject string, text []byte) 
 		return nil, wrong("the %s does not match schema %d: %w", part, v.Schema.ID, err)
 	}
 	return append(schema.AppendID(nil, v.Schema.ID), payload...), nil
-}
-
-// decodeByID decodes a key or value with the registered schema that it names. The schema is nil
-// if it names none that this node knows.
-func (d decoder) decodeByID(rec *record.Record, headerName string, data []byte) (*subject.Schema, []byte, error) {
-	header, _ := rec.Headers.Get(headerName)
-	ref, payload, found := schema.CutRef(header, data)
-	if !found || data == nil {
-		return nil, nil, nil
-	}
-	b := d.c.node.Broker()
-	tenant, context := b.Registry.Tenant(d.vhost), registry.ContextOf(b.Metadata.TopicOf(d.vhost, d.name))
-	s := registry.Find(tenant.Local(), ref, context)
-	if s == nil {
-		return nil, nil, nil
-	}
-	if !ref.HasGUID && context == "" {
-		usual := subject.Name{Subject: d.name + "-value"}
-		if headerName == schema.KeyIDHeader {
-			usual.Subject = d.name + "-key"
-		}
-		if other, err := tenant.SchemaByID(ref.ID, usual); err == nil && other.GUID != s.GUID {
-			return s, nil, fmt.Errorf("id %d names different schemas in the default context and in .%s", ref.ID, other.Context)
-		}
-	}
-	compiled, err := tenant.Compiled(s)
-	if err != nil {
-		return s, nil, err
-	}
-	text, err := compiled.Decode(payload)
-	return s, text, err
 }

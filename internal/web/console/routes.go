@@ -68,6 +68,7 @@ var routes = []pageRoute{
 	{pattern: "POST /job", need: user, handle: steer},
 
 	{pattern: "GET /messages", need: user, handle: messages, live: true, stream: follow},
+	{pattern: "GET /search", need: user, handle: searchView},
 	{pattern: "POST /produce", need: writeQueue, handle: produce},
 	{pattern: "POST /schema", need: administrator, handle: putSchema},
 	{pattern: "GET /download", need: readQueue, handle: download},

@@ -23,7 +23,7 @@ func TestSchema(t *testing.T) {
 	}
 	w.refused(http.MethodPost, "schema", form("message {"), 400, "line 1, column 9")
 	w.do("schema", form("message Order { optional int32 total = 1; }"), "read as Protobuf", "{&#34;total&#34;:42}", "082a")
-	w.see("messages?name=orders&find=$.total>40", `"more">1 message.`)
+	w.see("messages?name=orders&find=$.total>40", `"matches">1 message.`)
 	w.see("messages?name=orders&one=0/1", "does not match the Protobuf schema")
 	w.see("dead-letters", "<code>{&#34;total&#34;:7}", ", Protobuf", " disabled>Edit")
 	w.see("dead-letters?find=$.total=7", "<code>{&#34;total&#34;:7}")

@@ -162,6 +162,16 @@ groups:
         annotations:
           summary: "{{ $labels.name }} gets no messages from the upstream {{ $labels.upstream }}."
           description: Run 'polylog check federation', which names the error.
+      - alert: PolylogUnroutableMessages
+        expr: >-
+          max by (job, vhost, exchange) (
+          increase(polylog_exchange_unroutable_messages_total{outcome="dropped"}[10m]) > 0
+          or polylog_exchange_unroutable_messages_total{outcome="dropped"} > 0
+          unless last_over_time(polylog_exchange_unroutable_messages_total[1d] offset 10m))
+        labels: {severity: warning}
+        annotations:
+          summary: "The exchange '{{ $labels.exchange }}' drops messages that match no binding."
+          description: Run 'polylog exchange describe', which shows the last routing key. Add a binding or an alternate exchange.
       - alert: PolylogQueueBehind
         expr: max by (job, vhost, queue) (polylog_queue_oldest_message_age_seconds unless polylog_queue_dead_letters) > 900
         for: 5m

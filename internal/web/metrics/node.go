@@ -37,6 +37,8 @@ func writeNode(s *scrape) {
 	writeRegistry(s)
 	writeSQL(s)
 	writeSNS(s)
+	writeUnroutable(s)
+	writeSearches(s)
 	writeTracing(s)
 	writeRabbit(s, queues, false)
 }

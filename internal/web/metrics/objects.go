@@ -12,6 +12,7 @@ import (
 func writeObjects(s *scrape) {
 	queues := s.queues()
 	writeEachQueue(s, slices.DeleteFunc(slices.Clone(queues), (*queue).IsStream))
+	writeEachExchange(s)
 	writeEachPartition(s)
 	writeEachGroup(s)
 	writeAccounts(s)

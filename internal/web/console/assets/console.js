@@ -187,7 +187,7 @@ async function post(form, button) {
 // Filters: the server filters as the user types, and the URL keeps the filter.
 export const here = (changes) => {
   const to = new URLSearchParams(location.search);
-  for (const gone of ["note", "skip"]) to.delete(gone);
+  for (const gone of ["note", "skip", "cursor"]) to.delete(gone);
   for (const [key, value] of Object.entries(changes)) value ? to.set(key, value) : to.delete(key);
   return `${location.pathname}${to.size ? `?${to}` : ""}`;
 };

@@ -1,0 +1,115 @@
+package inspect
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"encoding/json"
+	"strconv"
+	"strings"
+
+	"github.com/google/uuid"
+
+	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/protocol/sqs"
+	"github.com/polylog-mq/polylog/internal/record"
+)
+
+// headerMessageID holds AMQP's property message-id.
+const headerMessageID = "message-id"
+
+// Query says which records to find. Each field that is not empty must match.
+type Query struct {
+	// Text has the syntax of ParseFilter. If it is a UUID, the record with that SQS message id matches too.
+	Text string
+	// Key is the whole key or routing key.
+	Key string
+	// ID is a message id of SQS, SNS or AMQP.
+	ID string
+}
+
+// sqsID returns the id by which alone the query may ask for an SQS message.
+func (q *Query) sqsID() (id uuid.UUID, ok bool) {
+	if q.Key != "" || q.Text != "" && q.ID != "" {
+		return id, false
+	}
+	return parseSQSID(cmp.Or(q.ID, q.Text))
+}
+
+func parseSQSID(text string) (id uuid.UUID, ok bool) {
+	text = strings.TrimSpace(text)
+	id, err := uuid.Parse(text)
+	return id, err == nil && len(text) == len(id.String()) && id.Version() == 4
+}
+
+// Filter returns a filter that sees decoded keys and values. The error is that of ParseFilter.
+func (d *Decoder) Filter(q Query) (Filter, error) {
+	hasText, err := ParseFilter(q.Text)
+	if err != nil || strings.TrimSpace(q.Text) == "" && q.Key == "" && q.ID == "" {
+		return hasText, err
+	}
+	textID, textIsID := parseSQSID(q.Text)
+	hasID, key, decoded := d.idFilter(q.ID), []byte(q.Key), new(record.Record)
+	return func(rec *record.Record) bool {
+		switch {
+		case q.ID != "" && !hasID(rec), q.Key != "" && !d.hasKey(rec, key):
+			return false
+		case q.Text == "", textIsID && d.hasSQSID(rec, textID):
+			return true
+		}
+		if d.decode(decoded, rec) {
+			d.undecoded++
+		}
+		return hasText(decoded)
+	}, nil
+}
+
+func (d *Decoder) hasKey(rec *record.Record, want []byte) bool {
+	if bytes.Equal(rec.Key, want) || bytes.Equal(routingKey(rec), want) {
+		return true
+	}
+	key, decoded := d.Key(rec)
+	if !decoded {
+		return false
+	}
+	var text string
+	return bytes.Equal(key, want) || json.Unmarshal(key, &text) == nil && text == string(want)
+}
+
+func (d *Decoder) idFilter(id string) Filter {
+	sqsID, isUUID := parseSQSID(id)
+	inEnvelope := []byte(`"MessageId":` + strconv.Quote(id))
+	return func(rec *record.Record) bool {
+		for name, value := range rec.Headers.All() {
+			if string(value) == id && (string(name) == headerMessageID || string(name) == queues.HeaderSNSMessageID) {
+				return true
+			}
+		}
+		return isUUID && (d.hasSQSID(rec, sqsID) || bytes.Contains(rec.Value, inEnvelope))
+	}
+}
+
+// readableBySQS reports whether the records have SQS ids, which those of a topic with several partitions lack.
+func (d *Decoder) readableBySQS() bool { return len(d.queue.Topic().Partitions) == 1 }
+
+func (d *Decoder) hasSQSID(rec *record.Record, want uuid.UUID) bool {
+	return d.readableBySQS() && d.sqsID(rec) == want
+}
+
+// sqsID returns the id under which SQS shows a record. A dead letter keeps the id of its origin.
+func (d *Decoder) sqsID(rec *record.Record) uuid.UUID {
+	partition, offset := d.queue.ID(), rec.Offset
+	if origin, _ := rec.Headers.Get(record.HeaderOrigin); len(origin) == 16 {
+		partition, offset = record.PartitionID(binary.BigEndian.Uint64(origin)), record.Offset(binary.BigEndian.Uint64(origin[8:]))
+	}
+	return sqs.MessageID(d.broker.ClusterID(), partition, offset)
+}
+
+// messageID returns the id that the clients of the queue know a record by, "" if it has none.
+func (d *Decoder) messageID(rec *record.Record) string {
+	if _, ofSQS := sqs.DefinitionOf(d.queue); ofSQS {
+		return d.sqsID(rec).String()
+	}
+	id, _ := rec.Headers.Get(headerMessageID)
+	return string(excerpt(id))
+}
