@@ -168,7 +168,7 @@ func parsePosition(text string) (partition int32, offset record.Offset, ok bool)
 	return int32(p), record.Offset(o), errPartition == nil && errOffset == nil
 }
 
-// searchable returns the partitions to search, and the objects that the principal may see but not read.
+// searchable returns the partitions to search, and the objects that the principal may see but cannot read.
 func (o *Operator) searchable(f *Find) (parts []*queues.Queue, denied []apitypes.Unsearched, err error) {
 	if f.In == "" {
 		for t := range o.broker.Metadata.TopicsOf(o.Tenant) {
@@ -178,7 +178,7 @@ func (o *Operator) searchable(f *Find) (parts []*queues.Queue, denied []apitypes
 				denied = append(denied, apitypes.Unsearched{Name: t.Name, Partition: -1, To: -1, Reason: apitypes.UnsearchedDenied, Detail: "you may not read it"})
 			}
 		}
-		return parts, denied, nil
+		return parts, append(denied, o.unsearchedTrash()...), nil
 	}
 	if err := o.Authorize(access.Consume, access.Topic, f.In); err != nil {
 		return nil, nil, err
@@ -192,6 +192,21 @@ func (o *Operator) searchable(f *Find) (parts []*queues.Queue, denied []apitypes
 		return nil, nil, Errorf(NotFound, "'%s' has no partition %d", f.In, *f.Partition)
 	}
 	return parts[*f.Partition:][:1], nil, nil
+}
+
+// unsearchedTrash lists the vhost's objects in the trash, which only an administrator may know of.
+func (o *Operator) unsearchedTrash() (trashed []apitypes.Unsearched) {
+	if o.RequireAdministrator() != nil {
+		return nil
+	}
+	for _, t := range o.broker.Metadata.Trash() {
+		if shard.TenantKey(t.Tenant) == shard.TenantKey(o.Tenant) {
+			trashed = append(trashed, apitypes.Unsearched{
+				Name: t.Name, Partition: -1, To: -1, Reason: apitypes.UnsearchedTrashed, Detail: "it is in the trash; 'polylog trash restore' brings it back",
+			})
+		}
+	}
+	return trashed
 }
 
 // searchSources finds the current extents of partitions. If a shard has no leader, this node's

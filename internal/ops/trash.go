@@ -75,12 +75,18 @@ func (o *Operator) Erase(ctx context.Context, t *shard.Topic) error {
 	return o.administer(ctx, func(done func(error)) { o.broker.Metadata.Erase(shard.ClientOf(ctx), t, done) })
 }
 
-// Restore takes an object that Trashed has returned out of the trash. It fails with Conflict if the name is taken.
+// Restore takes an object that Trashed has returned out of the trash. It fails with Conflict if the name is taken,
+// or if a consumer group is reading the object to be replaced.
 func (o *Operator) Restore(ctx context.Context, t *shard.Topic, how apitypes.Restore) (apitypes.Restored, error) {
 	if err := o.RequireAdministrator(); err != nil {
 		return apitypes.Restored{}, err
 	}
 	name, spec := cmp.Or(how.As, t.Name), metadata.RestoreSpec{Name: how.As, Replace: how.Replace, DryRun: how.DryRun}
+	if taken := o.broker.Metadata.TopicOf(t.Tenant, name); taken != nil && how.Replace {
+		if err := o.checkUnread(ctx, taken); err != nil {
+			return apitypes.Restored{}, err
+		}
+	}
 	r, err := broker.AwaitValueContext(ctx, func(done func(metadata.Restored, error)) {
 		o.broker.Metadata.Restore(shard.ClientOf(ctx), t, spec, done)
 	})
@@ -94,10 +100,26 @@ func (o *Operator) Restore(ctx context.Context, t *shard.Topic, how apitypes.Res
 		Name: name, Type: objectType(t), Replaced: uint64(r.Replaced), Bindings: r.Restored, LostBindings: r.Lost, MissingExchanges: r.Missing,
 		Warnings: overdue(t, time.Now()),
 	}
+	if r.Replaced != 0 {
+		out.Warnings = append(out.Warnings, "Kafka consumers without a group keep their offsets in the replaced object, and skip or repeat records: restart them")
+	}
 	if name == t.Name { // queries and connectors name their topics
 		o.resumeAfterRestore(ctx, t, how, &out)
 	}
 	return out, nil
+}
+
+// checkUnread fails while a consumer group has members that read a topic. They hold their offsets in memory, and would
+// go on from them in the topic that takes its name, skipping that many of its records.
+func (o *Operator) checkUnread(ctx context.Context, t *shard.Topic) error {
+	groups, err := o.Groups(ctx)
+	for i := range groups {
+		if g := &groups[i]; g.Kind == string(Kafka) && len(g.Members) > 0 && reads(g, t) {
+			return Errorf(Conflict, "the group '%s' is reading the new '%s', and would keep its offsets in the restored one: "+
+				"stop its consumers first, or restore under another name", g.Name, t.Name)
+		}
+	}
+	return err
 }
 
 // resumeAfterRestore lists the jobs that have failed because an object was in the trash, and resumes them on request.

@@ -13,7 +13,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
-// This file decides whether a deletion goes to the trash, and has the requests about the trash (ADR 78).
+// This file decides whether a deletion goes to the trash, and has the requests about the trash (ADR 77).
 
 // TrashOptions configures the trash. The zero value is the default.
 type TrashOptions struct {

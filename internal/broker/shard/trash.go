@@ -11,7 +11,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
-// A partition keeps its handle while its topic is in the trash (ADR 78). The catalog and the replica each report the
+// A partition keeps its handle while its topic is in the trash (ADR 77). The catalog and the replica each report the
 // topic's TrashCount. Either may be behind, or skip counts in a snapshot, so the handle keeps the highest. It is
 // Deleted while that count says so, and Undefined while the replica has yet to reach it.
 

@@ -70,6 +70,7 @@ type Hop struct {
 const (
 	UnsearchedUnreadable = "unreadable"
 	UnsearchedDenied     = "denied"
+	UnsearchedTrashed    = "trashed"
 )
 
 // Unsearched is a range of offsets that a search has left out.
@@ -78,7 +79,7 @@ type Unsearched struct {
 	Partition int32  `json:"partition" yaml:"partition" doc:"-1 for all partitions."`
 	From      int64  `json:"from" yaml:"from"`
 	To        int64  `json:"to" yaml:"to" doc:"The offset after the range, or -1 if that is unknown."`
-	Reason    string `json:"reason" yaml:"reason" doc:"One of removed, gaps, tiered, uncommitted, unreadable, denied and vanished."`
+	Reason    string `json:"reason" yaml:"reason" doc:"One of removed, gaps, tiered, uncommitted, unreadable, denied, trashed and vanished."`
 	Detail    string `json:"detail" yaml:"detail" doc:"The reason in words, and what to do. The wording may change."`
 
 	Removals []Removal `json:"removals,omitempty" yaml:"removals,omitempty" doc:"The recorded removals in the range and the searched period, latest first. Acknowledgements are not listed."`

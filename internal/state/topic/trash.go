@@ -10,7 +10,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// A topic in the trash is a tombstone whose shards keep their data (ADR 78):
+// A topic in the trash is a tombstone whose shards keep their data (ADR 77):
 //
 //	      TrashTopic              EraseTopic
 //	live ────────────► in trash ─────────────► tombstone

@@ -54,6 +54,24 @@ func askCoordinator[R kmsg.Response](n *node, version int16, request kmsg.Reques
 	return found
 }
 
+// joinAlone makes a group's only member own some partitions, until leave is called.
+func (n *node) joinAlone(name, topic string, partitions ...int32) (joined *kmsg.JoinGroupResponse, leave func()) {
+	n.t.Helper()
+	joined = askCoordinator(n, 6, &kmsg.JoinGroupRequest{
+		Group: name, InstanceID: new("static"), SessionTimeoutMillis: 600_000, RebalanceTimeoutMillis: 600_000, ProtocolType: "consumer",
+		Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: (&kmsg.ConsumerMemberMetadata{Topics: []string{topic}}).AppendTo(nil)}},
+	}, func(r *kmsg.JoinGroupResponse) int16 { return r.ErrorCode })
+	all := kmsg.ConsumerMemberAssignment{Topics: []kmsg.ConsumerMemberAssignmentTopic{{Topic: topic, Partitions: partitions}}}
+	askCoordinator(n, 4, &kmsg.SyncGroupRequest{
+		Group: name, Generation: joined.Generation, MemberID: joined.MemberID,
+		GroupAssignment: []kmsg.SyncGroupRequestGroupAssignment{{MemberID: joined.MemberID, MemberAssignment: all.AppendTo(nil)}},
+	}, func(r *kmsg.SyncGroupResponse) int16 { return r.ErrorCode })
+	return joined, func() {
+		request := &kmsg.LeaveGroupRequest{Group: name, Members: []kmsg.LeaveGroupRequestMember{{MemberID: joined.MemberID}}}
+		askCoordinator(n, 4, request, func(r *kmsg.LeaveGroupResponse) int16 { return r.ErrorCode })
+	}
+}
+
 // A consumer owns three partitions of four records each, and commits in one at most.
 func showPartitionsWithoutCommit(n *node) {
 	const name = "slow"
@@ -61,15 +79,7 @@ func showPartitionsWithoutCommit(n *node) {
 	for p := range 3 {
 		n.produceLines("1\n2\n3\n4\n", "wide", "-p", fmt.Sprint(p))
 	}
-	joined := askCoordinator(n, 6, &kmsg.JoinGroupRequest{
-		Group: name, InstanceID: new("static"), SessionTimeoutMillis: 600_000, RebalanceTimeoutMillis: 600_000, ProtocolType: "consumer",
-		Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: (&kmsg.ConsumerMemberMetadata{Topics: []string{"wide"}}).AppendTo(nil)}},
-	}, func(r *kmsg.JoinGroupResponse) int16 { return r.ErrorCode })
-	all := kmsg.ConsumerMemberAssignment{Topics: []kmsg.ConsumerMemberAssignmentTopic{{Topic: "wide", Partitions: []int32{0, 1, 2}}}}
-	askCoordinator(n, 4, &kmsg.SyncGroupRequest{
-		Group: name, Generation: joined.Generation, MemberID: joined.MemberID,
-		GroupAssignment: []kmsg.SyncGroupRequestGroupAssignment{{MemberID: joined.MemberID, MemberAssignment: all.AppendTo(nil)}},
-	}, func(r *kmsg.SyncGroupResponse) int16 { return r.ErrorCode })
+	joined, leave := n.joinAlone(name, "wide", 0, 1, 2)
 	n.wantLag(name, "", 12)
 	n.contains(n.page("/group", "name", name), "No commit yet.")
 	n.reports("lag&max-lag=0s&name="+name, apitypes.HarmLag, "(lag 12) with no commit in 3 of its partitions")
@@ -86,8 +96,7 @@ func showPartitionsWithoutCommit(n *node) {
 		n.t.Error("a partition without a commit has a committed offset")
 	}
 
-	leave := &kmsg.LeaveGroupRequest{Group: name, Members: []kmsg.LeaveGroupRequestMember{{MemberID: joined.MemberID}}}
-	askCoordinator(n, 4, leave, func(r *kmsg.LeaveGroupResponse) int16 { return r.ErrorCode })
+	leave()
 	if moves := decoded[[]apitypes.Move](n, n.api("POST", "/v1/groups/slow/seek", `{"shift":1,"dryRun":true}`)); len(moves) != 1 {
 		n.t.Errorf("a shift moves partitions without a commit: %+v", moves)
 	}

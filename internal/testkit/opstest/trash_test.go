@@ -54,6 +54,7 @@ func trashThroughEachFrontEnd(n *node) {
 		id := n.onlyInTrash(name)
 		n.contains(n.cli("trash", "list"), name)
 		n.contains(n.page("/trash"), name)
+		n.contains(n.api("GET", "/v1/messages?key=unread", ""), name, `"reason": "trashed"`)
 		n.through(by, threeWays{"/restore-trashed", texts("id", id), texts("trash", "restore", name), "POST", "/v1/trash/" + id + "/restore", "{}"})
 		n.contains(n.cli("consume", name, "--exit"), "read\nunread\n")
 		n.contains(n.api("GET", "/v1/groups/"+name, ""), `"committed": 0`, `"lag": 2`)
@@ -92,6 +93,9 @@ func trashWithATakenName(n *node) {
 		n.produceLines(value+"\n", "binned-twice")
 	}
 	n.wantStatus(http.StatusConflict, "POST", "/v1/trash/"+n.onlyInTrash("binned-twice")+"/restore", "{}")
+	_, leave := n.joinAlone("of-the-new-one", "binned-twice", 0)
+	n.wantStatus(http.StatusConflict, "POST", "/v1/trash/"+n.onlyInTrash("binned-twice")+"/restore", `{"replace":true}`)
+	leave()
 	n.exits(0, "", "trash restore binned-twice --replace", "had the name is in the trash")
 	n.cli("trash", "restore", "binned-twice", "--as", "binned-aside")
 	if got := n.cli("consume", "binned-twice", "--exit") + n.cli("consume", "binned-aside", "--exit"); got != "old\nnew\n" {

@@ -191,7 +191,7 @@ func (m *message) describe(rec *record.Record) {
 	var p wire.Properties
 	encoded, ofAMQP := rec.Headers.Get(deadletter.HeaderProperties)
 	ofAMQP = ofAMQP && p.Parse(encoded) == nil
-	m.Protocol = "Kafka, Kinesis or the console" // these producers add no identifying header
+	m.Protocol = "Kafka, Kinesis, SQS or the console" // these producers do not always add a header
 	if ofAMQP {
 		m.Protocol = "AMQP"
 	}
