@@ -22,13 +22,15 @@ func (w *world) both(sql string) {
 func TestColumnsChange(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	w.sql("shop", "CREATE TABLE t (id int PRIMARY KEY, day date, ratio real, code text NOT NULL); INSERT INTO t VALUES (1, '2020-01-02', 0.1, 'a')")
+	w.sql("shop", "CREATE TABLE t (id int PRIMARY KEY, day date, ratio real, code text NOT NULL, size int NOT NULL DEFAULT 1); INSERT INTO t VALUES (1, '2020-01-02', 0.1, 'a')")
 	w.must("PUT", "/source/config", w.source("shop", nil))
 	w.startSinkOfAll()
 	w.awaitCopies("t")
 	w.both("ALTER TABLE t ALTER id TYPE bigint, ALTER ratio TYPE float8")
 	w.sql("shop", `ALTER TABLE t ADD land text NOT NULL DEFAULT 'N''O', ADD open bool DEFAULT true, ADD due date DEFAULT '2030-01-01';
 		INSERT INTO t VALUES (1::bigint << 40, '2020-01-03', 1.0 / 3, 'b')`)
+	w.awaitCopies("t")
+	w.sql("shop", "ALTER TABLE t ALTER size DROP NOT NULL, ALTER size DROP DEFAULT; UPDATE t SET size = NULL WHERE id = 1")
 	w.awaitCopies("t")
 	w.sql("shop", "ALTER TABLE t DROP code; INSERT INTO t VALUES (2)")
 	w.awaitRows("copy", "SELECT id, code FROM t WHERE id < 3 ORDER BY id", "1|a\n2|")

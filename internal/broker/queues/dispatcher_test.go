@@ -155,8 +155,9 @@ func lead(tb testing.TB, change func(*QueueSettings)) (*fakeShard, *Queue) {
 		Topic: 1, Revision: 1, Settings: settings, Partitions: []topic.PartitionDefinition{{ID: underTest}},
 	}}}
 	f.apply(shard.KindTopic, define.AppendTo(nil))
-	n.Show(&shard.Topic{Name: "work", ID: 1, UUID: [16]byte{1}, Partitions: []*shard.Partition{f.Partition(underTest)}})
-	n.Show(&shard.Topic{Name: "dead", ID: 2, UUID: [16]byte{2}, Partitions: []*shard.Partition{n.Handle(elsewhere, n.Shard(2))}})
+	unleased, _ := topic.NewSettings(nil)
+	n.Show(&shard.Topic{Name: "work", ID: 1, UUID: [16]byte{1}, Settings: unleased, Partitions: []*shard.Partition{f.Partition(underTest)}})
+	n.Show(&shard.Topic{Name: "dead", ID: 2, UUID: [16]byte{2}, Settings: unleased, Partitions: []*shard.Partition{n.Handle(elsewhere, n.Shard(2))}})
 	f.LeaderChanged(true, 1, 3)
 	f.run()
 	return f, f.queues.of(f.Partition(underTest))

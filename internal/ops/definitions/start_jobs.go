@@ -108,7 +108,8 @@ func (s *jobStart) effect(j *ops.InactiveJob) string {
 	case j.Kind == apitypes.JobSink:
 		effects = append(effects, "continues from its verified position, or else its group's offsets")
 	case j.Kind == apitypes.JobSource:
-		effects = append(effects, "starts without a position: PostgreSQL gets a new snapshot, or a gap if snapshot.mode forbids that")
+		effects = append(effects, "starts without a position, so the changes that the mirror had not copied are lost; a snapshot, if snapshot.mode "+
+			"allows one, repairs all but the deletes: compare the copies of its tables with PostgreSQL")
 	case j.Kind == apitypes.JobTableQuery:
 		effects = append(effects, "clears its topic, and rebuilds the table from the start of its input")
 	case j.Kind == apitypes.JobStreamQuery && s.asked.Streams == apitypes.StartEarliest:

@@ -47,14 +47,15 @@ func (w *writer) checkCurrent(ctx context.Context, t *Table) error {
 	return err
 }
 
-// droppedColumn returns the NOT NULL column that has refused a captured row because the source has dropped it, or "".
-func (w *writer) droppedColumn(c *change, refusal error) string {
+// outdatedNotNull returns the NOT NULL column that has refused a captured row, or "". The source has dropped the column
+// or its constraint.
+func (w *writer) outdatedNotNull(c *change, refusal error) string {
 	const notNullViolation = "23502"
 	answer, ok := errors.AsType[*pgconn.PgError](refusal)
 	if !ok || !c.captured || postgres.Code(refusal) != notNullViolation || answer.TableName != c.layout.table.Name.Table || w.include != nil || w.exclude != nil {
 		return ""
 	}
-	if column := w.columnOf(c.layout.table, answer.ColumnName); column < 0 || slices.Contains(c.layout.columns, column) {
+	if column := w.columnOf(c.layout.table, answer.ColumnName); column < 0 || slices.Contains(c.layout.key, column) {
 		return ""
 	}
 	return answer.ColumnName
@@ -75,14 +76,14 @@ func (w *writer) diagnose(ctx context.Context, c *change, cause error) error {
 	if err := w.checkCurrent(ctx, c.layout.table); err != nil {
 		return err
 	}
-	column := w.droppedColumn(c, cause)
+	column := w.outdatedNotNull(c, cause)
 	if column == "" {
 		return cause
 	} else if !w.evolves {
-		return fmt.Errorf("%w; the record has no such field: drop the column, let it take NULL, or set auto.evolve=true", cause)
+		return fmt.Errorf("%w; the source's row has no value for it: drop the column, let it take NULL, or set auto.evolve=true", cause)
 	}
 	if err := w.db.AllowNull(ctx, c.layout.table.Name, column); err != nil {
-		return fmt.Errorf("let the column %q of %s, which the source has dropped, take NULL: %w", column, c.layout.table.Name.sql(), err)
+		return fmt.Errorf("let the column %q of %s, for which the source has no value, take NULL: %w", column, c.layout.table.Name.sql(), err)
 	}
 	return ErrAltered
 }
