@@ -117,7 +117,7 @@ type Catalog struct {
 	byName     map[name]*Topic // has no tombstones; nor do c.byUUID and c.folded
 	byUUID     map[UUID]*Topic
 	trash      map[UUID]*Topic
-	folded     map[name][]*Topic // names with '.' or '_', by folded name
+	folded     map[name][]*Topic // names with '.' or '_', by folded name; each list is in the order of ids
 	derived    map[string]int    // topic count per Kafka name, for topics whose Kafka name differs from Name
 	waiting    map[ID]int        // how many shards have not confirmed the last change
 	partitions int               // partition count of all topics, tombstones included
@@ -264,7 +264,7 @@ func (c *Catalog) put(t *Topic) {
 			same[i] = t
 			return
 		}
-		c.folded[folded] = append(same, t)
+		c.folded[folded] = slices.SortedFunc(slices.Values(append(same, t)), func(a, b *Topic) int { return cmp.Compare(a.ID, b.ID) })
 	}
 }
 
