@@ -21,7 +21,7 @@ import (
 )
 
 const (
-	// MaxMatches, maxSearchBytes and maxSearchTime end one part of a search. The time is short, so
+	// MaxMatches ends one part of a search, as do maxSearchBytes and maxSearchTime. The time is short, so
 	// that clients can show progress and other searches get their turn.
 	MaxMatches     = 100
 	maxSearchBytes = 256 << 20

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -69,9 +70,7 @@ func (o *Operator) gatherFacts(ctx context.Context, found *inspect.Found) *searc
 			for i := range accounts {
 				f.accounts[some[i]] = &accounts[i]
 			}
-			for m, s := range statuses {
-				f.statuses[m] = s
-			}
+			maps.Copy(f.statuses, statuses)
 		})
 	}
 	if inLog {

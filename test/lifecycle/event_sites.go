@@ -33,6 +33,7 @@ func siteFailover(w *world) {
 	}
 	second.awaitReport("mirrors")
 	w.nodes, w.standby, w.formerSite = []*node{second}, first[0], first
+	w.accounts.Move()
 	w.startJobs()
 
 	for _, n := range first {
@@ -68,6 +69,7 @@ func failback(w *world) {
 	for _, n := range first {
 		n.administrator = operator
 	}
+	w.accounts.Move()
 	w.startJobs()
 	n := first[0]
 	n.run("mirror delete main")

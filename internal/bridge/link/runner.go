@@ -77,10 +77,12 @@ func (r *Runner) Report(state State, reason string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	failure := ""
-	if state == Terminated {
+	switch state {
+	case Terminated:
 		failure = reason
-	} else if state == Starting {
+	case Starting:
 		failure = r.status.Failure
+	default:
 	}
 	r.status = Status{state, time.Now(), reason, failure}
 }

@@ -42,10 +42,10 @@ func (r Removed) Label() string {
 	if words, ok := reasonLabels[label]; ok {
 		label = words
 	}
-	switch {
-	case r.Outcome == "":
+	switch r.Outcome {
+	case "":
 		return label
-	case r.Outcome == "dead_lettered":
+	case "dead_lettered":
 		return label + ", dead-lettered"
 	}
 	return label + ", " + r.Outcome

@@ -14,7 +14,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/server/config"
 )
 
-func TestLagAndHarm(t *testing.T) {
+func TestLagAndHarm(t *testing.T) { //nolint:tparallel // the steps share one node
 	t.Parallel()
 	onBoth(t, func(*config.Config) {}, func(n *node) {
 		// The order matters, because the last steps look at all that has gone wrong.

@@ -45,7 +45,7 @@ func TestUnroutable(t *testing.T) {
 	n.cli("sns", "create", "picky")
 	n.cli("sns", "subscribe", "picky", "bound", "--filter", `{"kind":["paid"]}`)
 	n.publishAMQP("orders", "paid", false)
-	n.publishAMQP("orders", "payed", true)
+	n.publishAMQP("orders", "pay", true)
 	n.publishAMQP("orders", "payd", false)
 	n.publishAMQP("orders", "paied", false)
 	n.publishAMQP("", "bound", false)

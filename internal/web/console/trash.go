@@ -70,11 +70,11 @@ func restoreTrashed(q *request) (*view, error) {
 	if err != nil {
 		return nil, err
 	}
-	text := fmt.Sprintf("The %s %s was restored.", r.Type, r.Name)
+	sentences := []string{fmt.Sprintf("The %s %s was restored.", r.Type, r.Name)}
 	for _, remark := range r.Remarks(false) {
-		text += " " + capital(remark) + "."
+		sentences = append(sentences, capital(remark)+".")
 	}
-	return q.done("trash", nil, "%s", text)
+	return q.done("trash", nil, "%s", strings.Join(sentences, " "))
 }
 
 func eraseTrashed(q *request) (*view, error) {

@@ -21,6 +21,7 @@ const (
 	acknowledged = "acknowledged"
 	overLimit    = "delivery_limit dead_lettered"
 	unknown      = "unknown "
+	mirrored     = "mirrored "
 )
 
 func (a *Account) fates() fates {
@@ -36,7 +37,13 @@ type Accounts struct {
 	// uncounted has, by queue, the fates of the messages that left before the server began to count. The first
 	// comparison finds them, and from then on every counter must be exact.
 	uncounted map[string]fates
+	// moved means that the queues are a mirror's copies.
+	moved bool
 }
+
+// Move starts the comparison anew at another site, which has not seen how the earlier messages left. Its copy of a
+// queue also lacks those that had left before they could be copied.
+func (c *Accounts) Move() { *c = Accounts{moved: true} }
 
 // CheckQueue compares the account of a drained queue with what its workers have finished. The workers of the
 // queue name+"_failed" have finished its dead letters.
@@ -48,8 +55,12 @@ func (c *Accounts) CheckQueue(l *Ledger, name string, a *Account) error {
 	got := a.fates()
 	uncounted := fates{acknowledged: want[acknowledged] - got[acknowledged], overLimit: want[overLimit] - got[overLimit]}
 	earlier, compared := c.uncounted[name]
-	if a.Held != 0 || a.Received != want[acknowledged]+want[overLimit] || compared && !maps.Equal(earlier, uncounted) ||
-		uncounted[acknowledged] < 0 || uncounted[overLimit] < 0 || uncounted[acknowledged]+uncounted[overLimit] != got[unknown] {
+	before := got[unknown]
+	explained := uncounted[acknowledged] >= 0 && uncounted[overLimit] >= 0 && uncounted[acknowledged]+uncounted[overLimit] == before
+	if c.moved {
+		before, explained = before+got[mirrored], true
+	}
+	if a.Held != 0 || a.Received != got[acknowledged]+got[overLimit]+before || !explained || compared && !maps.Equal(earlier, uncounted) {
 		return fmt.Errorf("the queue %s counts %+v; its workers have finished %v, of which %v came before counting", name, *a, want, earlier)
 	}
 	if c.uncounted == nil {

@@ -129,11 +129,11 @@ func (s *session) SetIdentity(ctx context.Context, table Table, identity string)
 	if err != nil {
 		return err
 	}
-	sql := "BEGIN; SET LOCAL lock_timeout = '2s';"
+	statements := []string{"BEGIN", "SET LOCAL lock_timeout = '2s'"}
 	for _, leaf := range leaves {
-		sql += "ALTER TABLE ONLY " + leaf[0] + " REPLICA IDENTITY " + identity + ";"
+		statements = append(statements, "ALTER TABLE ONLY "+leaf[0]+" REPLICA IDENTITY "+identity)
 	}
-	if err := s.sql.Run(ctx, sql); err != nil {
+	if err := s.sql.Run(ctx, strings.Join(statements, "; ")); err != nil {
 		return err
 	}
 	if leaves, err = s.sql.Query(ctx, leavesQuery, s.publication, table.OID); err != nil {

@@ -27,14 +27,14 @@ func serveOnly(conn net.Conn, keys []kmsg.Key) {
 			return
 		}
 		var response kmsg.Response
-		switch key := kmsg.Key(binary.BigEndian.Uint16(request)); {
-		case key == kmsg.ApiVersions:
+		switch key := kmsg.Key(binary.BigEndian.Uint16(request)); key {
+		case kmsg.ApiVersions:
 			versions := &kmsg.ApiVersionsResponse{ApiKeys: []kmsg.ApiVersionsResponseApiKey{{ApiKey: key.Int16(), MaxVersion: 3}}}
 			for _, k := range keys {
 				versions.ApiKeys = append(versions.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: k.Int16(), MaxVersion: 2})
 			}
 			response = versions
-		case key == kmsg.Metadata:
+		case kmsg.Metadata:
 			response = &kmsg.MetadataResponse{Brokers: []kmsg.MetadataResponseBroker{{Host: "127.0.0.1", Port: int32(conn.LocalAddr().(*net.TCPAddr).Port)}}}
 		default:
 			return
