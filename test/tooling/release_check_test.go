@@ -27,7 +27,9 @@ func TestReleaseCheckResumes(t *testing.T) {
 		t.Fatal(err)
 	}
 	dir := t.TempDir()
-	for name, content := range map[string]string{".ci/release-check": string(script), "Makefile": releaseMakefile, ".gitignore": "bin\n"} {
+	for name, content := range map[string]string{
+		".ci/release-check": string(script), ".ci/postgres-18": "", "Makefile": releaseMakefile, ".gitignore": "bin\n",
+	} {
 		os.MkdirAll(filepath.Dir(filepath.Join(dir, name)), 0o755)
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(content), 0o755); err != nil {
 			t.Fatal(err)
