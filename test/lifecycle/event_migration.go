@@ -38,6 +38,10 @@ func migration(w *world) {
 	w.awaitPriceCopy()
 	w.await(func() error { return n.healthy("connectors") })
 
+	// The standby keeps the sink's group, and would rightly report its lag if it had only older offsets.
+	w.await(func() error { return w.standby.hasRecordsOf(prefix + ".public.prices") })
+	w.await(func() error { return w.standby.hasOffsetsOf("price-copy") })
+
 	// Other events know nothing of the price list.
 	n.run("connector delete prices --forget")
 	n.run("connector delete price-copy --forget")

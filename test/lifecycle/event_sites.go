@@ -100,20 +100,31 @@ func (w *world) settle() {
 // caughtUp returns an error unless a standby has all results, and the sinks' offsets.
 func (n *node) caughtUp() error {
 	for _, topic := range reportTables {
-		here, err := n.partitions(topic)
-		there, failure := n.w.nodes[0].partitions(topic)
-		if !slices.EqualFunc(here, there, func(a, b partition) bool { return a.End == b.End }) || err != nil || failure != nil {
-			return errors.Join(err, failure, fmt.Errorf("the copy of %s has %v instead of %v", topic, here, there))
-		}
-	}
-	for _, sink := range []string{"lake", "rows"} {
-		var group apitypes.Group
-		if err := n.get("/v1/groups/connect-"+sink, &group); err != nil {
+		if err := n.hasRecordsOf(topic); err != nil {
 			return err
 		}
-		if group.Lag > 0 || len(group.Partitions) == 0 {
-			return fmt.Errorf("the copied offsets of the sink %s are old: %+v", sink, group)
-		}
+	}
+	return errors.Join(n.hasOffsetsOf("lake"), n.hasOffsetsOf("rows"))
+}
+
+// hasRecordsOf returns an error unless a standby has copied a topic to its end.
+func (n *node) hasRecordsOf(topic string) error {
+	here, err := n.partitions(topic)
+	there, failure := n.w.nodes[0].partitions(topic)
+	if !slices.EqualFunc(here, there, func(a, b partition) bool { return a.End == b.End }) || err != nil || failure != nil {
+		return errors.Join(err, failure, fmt.Errorf("the copy of %s has %v instead of %v", topic, here, there))
+	}
+	return nil
+}
+
+// hasOffsetsOf returns an error unless a standby's copy of a sink's offsets is at the ends of the copied topics.
+func (n *node) hasOffsetsOf(sink string) error {
+	var group apitypes.Group
+	if err := n.get("/v1/groups/connect-"+sink, &group); err != nil {
+		return err
+	}
+	if group.Lag > 0 || len(group.Partitions) == 0 {
+		return fmt.Errorf("the copied offsets of the sink %s are old: %+v", sink, group)
 	}
 	return nil
 }
