@@ -30,6 +30,7 @@ func postgresFailover(w *world) {
 			return err
 		})
 	}
+	w.awaitStreaming(prices) // a restart before that would lose the slot, or repeat prices in a second snapshot
 	w.producers.stop()
 	w.database.CopyToStandby()
 	w.startProducers("payments", "clicks", "stock", "notices")
@@ -51,6 +52,19 @@ func postgresFailover(w *world) {
 		return err
 	})
 	n.run("topic delete %s.public.%[1]s", prices)
+}
+
+// awaitStreaming waits until a source has created its slot, finished its snapshot, and reads changes.
+func (w *world) awaitStreaming(slot string) {
+	w.Helper()
+	w.await(func() error {
+		state, err := w.database.Query(w.Context(), "reports",
+			"SELECT state FROM pg_replication_slots JOIN pg_stat_replication ON pid = active_pid WHERE slot_name = '"+slot+"'")
+		if err == nil && state != "streaming" {
+			err = fmt.Errorf("the reader of the slot %s is in the state %q", slot, state)
+		}
+		return err
+	})
 }
 
 // awaitFailure waits until a connector has stopped with a cause, and health says so.

@@ -104,7 +104,7 @@ func (n *node) caughtUp() error {
 			return err
 		}
 	}
-	return errors.Join(n.hasOffsetsOf("lake"), n.hasOffsetsOf("rows"))
+	return errors.Join(n.hasOffsetsOf("lake"), n.hasOffsetsOf("rows"), n.hasOffsetsOf("totals"))
 }
 
 // hasRecordsOf returns an error unless a standby has copied a topic to its end.

@@ -44,20 +44,23 @@ func Run(t *testing.T, o Options) {
 	}
 	RequirePrograms(t)
 	logging.Disable() // the Redis client would log each refused connection
+	var failed failures
+	t.Cleanup(func() { failed.print(t) }) // it runs last, and so prints below all servers' logs
 	s3 := seaweed.Start(t)
 	for _, nodes := range o.Nodes {
 		t.Run(fmt.Sprint("nodes=", nodes), func(t *testing.T) {
 			t.Parallel()
-			t.Cleanup(func() { // it runs last, and so prints below the servers' logs
+			causes := &recorder{T: t}
+			t.Cleanup(func() {
 				if t.Failed() {
-					t.Logf("to replay: make lifecycle SEED=%d NODES=%d EVENT=%s FOR=%s", o.Seed, nodes, strings.Join(o.Events, ","), o.Soak)
+					failed.add(fmt.Sprintf("%s\nto replay: make lifecycle SEED=%d NODES=%d EVENT=%s FOR=%s", causes, o.Seed, nodes, strings.Join(o.Events, ","), o.Soak))
 				}
 			})
 			binary := ""
 			if schedule[0].name == upgradeEvent {
 				binary = o.Released
 			}
-			w := newWorld(t, o, s3, nodes)
+			w := newWorld(causes, o, s3, nodes)
 			w.startCluster(binary)
 			w.openShop()
 			w.startStandby(binary)
@@ -124,7 +127,7 @@ func (w *world) apply(e event) {
 		w.Logf("%s: LEFT OUT: %v", e.name, w.noSmallDisks)
 		return
 	}
-	w.Logf("%s ...", e.name)
+	w.begin(e.name)
 	began := time.Now()
 	w.random = seeded(w.options.Seed, e.name, 0) // an event makes the same choices when it runs alone
 	w.startClients()

@@ -11,7 +11,6 @@ import (
 	"regexp"
 	"strings"
 	"sync/atomic"
-	"testing"
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/testkit/pgtest"
@@ -24,7 +23,7 @@ import (
 // world is one shop with its servers and clients. Its methods end the test if they fail, so the
 // clients' goroutines use only those that return an error or cannot fail.
 type world struct {
-	*testing.T
+	*recorder
 	options Options
 	// random makes the choices of the current event.
 	random *rand.Rand
@@ -56,8 +55,8 @@ type world struct {
 	names int
 }
 
-func newWorld(t *testing.T, o Options, s3 string, nodes int) *world {
-	w := &world{T: t, options: o, dir: t.TempDir(), judgeDir: t.ArtifactDir()}
+func newWorld(t *recorder, o Options, s3 string, nodes int) *world {
+	w := &world{recorder: t, options: o, dir: t.TempDir(), judgeDir: t.ArtifactDir()}
 	var err error
 	w.authority, err = pki.New(w.dir)
 	w.check(err)
@@ -65,7 +64,7 @@ func newWorld(t *testing.T, o Options, s3 string, nodes int) *world {
 	w.check(os.WriteFile(filepath.Join(w.dir, "s3.secret"), []byte(seaweed.SecretKey), 0o600))
 	w.check(os.WriteFile(filepath.Join(w.dir, "backup.key"), []byte(strings.Repeat("5a", 32)), 0o600))
 	w.database = pgtest.Start(t, harness.Reserve(t))
-	w.bucket = newBucket(t, s3, nodes, o.Seed)
+	w.bucket = newBucket(t.T, s3, nodes, o.Seed)
 	for range nodes {
 		w.nodes = append(w.nodes, w.newNode(operator))
 	}
