@@ -99,11 +99,16 @@ func (b *Broker) DeleteQueue(client shard.Client, q *queues.Queue, ifUnused, ifE
 		done(0, err)
 		return
 	}
-	b.DeleteQueueOrCopy(client, q, ifUnused, ifEmpty, done)
+	b.deleteQueue(client, q, ifUnused, ifEmpty, false, done)
 }
 
 // DeleteQueueOrCopy is DeleteQueue for an operator, who may also delete a mirror's copy; see DeletingClient.
+// done receives the number of all messages that the queue held, and ifEmpty also protects waiting dead letters.
 func (b *Broker) DeleteQueueOrCopy(client shard.Client, q *queues.Queue, ifUnused, ifEmpty bool, done func(messages int64, err error)) {
+	b.deleteQueue(client, q, ifUnused, ifEmpty, true, done)
+}
+
+func (b *Broker) deleteQueue(client shard.Client, q *queues.Queue, ifUnused, ifEmpty, operator bool, done func(messages int64, err error)) {
 	t := q.Topic()
 	if t.Definition == nil {
 		done(0, ErrNotQueue)
@@ -119,10 +124,12 @@ func (b *Broker) DeleteQueueOrCopy(client shard.Client, q *queues.Queue, ifUnuse
 			done(0, err)
 		case ifUnused && stats.Consumers > 0:
 			done(0, &deleteQueueError{t, "in use", ErrInUse})
-		case ifEmpty && stats.Ready > 0:
+		case ifEmpty && (stats.Ready > 0 || operator && stats.DeadLettering > 0):
 			done(0, &deleteQueueError{t, "not empty", ErrNotEmpty})
 		case err != nil:
 			b.Metadata.DeleteQueue(client, t, func(err error) { done(UnknownCount, err) })
+		case operator:
+			b.Metadata.DeleteQueue(client, t, func(err error) { done(stats.Held(), err) })
 		default:
 			b.Metadata.DeleteQueue(client, t, func(err error) { done(stats.Ready, err) })
 		}

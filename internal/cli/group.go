@@ -156,9 +156,13 @@ func describeGroup(ctx context.Context, c *kafkaclient.Client, name string) (*gr
 		d.Members = append(d.Members, memberLine{ID: m.ID, Instance: m.Instance, Client: m.Client, Host: m.Host})
 	}
 	reads := merge(commits, g.Members)
+	for _, r := range reads {
+		committed := slices.ContainsFunc(slices.Collect(maps.Values(r.committed)), func(offset int64) bool { return offset >= 0 })
+		r.subscribed = committed && lag.KeepsTopics(g.ProtocolType, g.State)
+	}
 	for _, m := range g.Missed {
 		if i := slices.IndexFunc(reads, func(r *read) bool { return r.topic == m.Topic }); i >= 0 {
-			reads[i].missed[m.Partition] = lag.Partition{Counted: m.Count, CountedTo: m.CountedTo}
+			reads[i].missed[m.Partition] = lag.Partition{Tracked: true, Counted: m.Count, CountedTo: m.CountedTo}
 		}
 	}
 	return d, d.measure(ctx, c, reads)
@@ -171,6 +175,8 @@ type read struct {
 	lag       map[int32]*int64 // reported by the server, for share groups
 	owner     map[int32]*kafkaclient.Member
 	missed    map[int32]lag.Partition // only the stored counts
+	// subscribed is lag.Partition.Subscribed.
+	subscribed bool
 }
 
 // merge combines committed offsets and assignments by topic.
@@ -182,7 +188,7 @@ func merge(commits []kafkaclient.Commit, members []kafkaclient.Member) []*read {
 				return r
 			}
 		}
-		r := &read{topic, map[int32]int64{}, map[int32]*int64{}, map[int32]*kafkaclient.Member{}, map[int32]lag.Partition{}}
+		r := &read{topic, map[int32]int64{}, map[int32]*int64{}, map[int32]*kafkaclient.Member{}, map[int32]lag.Partition{}, false}
 		reads = append(reads, r)
 		return r
 	}
@@ -286,11 +292,10 @@ func ago(seconds *float64) string {
 	return d.String()
 }
 
-// line computes the lag of one partition. It returns false if the partition has neither a
-// committed offset nor an assigned member.
+// line computes the lag of one partition. It returns false if the group does not read it.
 func (r *read) line(partition int32, start, end int64) (lagLine, bool) {
 	facts, m := r.missed[partition], r.owner[partition]
-	facts.Committed, facts.Assigned, facts.Start, facts.End = lag.NoCommit, m != nil, start, end
+	facts.Committed, facts.Assigned, facts.Subscribed, facts.Start, facts.End = lag.NoCommit, m != nil, r.subscribed, start, end
 	if committed, ok := r.committed[partition]; ok {
 		facts.Committed = committed
 	}

@@ -315,8 +315,8 @@ func (c *adminClient) disposable(ctx context.Context, name string, ifUnused, ifE
 	switch {
 	case ifUnused && q.Consumers > 0:
 		return hinted{err: fmt.Errorf("queue %s has %s", name, plural(int(q.Consumers), "consumer")), code: exitRefused}
-	case ifEmpty && q.Ready > 0:
-		return hinted{err: fmt.Errorf("queue %s has %s", name, plural(int(q.Ready), "message")), code: exitRefused}
+	case ifEmpty && q.Ready+q.Dying > 0:
+		return hinted{err: fmt.Errorf("queue %s has %s", name, plural(int(q.Ready+q.Dying), "message")), code: exitRefused}
 	}
 	return nil
 }

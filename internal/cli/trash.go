@@ -166,6 +166,9 @@ func (d *deletion) explain(ctx context.Context, w io.Writer, c *adminClient, nam
 	if d.permanent || plan.Permanent != "" {
 		lines[1] = "that cannot be undone: " + cmp.Or(plan.Permanent, "--permanent is given")
 	}
+	if plan.Messages > 0 {
+		lines = append(lines, "it holds "+plural(int(plan.Messages), "message"))
+	}
 	for _, x := range plan.Dependents {
 		lines = append(lines, x.String()+" "+x.Effect)
 	}

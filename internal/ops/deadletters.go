@@ -75,9 +75,10 @@ func deadLetterTargets(ctx context.Context, b *broker.Broker, r *queues.Router, 
 
 // ParkingQueues returns the final dead-letter queues, where messages wait for an operator.
 // Queues that have a dead-letter target themselves are omitted: they are steps of a retry loop.
+// A queue that is its own target, as under a policy for all queues, is no such step.
 func ParkingQueues(ctx context.Context, b *broker.Broker) (all []*queues.Queue) {
-	for q := range DeadLetterQueues(ctx, b) {
-		if s := q.Settings(); s == nil || !s.DeadLetter {
+	for q, sources := range DeadLetterQueues(ctx, b) {
+		if s := q.Settings(); s == nil || !s.DeadLetter || slices.Contains(sources, q) {
 			all = append(all, q)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
@@ -72,7 +73,13 @@ func (o *Operator) PlanDeletion(ctx context.Context, name string) (apitypes.Dele
 			plan.Dependents = append(plan.Dependents, apitypes.Dependent{Kind: "group", Name: g.Name, Effect: "has nothing to read there"})
 		}
 	}
-	if err := errors.Join(errRoutes, errGroups); err != nil {
+	var errCount error
+	if q := o.broker.QueueOf(t.Partitions[0]); t.Definition != nil && !q.IsStream() {
+		if errCount = broker.AwaitContext(ctx, q.Recount); errCount == nil {
+			plan.Messages = q.Stats().Held()
+		}
+	}
+	if err := errors.Join(errRoutes, errGroups, errCount); err != nil {
 		if plan.Incomplete = "a part of the cluster has not answered"; o.RequireMonitoring() == nil {
 			plan.Incomplete = err.Error()
 		}

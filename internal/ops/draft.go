@@ -242,6 +242,9 @@ func (f *draft) putRule(r access.Rule) error {
 
 // putPolicy takes an existing policy for a changed one.
 func (f *draft) putPolicy(p *metadata.Policy) (created bool, err error) {
+	if err := metadata.CheckPolicyRanges(p); err != nil {
+		return false, err
+	}
 	cmd := &route.PutPolicy{Policy: *p}
 	cmd.Tenant = shard.TenantKey(p.Tenant)
 	if err := f.broker.Metadata.CopyRefusal(f.client, cmd); err != nil {

@@ -82,14 +82,20 @@ func kafkaGroup(b *broker.Broker, s *broker.GroupSurvey) Group {
 		Rebalancing: s.Phase != group.Stable && s.Phase != group.Empty, Type: s.Type.String(), Cause: s.Cause, Generation: s.Generation,
 	}
 	read := positionSet{b: b, index: map[*shard.Partition]int{}}
+	committedIn := map[string]bool{}
 	for _, o := range s.Offsets {
-		if p := read.ofID(o.Topic, o.Name, o.Partition); p != nil {
-			p.facts.Committed = int64(o.Offset)
+		if p := read.ofID(o.Topic, o.Name, o.Partition); p != nil && o.Offset >= 0 {
+			p.facts.Committed, committedIn[o.Name] = int64(o.Offset), true
+		}
+	}
+	if lag.KeepsTopics(s.ProtocolType, s.Phase.String()) {
+		for topic := range committedIn {
+			read.subscribe(topic)
 		}
 	}
 	for _, m := range s.Missed {
 		if p := read.ofID(m.Topic, m.Name, m.Partition); p != nil {
-			p.facts.Counted, p.facts.CountedTo, p.MissedAt = m.Count, int64(m.CountedTo), timeOf(m.At)
+			p.facts.Tracked, p.facts.Counted, p.facts.CountedTo, p.MissedAt = true, m.Count, int64(m.CountedTo), timeOf(m.At)
 		}
 	}
 	for _, m := range s.Members {
@@ -128,6 +134,17 @@ func (s *positionSet) of(topic string, number int32) *Position {
 		s.all = append(s.all, Position{Topic: topic, Number: number, Log: log, facts: lag.Partition{Committed: lag.NoCommit}})
 	}
 	return &s.all[i]
+}
+
+// subscribe marks all partitions of a topic as subscribed.
+func (s *positionSet) subscribe(topic string) {
+	for number := int32(0); ; number++ {
+		p := s.of(topic, number)
+		if p == nil {
+			return
+		}
+		p.facts.Subscribed = true
+	}
 }
 
 // ofID is like of, but also returns nil if the name now belongs to another topic.

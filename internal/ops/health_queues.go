@@ -3,8 +3,12 @@ package ops
 import (
 	"context"
 	"fmt"
+	"slices"
 
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/state/lease"
 )
@@ -14,21 +18,47 @@ type Overflow struct {
 	Harm apitypes.Harm
 	// Effect completes a sentence that begins with "it".
 	Effect string
+	// Remedy is advice, as a sentence.
+	Remedy string
+	// Intended is set, and the other fields are empty, for a queue that is meant to stay at its max length.
+	Intended bool
 }
 
-// OverflowOf reports whether a queue has reached its max length, in messages or bytes, and what follows.
-func OverflowOf(q *queues.Queue, stats queues.QueueStats) (o Overflow, full bool) {
+// OverflowOf reports whether a queue has reached its max length, in messages or bytes, and what follows. A
+// queue whose overflow is Intended does not count as full. It may wait for the metadata group's loop.
+func OverflowOf(ctx context.Context, b *broker.Broker, q *queues.Queue, stats queues.QueueStats) (o Overflow, full bool) {
 	s := q.Settings()
 	if s == nil || q.IsStream() || q.IsMirror() || !isFull(s, stats) {
 		return o, false
 	}
+	const remedy = "Add consumers, or raise its max length."
+	const orConfirm = remedy + " If it is meant to stay full, give it a policy with overflow=drop-head."
 	switch {
 	case s.Overflow != lease.DropHead:
-		return Overflow{stoppedFlow, "refuses new messages"}, true
+		return Overflow{Harm: stoppedFlow, Effect: "refuses new messages", Remedy: remedy}, true
+	case asksForDropHead(ctx, b, q):
+		return Overflow{Intended: true}, false
 	case s.DeadLetter:
-		return Overflow{stoppedFlow, "dead-letters its oldest message for each new one"}, true
+		return Overflow{Harm: stoppedFlow, Effect: "dead-letters its oldest message for each new one", Remedy: orConfirm}, true
 	}
-	return Overflow{loss, "drops its oldest message for each new one"}, true
+	return Overflow{Harm: loss, Effect: "drops its oldest message for each new one", Remedy: orConfirm}, true
+}
+
+// asksForDropHead reports whether a queue's arguments or policies name drop-head. Since that is the default,
+// naming it says that the drops are expected.
+func asksForDropHead(ctx context.Context, b *broker.Broker, q *queues.Queue) bool {
+	const dropHead = "drop-head"
+	t := q.Topic()
+	if t == nil || t.Definition == nil {
+		return false
+	}
+	if t.Definition.Arguments.Text("x-overflow") == dropHead {
+		return true
+	}
+	policies, _ := broker.AwaitValueContext(ctx, func(done func([]*metadata.Policy, error)) { // without an answer the queue is reported
+		b.Metadata.PoliciesOf([]*shard.Topic{t}, func(user, operator []*metadata.Policy) { done(slices.Concat(user, operator), nil) })
+	})
+	return slices.ContainsFunc(policies, func(p *metadata.Policy) bool { return p != nil && p.Definition.Text("overflow") == dropHead })
 }
 
 // isFull estimates the bytes of the ready messages from the average size, since the stats have only the total.
@@ -36,7 +66,7 @@ func isFull(s *queues.QueueSettings, stats queues.QueueStats) bool {
 	if stats.Ready <= 0 {
 		return false
 	}
-	average := float64(stats.Bytes) / float64(stats.Ready+stats.Unacked+stats.Scheduled+stats.DeadLettering)
+	average := float64(stats.Bytes) / float64(stats.Held())
 	bytes := average * float64(stats.Ready)
 	overBytes := bytes >= float64(s.MaxBytes)
 	if s.Overflow == lease.DropHead { // such a queue stays below its limit
@@ -63,7 +93,7 @@ func (c *checkup) countedQueues(ctx context.Context, keep func(*queues.Queue) bo
 	return all, Recount(ctx, all)
 }
 
-// checkQueues warns of full queues.
+// checkQueues warns of full queues, except those that are meant to be full.
 func checkQueues(ctx context.Context, c *checkup) report {
 	if c.Name != "" && !c.hasQueue() {
 		return reportWarning("there is no queue %q", c.Name)
@@ -78,11 +108,11 @@ func checkQueues(ctx context.Context, c *checkup) report {
 	var found []finding
 	for _, q := range limited {
 		stats := q.Stats()
-		if o, full := OverflowOf(q, stats); full {
+		if o, full := OverflowOf(ctx, c.node.Broker(), q, stats); full {
 			found = append(found, finding{o.Harm, stats.Ready, fmt.Sprintf("%q in vhost %q is full and %s", q.Name(), q.Tenant(), o.Effect)})
 		}
 	}
-	return reportFindings(found, "none is full")
+	return reportFindings(found, "none is unexpectedly full")
 }
 
 // hasQueue reports whether any vhost has a queue with the checkup's name.

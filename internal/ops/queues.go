@@ -219,7 +219,7 @@ func (o *Operator) declareAMQP(ctx context.Context, name string, n *apitypes.New
 }
 
 // DeleteQueue deletes a queue with its bindings, into the trash unless permanent is set. It returns how many
-// messages were ready.
+// messages it held, in any state.
 func (o *Operator) DeleteQueue(ctx context.Context, name string, ifUnused, ifEmpty, permanent bool) (apitypes.Count, error) {
 	q, err := o.queue(access.Delete, name)
 	if err != nil {
@@ -265,7 +265,7 @@ func (o *Operator) EmptyQueue(ctx context.Context, name string) (apitypes.Purged
 	}
 	s := q.Stats()
 	err = broker.AwaitContext(ctx, func(done func(error)) { o.broker.EmptyQueue(shard.ClientOf(ctx), q, done) })
-	return apitypes.Purged{Messages: s.Ready + s.Unacked + s.Scheduled + s.DeadLettering}, err
+	return apitypes.Purged{Messages: s.Held()}, err
 }
 
 // Scheduled lists up to limit scheduled messages of a queue that are due at or after from, in ms

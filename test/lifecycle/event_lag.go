@@ -36,13 +36,15 @@ func slowConsumer(w *world) {
 		})
 	}
 	w.awaitFigures(name, figures{Lag: partitions * each})
-	commit(consumed)
-	w.awaitFigures(name, figures{Lag: partitions*each - consumed})
+	for range 2 { // if the coordinator changes after a commit, only the next one starts the count of missed records
+		commit(consumed)
+		w.awaitFigures(name, figures{Lag: partitions*each - consumed})
+	}
 
 	n.run("topic trim %s --before end", name)
-	w.awaitFigures(name, figures{Missed: each - consumed})
+	w.awaitFigures(name, figures{Missed: partitions*each - consumed})
 	commit(each)
-	w.awaitFigures(name, figures{Missed: each - consumed})
+	w.awaitFigures(name, figures{Missed: partitions*each - consumed})
 	n.awaitReport("losses")
 
 	client.Close()

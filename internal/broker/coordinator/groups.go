@@ -34,6 +34,7 @@ type memberKey struct{ group, member string }
 func newGroups(all *Coordinator, s Shard) *groups {
 	g := &groups{all: all, s: s, joins: map[memberKey]*groupWait{}, syncs: map[memberKey]*groupWait{}}
 	g.planners, g.rewinding = map[string]*planner{}, map[record.ShardID]bool{}
+	g.missed.tracking = map[groupTopic]bool{}
 	g.sessions.init(g)
 	return g
 }
@@ -54,6 +55,7 @@ func (g *groups) Apply(e *replica.Entry, _ shard.Kind, payload []byte, _ int, lo
 	g.watchMissed(e, c)
 	g.state.Begin(e.Now, e.Term)
 	r := g.state.Apply(e.Now, c, &g.fx)
+	g.trackUncommitted()
 	g.replanAfter(c)
 	if local == nil {
 		return nil

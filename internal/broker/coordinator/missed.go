@@ -21,6 +21,12 @@ import (
 type missedWatch struct {
 	replaced []group.Missed // reused for each command
 	remote   []remoteCommit // waiting for the next check
+
+	// committed has the topics in which the current command commits for group.
+	group     string
+	committed []record.TopicID
+	// tracking is set while the log start offsets for a group.Track are being read.
+	tracking map[groupTopic]bool
 }
 
 // remoteCommit is a replaced offset in a partition that another node leads.
@@ -34,9 +40,11 @@ type remoteCommit struct {
 // their partitions may have lost records since.
 func (g *groups) watchMissed(e *replica.Entry, c group.Command) {
 	n, w := g.all.node, &g.missed
+	w.committed = w.committed[:0]
 	if !g.s.Leads() || e.Term != g.s.Term() || n.FeatureLevel() < member.Level3 {
 		return
 	}
+	w.group, w.committed = g.state.AppendCommitted(w.committed, c)
 	w.replaced = g.state.AppendReplaced(w.replaced[:0], c)
 	for _, m := range w.replaced {
 		t := n.Topics.ByID(m.Topic)

@@ -21,6 +21,10 @@ type Policy = route.Policy
 // and to queues soon after. Errors: ErrUnknownTenant, ErrInvalidName, ErrInvalidArgument,
 // ErrPolicy.
 func (x *Metadata) PutPolicy(client shard.Client, p *Policy, done func(created bool, err error)) {
+	if err := CheckPolicyRanges(p); err != nil {
+		done(false, err)
+		return
+	}
 	cmd := &route.PutPolicy{Policy: *p}
 	cmd.Tenant = shard.TenantKey(p.Tenant)
 	x.withAuthor(&cmd.Author, func() {
@@ -144,16 +148,8 @@ func (m *machine) reconcileQueue(t *topic.Topic) {
 	}
 }
 
-// withPolicies returns a queue's declared settings merged with its policies. If the result is
-// invalid, the policies have no effect; policyWarnings reports that.
+// withPolicies returns a queue's declared settings merged with its policies.
 func (m *machine) withPolicies(tenant, name string, q *route.Queue, declared *lease.Settings) *lease.Settings {
-	if s := m.mergePolicies(tenant, name, q, declared); s.Check() == nil {
-		return s
-	}
-	return declared
-}
-
-func (m *machine) mergePolicies(tenant, name string, q *route.Queue, declared *lease.Settings) *lease.Settings {
 	s := *declared
 	user, operator := m.queuePolicies(tenant, name, q)
 	quorum := m.routes.IsQuorum(tenant, q)
@@ -170,55 +166,63 @@ func (m *machine) mergePolicies(tenant, name string, q *route.Queue, declared *l
 // mergePolicy merges a policy into settings as RabbitMQ does. The lower of two limits wins;
 // otherwise declared values win, except for a quorum queue's overflow. The policy's delivery
 // limit applies only to quorum queues. Otherwise a catch-all policy would make classic queues
-// drop messages that RabbitMQ keeps.
+// drop messages that RabbitMQ keeps. A value that is out of range is skipped; see rangeWarnings.
 func mergePolicy(s *lease.Settings, policy route.Table, quorum, overflowDeclared bool) {
-	for name, v := range policy.All() {
-		n, _ := v.Integer()
-		text, _ := v.Text()
-		switch string(name) {
-		case "message-ttl":
-			lowerLimit(&s.MessageTTL, -1, n)
-		case "expires":
-			lowerLimit(&s.Expires, 0, n)
-		case "max-length":
-			lowerLimit(&s.MaxLength, -1, n)
-		case "max-length-bytes":
-			lowerLimit(&s.MaxBytes, -1, n)
-		case "delivery-limit":
-			if quorum {
-				lowerLimit(&s.DeliveryLimit, -1, clampInt32(max(n, -1)))
-			}
-		case "consumer-timeout":
-			lowerLimit(&s.ConsumerTimeout, 0, lease.Timeout(n))
-		case "rate-limit":
-			lowerLimit(&s.RateLimit, 0, clampInt32(n))
-		case "in-flight-limit":
-			lowerLimit(&s.InFlightLimit, 0, clampInt32(n))
-		case "overflow":
-			if quorum || !overflowDeclared {
-				s.Overflow = lease.DropHead + lease.Overflow(slices.Index(overflows, text))
-			}
-		case "dead-letter-exchange":
-			if !s.DeadLetter {
-				s.DeadLetter, s.KeepKeys, s.DeadLetterExchange = true, s.DeadLetterKey == "", text
-			}
-		case "dead-letter-routing-key":
-			if !s.DeadLetter || s.KeepKeys {
-				s.KeepKeys, s.DeadLetterKey = false, text
-			}
-		case "retention-ms":
-			s.Retention = max(n, -1)
-		case "retry-first-ms":
-			s.Retry.First = n
-		case "retry-cap-ms":
-			s.Retry.Cap = n
-		case "retry-factor":
-			s.Retry.Factor = clampInt32(n)
-		case "retry-jitter":
-			s.Retry.Jitter = clampInt32(n)
-		case "retry-attempts":
-			s.Retry.Attempts = clampInt32(n)
+	for key, v := range policy.All() {
+		merged := *s
+		if mergeKey(&merged, string(key), v, quorum, overflowDeclared); merged.Check() == nil {
+			*s = merged
 		}
+	}
+}
+
+// mergeKey is mergePolicy for one key. It does not check the result.
+func mergeKey(s *lease.Settings, key string, v route.Value, quorum, overflowDeclared bool) {
+	n, _ := v.Integer()
+	text, _ := v.Text()
+	switch key {
+	case "message-ttl":
+		lowerLimit(&s.MessageTTL, -1, n)
+	case "expires":
+		lowerLimit(&s.Expires, 0, n)
+	case "max-length":
+		lowerLimit(&s.MaxLength, -1, n)
+	case "max-length-bytes":
+		lowerLimit(&s.MaxBytes, -1, n)
+	case "delivery-limit":
+		if quorum {
+			lowerLimit(&s.DeliveryLimit, -1, clampInt32(max(n, -1)))
+		}
+	case "consumer-timeout":
+		lowerLimit(&s.ConsumerTimeout, 0, lease.Timeout(n))
+	case "rate-limit":
+		lowerLimit(&s.RateLimit, 0, clampInt32(n))
+	case "in-flight-limit":
+		lowerLimit(&s.InFlightLimit, 0, clampInt32(n))
+	case "overflow":
+		if quorum || !overflowDeclared {
+			s.Overflow = lease.DropHead + lease.Overflow(slices.Index(overflows, text))
+		}
+	case "dead-letter-exchange":
+		if !s.DeadLetter {
+			s.DeadLetter, s.KeepKeys, s.DeadLetterExchange = true, s.DeadLetterKey == "", text
+		}
+	case "dead-letter-routing-key":
+		if !s.DeadLetter || s.KeepKeys {
+			s.KeepKeys, s.DeadLetterKey = false, text
+		}
+	case "retention-ms":
+		s.Retention = max(n, -1)
+	case "retry-first-ms":
+		s.Retry.First = n
+	case "retry-cap-ms":
+		s.Retry.Cap = n
+	case "retry-factor":
+		s.Retry.Factor = clampInt32(n)
+	case "retry-jitter":
+		s.Retry.Jitter = clampInt32(n)
+	case "retry-attempts":
+		s.Retry.Attempts = clampInt32(n)
 	}
 }
 

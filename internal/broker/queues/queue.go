@@ -141,6 +141,9 @@ type QueueStats struct {
 	Letters int64
 }
 
+// Held returns the number of all messages in the queue, whatever their state.
+func (s QueueStats) Held() int64 { return s.Ready + s.Unacked + s.Scheduled + s.DeadLettering }
+
 // queueStats is QueueStats as the shard's loop publishes it.
 type queueStats struct {
 	ready, unacked, scheduled, deadLettering, bytes, consumers atomic.Int64

@@ -45,8 +45,9 @@ type Restored struct {
 type Deletion struct {
 	TrashMs    int64       `json:"trashMs" yaml:"trashMs" doc:"How long it stays in the trash; 0 if it is deleted permanently."`
 	Permanent  string      `json:"permanent,omitempty" yaml:"permanent,omitempty" doc:"Why it does not go to the trash."`
+	Messages   int64       `json:"messages,omitempty" yaml:"messages,omitempty" doc:"What a queue holds: ready, in flight, delayed, and dead letters that wait for their target."`
 	Dependents []Dependent `json:"dependents" yaml:"dependents"`
-	Incomplete string      `json:"incomplete,omitempty" yaml:"incomplete,omitempty" doc:"Why some dependents may be missing."`
+	Incomplete string      `json:"incomplete,omitempty" yaml:"incomplete,omitempty" doc:"Why some dependents or messages may be missing."`
 }
 
 // Dependent is something that reads or writes a topic, queue or stream.

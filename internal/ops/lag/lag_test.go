@@ -14,6 +14,14 @@ func TestProgress(t *testing.T) {
 		"not used":                {Partition{Committed: NoCommit, End: 100}, false, Progress{Lag: 100}},
 		"retention has passed":    {Partition{Committed: 10, Start: 100, End: 100}, true, Progress{Next: 100, Missed: 90, BelowStart: true}},
 		"committed since":         {Partition{Committed: 100, Start: 100, End: 105, Counted: 90, CountedTo: 100}, true, Progress{Next: 100, Lag: 5, Missed: 90}},
+		"its consumers have left": {Partition{Committed: NoCommit, Subscribed: true, Start: 30, End: 100}, true, Progress{Next: 30, Lag: 70}},
+		"deleted before it came": {
+			Partition{Committed: NoCommit, Subscribed: true, Start: 30, End: 100, Tracked: true, CountedTo: 30}, true, Progress{Next: 30, Lag: 70},
+		},
+		"deleted without a commit": {
+			Partition{Committed: NoCommit, Subscribed: true, Start: 80, End: 100, Tracked: true, CountedTo: 30}, true,
+			Progress{Next: 80, Lag: 20, Missed: 50, BelowStart: true},
+		},
 		"partly counted": {
 			Partition{Committed: 50, Start: 120, End: 120, Counted: 90, CountedTo: 100}, true, Progress{Next: 120, Missed: 110, BelowStart: true},
 		},

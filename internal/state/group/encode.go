@@ -27,6 +27,7 @@ const (
 	kindRewind        = 18
 	kindFill          = 19
 	kindMissed        = 20
+	kindTrack         = 21
 )
 
 // The bits of a Join's flag byte.
@@ -70,6 +71,8 @@ func Decode(b []byte) (Command, error) {
 		c = decodeRewind(r)
 	case kindMissed:
 		c = decodeMissed(r)
+	case kindTrack:
+		c = decodeTrack(r)
 	case kindDelete:
 		c = &Delete{Group: r.name()}
 	case kindDeleteOffsets:

@@ -21,8 +21,8 @@ type Missed struct {
 	From, To record.Offset
 }
 
-// MissedRecords is the result of all Missed commands for one partition. It is deleted together with the
-// committed offset.
+// MissedRecords is the result of all Missed and Track commands for one partition. It is deleted together
+// with the committed offset or, if there is none, with the topic's last one.
 type MissedRecords struct {
 	Topic     record.TopicID
 	Name      string // as in Offset
@@ -72,23 +72,25 @@ func (g *group) setMissed(t record.TopicID, partition int32, m missedCount) {
 	g.missed[t][partition] = m
 }
 
-// changeMissed edits the count of an offset's partition, if there is one.
-func (s *State) changeMissed(g *group, o *offset, edit func(*missedCount)) {
-	if m, ok := g.missed[o.topic.id][o.partition]; ok {
-		s.touchMissed(g, o.topic.id)
-		edit(&m)
-		g.missed[o.topic.id][o.partition] = m
+// changeMissed edits all counts of a group.
+func (s *State) changeMissed(g *group, edit func(t record.TopicID, partition int32, m *missedCount)) {
+	for _, t := range slices.Sorted(maps.Keys(g.missed)) {
+		s.touchMissed(g, t)
+		for partition, m := range g.missed[t] {
+			edit(t, partition, &m)
+			g.missed[t][partition] = m
+		}
 	}
 }
 
-// eraseMissed deletes the count of an offset's partition, if there is one.
+// eraseMissed deletes the count of an offset's partition, and with the topic's last offset all of its counts.
 func (s *State) eraseMissed(g *group, o *offset) {
 	t := o.topic.id
-	if _, ok := g.missed[t][o.partition]; !ok {
+	if g.missed[t] == nil {
 		return
 	}
 	s.touchMissed(g, t)
-	if delete(g.missed[t], o.partition); len(g.missed[t]) == 0 {
+	if delete(g.missed[t], o.partition); len(g.missed[t]) == 0 || len(o.topic.parts) == 1 {
 		delete(g.missed, t)
 	}
 }
@@ -98,20 +100,7 @@ func (s *State) touchMissed(g *group, t record.TopicID) {
 	s.pages.Touch(pageKey{kind: pageMissed, group: g.id, number: uint64(t)})
 }
 
-// missedRecords returns the group's counts, ordered by topic id and partition.
-func (g *group) missedRecords() (all []MissedRecords) {
-	if len(g.missed) == 0 {
-		return nil
-	}
-	for _, o := range g.sortedOffsets() {
-		if m, ok := g.missed[o.topic.id][o.partition]; ok {
-			all = append(all, MissedRecords{o.topic.id, o.topic.name, o.partition, m.count, m.countedTo, m.at})
-		}
-	}
-	return all
-}
-
-// AppendReplaced appends a Missed for each committed offset that a client's commit, which has not been
+// AppendReplaced appends a Missed for each committed or tracked offset that a client's commit, which has not been
 // applied yet, may replace. From is the lowest offset that is neither committed nor counted. The caller
 // sets To.
 func (s *State) AppendReplaced(dst []Missed, c Command) []Missed {
@@ -138,11 +127,15 @@ func (g *group) appendReplaced(dst []Missed, id record.TopicID, partition int32)
 	if t == nil {
 		return dst
 	}
-	o := t.parts[partition]
-	if o == nil || o.offset < 0 {
+	m, tracked := g.missed[id][partition]
+	from, o := m.countedTo, t.parts[partition]
+	switch {
+	case o == nil && !tracked, o != nil && o.offset < 0:
 		return dst
+	case o != nil:
+		from = max(from, o.offset)
 	}
-	return append(dst, Missed{Group: g.id, Topic: id, Partition: partition, From: max(o.offset, g.missed[id][partition].countedTo)})
+	return append(dst, Missed{Group: g.id, Topic: id, Partition: partition, From: from})
 }
 
 func appendMissedPage(dst []byte, counts map[int32]missedCount) []byte {

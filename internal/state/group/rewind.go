@@ -54,14 +54,14 @@ func (s *State) rewind(now record.LogTime, c *Rewind, fx *Effects) {
 
 // rewindOffsets also clears the leader epoch of a lowered offset, which was that of a lost record.
 func (s *State) rewindOffsets(g *group, topics map[record.TopicID]recoveredTopic) {
+	s.changeMissed(g, func(t record.TopicID, partition int32, m *missedCount) {
+		if end, recovered := topics[t].ends[partition]; recovered {
+			m.countedTo = min(m.countedTo, end)
+		}
+	})
 	for _, page := range g.pages {
 		for _, o := range page.entries {
-			end, recovered := topics[o.topic.id].ends[o.partition]
-			if !recovered {
-				continue
-			}
-			s.changeMissed(g, o, func(m *missedCount) { m.countedTo = min(m.countedTo, end) })
-			if o.offset > end {
+			if end, recovered := topics[o.topic.id].ends[o.partition]; recovered && o.offset > end {
 				s.touchOffsets(g, page)
 				o.offset, o.epoch = end, -1
 			}

@@ -11,8 +11,8 @@ func (s *State) RewindTime(now record.LogTime) {
 		g.since, g.cause.At = min(g.since, now), min(g.cause.At, now)
 		g.resume(now, s.settings.InitialDelay)
 		s.rewindTxns(now, g)
+		s.changeMissed(g, func(_ record.TopicID, _ int32, m *missedCount) { m.at = min(m.at, now) })
 		for _, o := range g.sortedOffsets() {
-			s.changeMissed(g, o, func(m *missedCount) { m.at = min(m.at, now) })
 			if o.at <= now {
 				continue
 			}

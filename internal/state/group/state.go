@@ -114,6 +114,9 @@ func (s *State) Apply(now record.LogTime, c Command, fx *Effects) Reply {
 	case *Missed:
 		s.countMissed(now, c)
 		return Reply{}
+	case *Track:
+		s.track(c)
+		return Reply{}
 	case *Enlist:
 		return Reply{Err: s.enlist(now, c)}
 	case *TxnCommit:

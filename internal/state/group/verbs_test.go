@@ -122,6 +122,14 @@ var commands = map[string]func(*harness, *args) Command{
 			From: record.Offset(a.number(a.word(3))), To: record.Offset(a.number(a.word(4))),
 		}
 	},
+	// track GROUP TOPIC START,START...
+	"track": func(_ *harness, a *args) Command {
+		c := &Track{Group: a.word(0), Topic: a.topic(a.word(1))}
+		for start := range strings.SplitSeq(a.word(2), ",") {
+			c.Starts = append(c.Starts, record.Offset(a.number(start)))
+		}
+		return c
+	},
 	"delete": func(_ *harness, a *args) Command { return &Delete{Group: a.word(0)} },
 	// delete-offsets GROUP TOPIC/PARTITION...
 	"delete-offsets": func(_ *harness, a *args) Command {

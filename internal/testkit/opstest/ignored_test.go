@@ -3,6 +3,7 @@ package opstest
 import (
 	"bytes"
 	"log/slog"
+	"net/http"
 	"strings"
 	"sync"
 	"testing"
@@ -91,12 +92,14 @@ func TestIgnoredSettingsAreReported(t *testing.T) {
 	n.api("POST", "/v1/bindings", `{"source":"typo","destination":"five","arguments":{"x-match":"all"}}`)
 	reported("exchange typo", "x-match", "exchange describe typo", "/exchange", "typo")
 
-	n.cli("queue", "create", "classic", "conflict")
+	n.cli("queue", "create", "classic")
 	n.api("PUT", "/v1/policies/limit", `{"pattern":"^classic$","applyTo":"queues","definition":{"delivery-limit":3,"ha-mode":"all"}}`)
 	reported("policy limit", "delivery-limit", "queue describe classic", "/queue", "classic")
 	reported("policy limit", "ha-mode", "policy list", "/policies", "")
-	n.api("PUT", "/v1/policies/bad", `{"pattern":"^conflict$","applyTo":"queues","definition":{"max-length":3,"retry-jitter":5000}}`)
-	reported("policy bad", "the definition", "queue describe conflict", "/queue", "conflict")
+	status, text := n.tryAPI("PUT", "/v1/policies/bad", `{"pattern":".","applyTo":"queues","definition":{"max-length":3,"retry-jitter":5000}}`)
+	if n.contains(text, "retry-jitter", "out of range"); status != http.StatusBadRequest {
+		t.Errorf("a policy with a value out of range: %d", status)
+	}
 
 	n.aws("AmazonSQS.CreateQueue", `{"QueueName":"locked","Attributes":{"KmsMasterKeyId":"alias/a"}}`)
 	reported("queue locked", "KmsMasterKeyId", "queue describe locked", "/queue", "locked")

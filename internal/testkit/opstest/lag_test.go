@@ -19,7 +19,8 @@ func TestLagAndHarm(t *testing.T) { //nolint:tparallel // the steps share one no
 	onBoth(t, func(*config.Config) {}, func(n *node) {
 		// The order matters, because the last steps look at all that has gone wrong.
 		for _, step := range []func(*node){
-			showPartitionsWithoutCommit, countMissedRecords, countMissedEntries, reportDeadShovel, reportFullQueues, rankByHarm, hideNamesFromLogin,
+			showPartitionsWithoutCommit, oweUncommittedPartitions, countMissedRecords, countMissedEntries,
+			reportDeadShovel, reportFullQueues, rankByHarm, hideNamesFromLogin,
 		} {
 			step(n)
 		}
@@ -72,6 +73,66 @@ func (n *node) joinAlone(name, topic string, partitions ...int32) (joined *kmsg.
 	}
 }
 
+// commitFirst commits an offset in a topic's partition 0.
+func (n *node) commitFirst(name string, as *kmsg.JoinGroupResponse, topic string, offset int64) {
+	n.t.Helper()
+	askCoordinator(n, 8, &kmsg.OffsetCommitRequest{
+		Group: name, Generation: as.Generation, MemberID: as.MemberID, RetentionTimeMillis: -1,
+		Topics: []kmsg.OffsetCommitRequestTopic{{Topic: topic, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: offset}}}},
+	}, func(r *kmsg.OffsetCommitResponse) int16 { return r.Topics[0].Partitions[0].ErrorCode })
+}
+
+// awaitCounts waits until a group has stored counts of missed records for the given number of partitions, and
+// for at least the given total.
+func (n *node) awaitCounts(name string, partitions int, total int64) {
+	n.t.Helper()
+	n.eventually(name+" has stored its counts", func() bool {
+		groups := n.Broker().Groups
+		found, err := broker.AwaitValueContext(n.t.Context(), func(done func([]broker.GroupSurvey, error)) {
+			groups.SurveyGroups(groups.HomeOf(name), name, done)
+		})
+		if err != nil || len(found) == 0 {
+			return false
+		}
+		var sum int64
+		for _, m := range found[0].Missed {
+			sum += m.Count
+		}
+		return len(found[0].Missed) == partitions && sum >= total
+	})
+}
+
+// Three groups come to a topic with two partitions, each of which has lost two of its five records before.
+func oweUncommittedPartitions(n *node) {
+	n.cli("topic", "create", "owed", "-p", "2")
+	for p := range 2 {
+		n.produceLines("1\n2\n3\n4\n5\n", "owed", "-p", fmt.Sprint(p))
+	}
+	n.cli("topic", "trim", "owed", "--before", "2")
+	_, leave := n.joinAlone("visitor", "owed", 0, 1)
+	leave()
+	n.commitFirst("by-hand", &kmsg.JoinGroupResponse{Generation: -1}, "owed", 5)
+	joined, leave := n.joinAlone("stopped", "owed", 0, 1)
+	n.commitFirst("stopped", joined, "owed", 5)
+	leave()
+	n.awaitCounts("stopped", 1, 0)
+	n.wantLag("stopped", "", 3)
+	n.wantLag("by-hand", "", 0)
+	n.cli("check", "lag", "visitor", "--max-lag", "0s")
+	n.cli("check", "losses", "stopped")
+
+	n.cli("topic", "trim", "owed", "--before", "4")
+	n.wantMissed("stopped", "", 2)
+	n.wantLag("stopped", "", 1)
+	n.cli("check", "losses", "by-hand")
+	n.cli("check", "losses", "visitor")
+	n.cli("group", "seek", "stopped", "--to", "end")
+	n.awaitCounts("stopped", 1, 2)
+	n.wantMissed("stopped", "", 2)
+	n.cli("group", "delete", "stopped")
+	n.eventually("the loss goes with the group", func() bool { return n.health("losses").Harm == "" })
+}
+
 // A consumer owns three partitions of four records each, and commits in one at most.
 func showPartitionsWithoutCommit(n *node) {
 	const name = "slow"
@@ -84,10 +145,7 @@ func showPartitionsWithoutCommit(n *node) {
 	n.contains(n.page("/group", "name", name), "No commit yet.")
 	n.reports("lag&max-lag=0s&name="+name, apitypes.HarmLag, "(lag 12) with no commit in 3 of its partitions")
 
-	askCoordinator(n, 8, &kmsg.OffsetCommitRequest{
-		Group: name, Generation: joined.Generation, MemberID: joined.MemberID, RetentionTimeMillis: -1,
-		Topics: []kmsg.OffsetCommitRequestTopic{{Topic: "wide", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: 1}}}},
-	}, func(r *kmsg.OffsetCommitResponse) int16 { return r.Topics[0].Partitions[0].ErrorCode })
+	n.commitFirst(name, joined, "wide", 1)
 	n.wantLag(name, "", 11)
 	n.contains(n.cli("group", "describe", name), "no commit")
 	exported := n.api("GET", "/metrics/kafka", "")
@@ -96,7 +154,10 @@ func showPartitionsWithoutCommit(n *node) {
 		n.t.Error("a partition without a commit has a committed offset")
 	}
 
+	n.awaitCounts(name, 2, 0)
 	leave()
+	n.wantLag(name, "", 11)
+	n.reports("lag&max-lag=0s&name="+name, apitypes.HarmLag, "(lag 11) with no commit in 2 of its partitions")
 	if moves := decoded[[]apitypes.Move](n, n.api("POST", "/v1/groups/slow/seek", `{"shift":1,"dryRun":true}`)); len(moves) != 1 {
 		n.t.Errorf("a shift moves partitions without a commit: %+v", moves)
 	}
@@ -125,13 +186,7 @@ func countMissedRecords(n *node) {
 	n.wantMissed("overtaken", "", 90)
 	n.contains(n.page("/messages", "name", "brief"), "all its records have been removed")
 	n.cli("group", "seek", "overtaken", "--to", "end")
-	n.eventually("the commit has stored the count", func() bool {
-		groups := n.Broker().Groups
-		found, err := broker.AwaitValueContext(n.t.Context(), func(done func([]broker.GroupSurvey, error)) {
-			groups.SurveyGroups(groups.HomeOf("overtaken"), "overtaken", done)
-		})
-		return err == nil && len(found[0].Missed) == 1
-	})
+	n.awaitCounts("overtaken", 1, 90)
 	n.wantMissed("overtaken", "", 90)
 	if n.Broker().Groups.CoordinatorOf("overtaken") == n.Broker().NodeID() {
 		n.contains(n.api("GET", "/metrics/per-object", ""), `polylog_group_missed_records{group="overtaken",kind="kafka",partition="0",topic="brief",vhost="/"} 90`)
@@ -190,7 +245,12 @@ func (n *node) inOrder(text string, parts ...string) {
 
 func rankByHarm(n *node) {
 	n.inOrder(n.cli("health"), "losses", "shovels", "ready")
-	needs, _, _ := strings.Cut(n.page("/"), "</ol>")
+	var needs string
+	n.eventually("the overview has sampled the groups", func() bool {
+		n.Sampler().Take()
+		needs, _, _ = strings.Cut(n.page("/"), "</ol>")
+		return strings.Contains(needs, "overtaken")
+	})
 	n.inOrder(needs, "dropping: it is full", "refusing: it is full", "courier")
 	n.inOrder(needs, "overtaken", "refusing: it is full")
 	if strings.Contains(needs, "can wait") {
@@ -237,6 +297,13 @@ func TestDeadLettersWithoutTarget(t *testing.T) {
 	n.enqueue("careless", "vanishes")
 	n.reports("losses", apitypes.HarmLoss, `"careless" in vhost "/" has dropped 1`)
 	n.cli("check", "losses", "careful")
+
+	n.contains(n.cli("queue", "delete", "careful", "--dry-run"), "it holds 1 message")
+	n.contains(n.page("/queue", "name", "careful"), "1 dead letter waiting for the dead-letter target will be deleted")
+	if status, text := n.tryAPI("DELETE", "/v1/queues/careful?if-empty=true", ""); !strings.Contains(text, "not empty") {
+		t.Errorf("deleting if empty: %d %s", status, text)
+	}
+	n.contains(n.cli("queue", "delete", "careful"), "deleted, with 1 message")
 }
 
 func TestShareGroupMissesRecords(t *testing.T) {

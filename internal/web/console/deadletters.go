@@ -128,7 +128,8 @@ func (p *deadPage) choose(q *request, newest []*dead) error {
 	return err
 }
 
-// search looks for messages of the chosen cause that match the text.
+// search looks for messages of the chosen cause that match the text, among the newest maxScan. The page links
+// to the search that continues to the end.
 func (p *deadPage) search(q *request, target *queues.Queue) error {
 	match, err := q.c.decoder(target).parseFilter(p.Find)
 	if err != nil {

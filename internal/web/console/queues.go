@@ -101,7 +101,7 @@ func (q *request) judge(x *queues.Queue) *queueRow {
 	h.mu.Lock()
 	r.Dead = h.dead[x.ID()] != nil
 	h.mu.Unlock()
-	r.overflow, _ = ops.OverflowOf(x, r.QueueStats)
+	r.overflow, _ = ops.OverflowOf(q.Context(), q.b, x, r.QueueStats)
 	r.Verdict, r.Explain = r.status()
 	return r
 }
@@ -115,7 +115,7 @@ func (r *queueRow) status() (v status, explain string) {
 	case r.queue.IsMirror():
 		return status{"off", "Read-only mirror", "it follows another cluster", 5}, "It opens for clients when its mirror is promoted or fails over."
 	case r.overflow.Effect != "":
-		return status{"bad", "Full", "it is full and " + r.overflow.Effect, -1}, "Add consumers, or raise its max length."
+		return status{"bad", "Full", "it is full and " + r.overflow.Effect, -1}, r.overflow.Remedy
 	case r.Dies != nil:
 		return status{"bad", "Dead-lettering", count(r.Dies.Count, "dead letter"), 0}, r.Dies.Why
 	case r.Dead:
@@ -126,6 +126,8 @@ func (r *queueRow) status() (v status, explain string) {
 		held := span(time.Since(r.past.settled))
 		return status{"warn", "Never acked", "nothing was acknowledged for " + held, 1},
 			fmt.Sprintf("Its consumers hold %s without acknowledging. Closing their connections requeues the messages.", count(r.Unacked, "message"))
+	case r.overflow.Intended:
+		return status{"", "At max length", "it keeps its newest messages", 4}, ""
 	case seen && r.Ready > 0 && r.Consumers == 0 && time.Since(r.past.empty) > idleTime:
 		return status{"warn", "No consumers", "messages are not being consumed", 2}, fmt.Sprintf("%s waiting since %s.", capital(count(r.Ready, "message")), clock(r.past.empty))
 	case r.Ready >= 100 && seconds > 0 && float64(grown) > 0.02*float64(r.Ready):

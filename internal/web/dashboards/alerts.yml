@@ -147,7 +147,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The queue {{ $labels.queue }} is full."
-          description: It refuses new messages or removes old ones; 'polylog check queues' says which. Add consumers, or raise its max length.
+          description: It refuses new messages or removes old ones; 'polylog check queues' says which. Add consumers, or raise its max length. If it is meant to stay full, give it a policy with overflow=drop-head.
       - alert: PolylogShovelStopped
         expr: max by (job, vhost, shovel) (polylog_shovel_stopped) > 0
         for: 2m

@@ -34,8 +34,8 @@ func writeEachQueue(s *scrape, queues []*queue) {
 	t.floats(gauge, "polylog_queue_oldest_message_age_seconds", "Age of the oldest message that is ready or held by a connected consumer.", func(q *queue) float64 {
 		return s.meter.OldestMessage(s.request.Context(), q.Queue).Seconds()
 	})
-	t.floats(gauge, "polylog_queue_full", "1 while the queue is at its max length.", func(q *queue) float64 {
-		_, full := ops.OverflowOf(q.Queue, q.QueueStats)
+	t.floats(gauge, "polylog_queue_full", "1 while the queue is at its max length, unless it asks for drop-head.", func(q *queue) float64 {
+		_, full := ops.OverflowOf(s.request.Context(), s.broker, q.Queue, q.QueueStats)
 		return truth(full)
 	})
 	t.ints(counter, "polylog_queue_published_total", "Messages written to the queue.", func(q *queue) int64 { return q.Published })
@@ -91,7 +91,7 @@ func writeEachGroup(s *scrape) {
 // writeMissed has series only for the positions that are concerned, because there are few.
 func writeMissed(s *scrape, groups []*ops.Group, byPartition func(position) labels) {
 	newTable(s, slices.DeleteFunc(positionsOf(groups), func(p position) bool { return !p.NoCommit }), byPartition).
-		ints(gauge, "polylog_group_no_commit", "1 for an assigned partition without a commit, whose lag is all its records.", func(position) int64 { return 1 })
+		ints(gauge, "polylog_group_no_commit", "1 for a partition without a commit, whose lag is all its records.", func(position) int64 { return 1 })
 	t := newTable(s, slices.DeleteFunc(positionsOf(groups), func(p position) bool { return p.Missed == 0 }), byPartition)
 	t.ints(gauge, "polylog_group_missed_records", "Records that were deleted before the group committed or read them; absent if none.", func(p position) int64 { return p.Missed })
 	t.floats(gauge, "polylog_group_missed_age_seconds", "Time since the group moved past missed records; 0 while it is below the log start offset.", func(p position) float64 {
