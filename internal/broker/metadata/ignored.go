@@ -53,7 +53,7 @@ func (x *Metadata) ownWarnings(config []Config, q *route.Queue, attributes []byt
 
 // PolicyWarnings explains the keys of a policy that have no effect on any object.
 func (x *Metadata) PolicyWarnings(p *Policy) []string {
-	return append(ignored.Check(ignored.PolicyKey, ignored.InTable(p.Definition), x.facts("")), rangeWarnings(p)...)
+	return ignored.Check(ignored.PolicyKey, ignored.InTable(p.Definition), x.facts(""))
 }
 
 // QueueWarnings passes done a queue's SettingWarnings, and those about the policies that apply to it.
@@ -83,8 +83,16 @@ func (m *machine) policyWarnings(tenant, name string, q *route.Queue, yield func
 	if m.routes.IsQuorum(tenant, q) {
 		queueType = "quorum"
 	}
+	var conflict error
+	if declared, err := shard.DeclaredSettings(q); err == nil && !q.IsStream() {
+		conflict = m.mergePolicies(tenant, name, q, declared).Check()
+	}
 	for _, p := range [...]*Policy{user, operator} {
-		if p != nil {
+		switch {
+		case p == nil:
+		case conflict != nil:
+			yield(p, []string{"the definition has no effect, because the merged settings are invalid: " + conflict.Error()})
+		default:
 			yield(p, append(m.meta.PolicyWarnings(p), ignored.Check(ignored.QueuePolicyKey, ignored.InTable(p.Definition), m.meta.facts(queueType))...))
 		}
 	}

@@ -148,8 +148,17 @@ func (m *machine) reconcileQueue(t *topic.Topic) {
 	}
 }
 
-// withPolicies returns a queue's declared settings merged with its policies.
+// withPolicies returns a queue's declared settings merged with its policies. If the result is
+// invalid, the policies have no effect; policyWarnings reports that. Applying their valid keys would
+// let an upgrade start to expire or drop messages.
 func (m *machine) withPolicies(tenant, name string, q *route.Queue, declared *lease.Settings) *lease.Settings {
+	if s := m.mergePolicies(tenant, name, q, declared); s.Check() == nil {
+		return s
+	}
+	return declared
+}
+
+func (m *machine) mergePolicies(tenant, name string, q *route.Queue, declared *lease.Settings) *lease.Settings {
 	s := *declared
 	user, operator := m.queuePolicies(tenant, name, q)
 	quorum := m.routes.IsQuorum(tenant, q)
@@ -166,17 +175,14 @@ func (m *machine) withPolicies(tenant, name string, q *route.Queue, declared *le
 // mergePolicy merges a policy into settings as RabbitMQ does. The lower of two limits wins;
 // otherwise declared values win, except for a quorum queue's overflow. The policy's delivery
 // limit applies only to quorum queues. Otherwise a catch-all policy would make classic queues
-// drop messages that RabbitMQ keeps. A value that is out of range is skipped; see rangeWarnings.
+// drop messages that RabbitMQ keeps.
 func mergePolicy(s *lease.Settings, policy route.Table, quorum, overflowDeclared bool) {
 	for key, v := range policy.All() {
-		merged := *s
-		if mergeKey(&merged, string(key), v, quorum, overflowDeclared); merged.Check() == nil {
-			*s = merged
-		}
+		mergeKey(s, string(key), v, quorum, overflowDeclared)
 	}
 }
 
-// mergeKey is mergePolicy for one key. It does not check the result.
+// mergeKey is mergePolicy for one key.
 func mergeKey(s *lease.Settings, key string, v route.Value, quorum, overflowDeclared bool) {
 	n, _ := v.Integer()
 	text, _ := v.Text()

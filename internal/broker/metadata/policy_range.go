@@ -27,13 +27,3 @@ func CheckPolicyRanges(p *Policy) error {
 	}
 	return nil
 }
-
-// rangeWarnings explains the keys of a stored policy that mergePolicy skips.
-func rangeWarnings(p *Policy) (warnings []string) {
-	for key, v := range p.Definition.All() {
-		if err := outOfRange(string(key), v); err != nil {
-			warnings = append(warnings, fmt.Sprintf("%s has no effect, because it is out of range (%v)", key, err))
-		}
-	}
-	return warnings
-}

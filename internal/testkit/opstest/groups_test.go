@@ -181,6 +181,7 @@ func manageConsumerGroups(n *node) {
 
 // agreeOnLag: a record with a timestamp of 1970 has waited only since it was appended.
 func agreeOnLag(n *node) {
+	n.cli("topic", "create", "backfill", "--partitions", "1", "-c", "retention.ms=-1") // or retention would delete the old record
 	n.produceLines("1000 old\n", "backfill", "-f", `%d %v\n`)
 	n.cli("group", "create", "late", "-t", "backfill")
 	for _, shown := range texts(n.cli("group", "describe", "late", "-o", "json"), n.api("GET", "/v1/groups/late", "")) {
