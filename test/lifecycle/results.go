@@ -58,8 +58,12 @@ func (w *world) readResults() (_ map[string]judge.Table, failed error) {
 	return found, errors.Join(failed, err)
 }
 
-// partition has the offsets of a partition's first record and of the next to be written.
-type partition struct{ Start, End int64 }
+// partition has the offsets of a partition's first record and of the next to be written. The other fields explain a failure.
+type partition struct {
+	Start, End    int64
+	Shard, Leader int64
+	Tiered        any
+}
 
 func (n *node) partitions(topic string) ([]partition, error) {
 	var described struct{ Partitions []partition }
@@ -82,13 +86,21 @@ func (n *node) readTopic(topic string) (rows []judge.Row, err error) {
 		return nil, err
 	}
 	defer client.Close()
+	next := map[int32]int64{}
 	for int64(len(rows)) < count {
 		ctx, cancel := context.WithTimeout(n.w.Context(), requestTime)
 		fetches := client.PollFetches(ctx)
 		if cancel(); fetches.Err() != nil {
-			return nil, fmt.Errorf("after %d of %d records: %w", len(rows), count, fetches.Err())
+			return nil, fmt.Errorf("after %d of %d records of %+v, up to the offsets %v: %w", len(rows), count, partitions, next, fetches.Err())
 		}
 		for r := range fetches.RecordsAll() {
+			if int(r.Partition) >= len(partitions) {
+				return nil, fmt.Errorf("partition %d is missing from %+v", r.Partition, partitions)
+			}
+			if want := max(next[r.Partition], partitions[r.Partition].Start); r.Offset != want {
+				return nil, fmt.Errorf("partition %d skips from offset %d to %d: %+v", r.Partition, want, r.Offset, partitions)
+			}
+			next[r.Partition] = r.Offset + 1
 			var row judge.Row
 			if topic == "payments" {
 				row, err = n.w.paymentSchema.Load().decode(r.Value)
