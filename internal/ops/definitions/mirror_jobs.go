@@ -95,7 +95,7 @@ func (d *sharedDocument) settleJobs(b *broker.Broker, local []sharedDefinition, 
 			}
 		}
 		if d.JobsProblem == nil {
-			return nil
+			return []mirror.Skipped{{Topic: all, Reason: "the source runs an earlier release, which cannot list them: upgrade it, or create them here after the switch"}}
 		}
 		return []mirror.Skipped{{Topic: all, Reason: "the source cannot list them: " + *d.JobsProblem}}
 	}

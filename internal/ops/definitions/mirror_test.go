@@ -99,13 +99,15 @@ func TestJobsStayUnlessTheSourceListsThem(t *testing.T) {
 		t.Errorf("the identity is %s, want %s", local[0].identity, want)
 	}
 	owned := map[mirror.Key]bool{local[0].key: true}
-	for document, problems := range map[string]int{`{"cluster":"00"}`: 0, `{"cluster":"00","jobs_problem":"a later plan","jobs":[{"name":"other"}]}`: 1} {
+	for document, reason := range map[string]string{
+		`{"cluster":"00"}`: "an earlier release", `{"cluster":"00","jobs_problem":"a later plan","jobs":[{"name":"other"}]}`: "a later plan",
+	} {
 		d, err := readShared([]byte(document))
 		if err != nil {
 			t.Fatal(err)
 		}
 		skipped := d.settleJobs(nil, local, owned)
-		if imported, removed, _ := compareShared(nil, d.shared(), local, owned); len(imported)+len(removed) > 0 || len(skipped) != problems {
+		if imported, removed, _ := compareShared(nil, d.shared(), local, owned); len(imported)+len(removed) > 0 || len(skipped) != 1 || !strings.Contains(skipped[0].Reason, reason) {
 			t.Errorf("%s: %d jobs are copied and %d removed; skipped: %v", document, len(imported), len(removed), skipped)
 		}
 	}
