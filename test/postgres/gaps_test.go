@@ -3,6 +3,7 @@ package postgres
 import (
 	"context"
 	"fmt"
+	"maps"
 	"regexp"
 	"strings"
 	"testing"
@@ -29,8 +30,12 @@ func (w *world) awaitCopies(tables ...string) {
 	}
 }
 
-func (w *world) startSinkOfAll() {
-	w.must("PUT", "/sink/config", w.sink("", settings{"topics.regex": `shop\.public\..*`, "schema.evolution": "basic"}))
+func (w *world) startSinkOfAll() { w.startSinkOfAllWith(nil) }
+
+func (w *world) startSinkOfAllWith(more settings) {
+	config := w.sink("", settings{"topics.regex": `shop\.public\..*`, "schema.evolution": "basic"})
+	maps.Copy(config, more)
+	w.must("PUT", "/sink/config", config)
 }
 
 // acknowledge ends the source's warning about losses, which must have exactly the given number.

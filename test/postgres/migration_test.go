@@ -57,6 +57,50 @@ func TestColumnsChange(t *testing.T) {
 	w.acknowledge(4)
 }
 
+// Each of these migrations leaves a copy's old rows with another value than the source's.
+func TestHiddenValuesOfNewColumns(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.createTables("plain", "rewritten", "replaced", "harmless")
+	w.must("PUT", "/source/config", w.source("shop", settings{"value.converter": "ProtobufConverter"}))
+	w.awaitEvents("shop.public.rewritten", 1)
+	w.startSinkOfAllWith(settings{"value.converter": "ProtobufConverter"})
+	w.sql("shop", "ALTER TABLE replaced DROP v; INSERT INTO replaced VALUES (2)")
+	w.awaitRows("copy", "TABLE replaced ORDER BY id", "1|0\n2|")
+	w.whilePaused(`ALTER TABLE harmless ADD more int, ALTER v TYPE bigint; ALTER TABLE plain ADD more int DEFAULT 7; ALTER TABLE replaced ADD v int;
+		ALTER TABLE rewritten ADD more float8 DEFAULT random(); ALTER TABLE rewritten ALTER more DROP DEFAULT;
+		INSERT INTO harmless VALUES (3); INSERT INTO plain VALUES (3); INSERT INTO replaced VALUES (3); INSERT INTO rewritten VALUES (3)`)
+	for _, table := range []string{"plain", "rewritten", "replaced"} {
+		w.awaitStatus("source", `was added to \"public.`+table)
+		w.connector("snapshot", "source", "public."+table)
+		w.awaitCopies(table)
+	}
+	w.acknowledge(3)
+}
+
+// The source stops at the first event that the registry refuses, and its error's advice loses nothing.
+func TestWiderNumericWithAvro(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	avro := settings{"value.converter": "AvroConverter"}
+	w.both("CREATE TABLE t (id int PRIMARY KEY, price numeric(6, 2))")
+	w.sql("shop", "INSERT INTO t VALUES (1, 1.25)")
+	w.must("PUT", "/source/config", w.source("shop", avro))
+	w.startSinkOfAllWith(avro)
+	w.awaitCopies("t")
+	w.both("ALTER TABLE t ALTER price TYPE numeric(12, 4)")
+	w.sql("shop", "INSERT INTO t VALUES (2, 12345678.1234); DELETE FROM t WHERE id = 1; INSERT INTO t VALUES (3, 1)")
+	const advice = "schema config shop.public.t-value --compatibility NONE"
+	w.awaitStatus("source", "polylog "+advice)
+	w.cli("", advice)
+	w.connector("restart", "source")
+	w.awaitCopies("t")
+	w.cli("", strings.Replace(advice, "NONE", "BACKWARD", 1))
+	w.whilePaused("INSERT INTO t VALUES (4, 0.0001)")
+	w.awaitCopies("t")
+	w.awaitEvents("shop.public.t", 6)
+}
+
 func TestForeignKeysOfTheCopy(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)

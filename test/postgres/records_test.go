@@ -3,6 +3,8 @@ package postgres
 import (
 	"strings"
 	"testing"
+
+	"github.com/redis/go-redis/v9"
 )
 
 func TestOutboxRowWithAnImpossibleTopic(t *testing.T) {
@@ -105,4 +107,27 @@ func TestForgottenSinkCopiesNumbersExactlyAgain(t *testing.T) {
 		w.must("DELETE", "/amounts?forget=true", nil)
 		w.sql("copy", "DELETE FROM amounts")
 	}
+}
+
+func TestOmittedFieldsOfAStoredEntry(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	client := redis.NewClient(&redis.Options{Addr: w.server.Address("redis")})
+	defer client.Close()
+	add := func() {
+		w.check(client.XAdd(t.Context(), &redis.XAddArgs{Stream: "events", Values: []string{"body", `{"n":1}`, "trace", "a"}}).Err())
+	}
+	add()
+	w.sql("copy", "CREATE TABLE events (n int)")
+	w.must("PUT", "/sink/config", w.sink("events", settings{
+		"insert.mode": "insert", "primary.key.mode": "none", "delete.enabled": "false", "table.name.format": "events",
+		"value.converter.schemas.enable": "false", "stream.format": "stored",
+	}))
+	w.awaitStatus("sink", `without their field \"trace\"`)
+	w.awaitNumbers("1")
+	w.must("PATCH", "/sink/config", settings{"transforms": "drop", "transforms.drop.type": "DropHeaders", "transforms.drop.headers": "trace"})
+	w.awaitStatus("sink", `"healthy":true`)
+	add()
+	w.awaitStatus("sink", `"records":2,`)
+	w.awaitStatus("sink", `"healthy":true`)
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"slices"
 	"unicode/utf8"
 
 	"github.com/polylog-mq/polylog/internal/bridge/connect/convert"
@@ -39,6 +40,22 @@ func (s *sinkRun) presented(r *plugin.SinkRecord) (_ record.Record, err error) {
 		s.entry = appendEntry(s.entry[:0], r.EntryID, redis.Fields(&r.Raw))
 	}
 	return record.Record{Offset: r.Raw.Offset, Timestamp: r.Raw.Timestamp, Key: r.Raw.Key, Value: s.pipeline.arena.Copy(s.entry)}, err
+}
+
+// noteOmission reports, once in a run, a converted entry with a field that the sink will not write.
+func (s *sinkRun) noteOmission(r *plugin.SinkRecord) {
+	if s.omits || s.format != formatStored || !s.class.OmitsHeaders || !s.task.inputs[r.Input].isStream || !mayBeEntry(&r.Raw) {
+		return
+	}
+	for name := range r.Raw.Headers.All() {
+		if !record.InternalHeader(name) && slices.ContainsFunc(r.Headers, func(h plugin.Header) bool { return h.Name == string(name) }) {
+			text := s.describe(fmt.Errorf("entries of %q are written without their field %q, which is a header: "+
+				"set stream.format to entry or fields, or remove the header with the transform DropHeaders", s.partitions[r.Input].Topic, name))
+			s.task.update(func(sh *shared) { sh.omission = text })
+			s.omits = true
+			return
+		}
+	}
 }
 
 var errNoObject = &recordError{"VALUE_CONVERTER", "", errors.New("the entry repeats a field or is not UTF-8, so it is no JSON object: use stream.format=entry")}

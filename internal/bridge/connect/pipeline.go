@@ -168,6 +168,8 @@ func (r ownerRegistry) ID(ctx context.Context, name string, source schema.Source
 	}
 	if err = fmt.Errorf("the subject %q: %w", name, err); isPassing(err) || ctx.Err() != nil {
 		return 0, plugin.Temporary(err)
+	} else if errors.Is(err, registry.ErrIncompatible) {
+		return 0, convert.Incompatible(fmt.Sprintf("run polylog schema config %s --compatibility NONE", name), err)
 	}
 	// Skipping would drop every record of the table from here on.
 	return 0, convert.Fatal{Err: err}

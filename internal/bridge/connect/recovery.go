@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/polylog-mq/polylog/internal/bridge/job"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
@@ -25,6 +26,9 @@ func (s *Service) recoveries() map[record.ShardID]uint32 {
 // recoveredEnd returns the offset at which an input's partition continued after the recoveries that the sink
 // has not been checked against. ok is false if there were none.
 func (t *task) recoveredEnd(in *input) (end int64, ok bool) {
+	if in.foreign != nil { // its position has only the fingerprint
+		return 0, false
+	}
 	since := max(t.position.recoveries, t.spec.Recoveries[t.job.Tasks[t.id.Task].Home])
 	if i := slices.IndexFunc(t.spec.Starts, func(s start) bool { return s.partitionKey == in.key }); i >= 0 {
 		since = max(since, t.spec.Starts[i].Recoveries)
@@ -52,7 +56,13 @@ func (t *task) checkOffset(in *input, offset int64) error {
 // come from the shard's present history.
 func (t *task) checkOffsets(p *poll) error {
 	for i, in := range t.inputs {
-		if err := t.checkOffset(in, p.next[i]); err != nil {
+		var err error
+		if in.foreign == nil { // this node may lag behind the end of a foreign input
+			err = t.checkOffset(in, p.next[i])
+		} else if in.foreign.Recoveries() != in.recoveries {
+			err = job.ErrReopen // the next run verifies the position
+		}
+		if err != nil {
 			return err
 		}
 	}

@@ -30,7 +30,7 @@ type gate struct {
 // readableEnd returns the offset below which an input may be read now, from the offset next on. If records
 // are held back, it makes sure that another step follows.
 func (t *task) readableEnd(in *input, next record.Offset) record.Offset {
-	if t.unordered {
+	if t.unordered || in.foreign != nil { // a reshard takes a foreign input away
 		return topic.Unbounded
 	}
 	stream, end := t.service.broker.Jobs.Topic(in.key.Topic), next
@@ -104,7 +104,7 @@ func (t *task) delivered(stream *shard.Topic, s *topic.KinesisShard) bool {
 	if final := err == nil && extent.Final; !final || extent.From == extent.To {
 		return final
 	}
-	b, partition := t.service.broker, inputPartition{stream.Partitions[s.Partition], stream}
+	b, partition := t.service.broker, t.spec.input(stream, stream.Partitions[s.Partition])
 	j := b.Metadata.Jobs().Jobs.Job(t.job.ID) // it may have more tasks than t.job
 	if j == nil {
 		return false

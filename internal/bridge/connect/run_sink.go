@@ -29,6 +29,8 @@ type sinkRun struct {
 	// format is the value of stream.format. entry is scratch space.
 	format string
 	entry  []byte
+	// omits says that noteOmission has found a field.
+	omits bool
 }
 
 func (r *run) runSink(ctx context.Context, sink plugin.Sink) (err error) {
@@ -140,6 +142,7 @@ func (s *sinkRun) decode() (kept []plugin.SinkRecord, rejected bool, _ error) {
 			break
 		}
 		if s.lastRead[r.Input] = r.Fingerprint(); keep {
+			s.noteOmission(r)
 			kept = append(kept, *r)
 		}
 	}

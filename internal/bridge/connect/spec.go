@@ -53,6 +53,8 @@ type spec struct {
 	TopicsReset uint64 `json:"topicsReset,omitempty"`
 	// Snapshots has the requests that a source may not have taken yet, at most one for each table.
 	Snapshots []snapshotRequest `json:"snapshots,omitempty"`
+	// Reader is the home shard of the task that reads all of a sink's partitions (ADR 78), or 0.
+	Reader record.ShardID `json:"reader,omitempty"`
 }
 
 // start is the offset of a partition as of a value of spec.Reset. The offset -1 means none.
@@ -172,6 +174,17 @@ func (s subscription) topics(meta *metadata.Metadata, tenant string) iter.Seq[*s
 type inputPartition struct {
 	*shard.Partition
 	topic *shard.Topic
+	// reader is the home shard of the task that reads it.
+	reader record.ShardID
+}
+
+// input returns a partition as the sink reads it. A resharded stream stays with the tasks of its own shards,
+// since only a replica shows where a Kinesis shard begins.
+func (s *spec) input(t *shard.Topic, p *shard.Partition) inputPartition {
+	if s.Reader == 0 || t.Resharded != nil {
+		return inputPartition{p, t, p.Shard()}
+	}
+	return inputPartition{p, t, s.Reader}
 }
 
 // describe returns the partition for a connector, without a position.
@@ -184,7 +197,7 @@ func (s *Service) inputsOf(tenant string, sp *spec) (all []inputPartition) {
 	if subscribed, err := subscriptionOf(sp.Config); sp.Sink && err == nil {
 		for t := range subscribed.topics(s.broker.Metadata, tenant) {
 			for _, p := range t.Partitions {
-				all = append(all, inputPartition{p, t})
+				all = append(all, sp.input(t, p))
 			}
 		}
 	}
@@ -193,7 +206,7 @@ func (s *Service) inputsOf(tenant string, sp *spec) (all []inputPartition) {
 
 // isReadBy reports whether the partition belongs to a task. A task with a spec consumes a queue instead.
 func (p inputPartition) isReadBy(t job.TaskDefinition) bool {
-	return len(t.Spec) == 0 && t.Home == p.Shard()
+	return len(t.Spec) == 0 && t.Home == p.reader
 }
 
 // missingTasks returns a task for each queue and each shard of a sink's input that has none. Every job needs
@@ -202,7 +215,7 @@ func (s *Service) missingTasks(j *job.Job, sp *spec) (missing []job.TaskDefiniti
 	missing = s.missingQueueTasks(j, sp)
 	for _, p := range s.inputsOf(j.Tenant, sp) {
 		if !slices.ContainsFunc(j.Tasks, p.isReadBy) && !slices.ContainsFunc(missing, p.isReadBy) {
-			missing = append(missing, job.TaskDefinition{Home: p.Shard()})
+			missing = append(missing, job.TaskDefinition{Home: p.reader})
 		}
 	}
 	if shards := s.broker.Shards(); len(j.Tasks)+len(missing) == 0 {

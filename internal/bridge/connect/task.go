@@ -1,6 +1,7 @@
 package connect
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -149,10 +150,11 @@ type shared struct {
 	idle bool
 
 	report report
-	// reportChanged asks for a commit. The counts and the rejection wait for one.
+	// reportChanged asks for a commit. The counts, the rejection and the omission wait for one.
 	reportChanged bool
 	counted       [counters]int64
 	rejection     string
+	omission      string
 	// fatal is the error with which the connector has ended.
 	fatal error
 	poll  poll
@@ -278,6 +280,10 @@ func (t *task) takeChanges(now time.Time) {
 		if e := t.position.evidence; e != nil && s.report.started && s.report.problem == "" {
 			e.accepted = t.spec.Accepted
 		}
+		t.env.Hold(0)
+	}
+	if s.omission != "" {
+		t.position.loss, s.omission = cmp.Or(t.position.loss, s.omission), ""
 		t.env.Hold(0)
 	}
 	if s.rejection != "" {

@@ -41,16 +41,22 @@ type input struct {
 	// isStream is set for a Redis or AMQP stream.
 	isStream bool
 	gate     gate
-	// log and lost belong to the steps. lost is the value of log.Lost that was last reported.
-	log  *job.Input
-	lost int64
+	// foreign is nil for a partition of the task's shard. recoveries is the result of its Recoveries at Open.
+	foreign    *shard.Partition
+	recoveries uint32
+	// The remaining fields belong to the steps. lost is the value of log.Lost that was last reported, and gated says
+	// that the gate has held back the latest read.
+	log   *job.Input
+	lost  int64
+	gated bool
 }
 
 // poll is a sink's request for records.
 type poll struct {
-	// next has the offset at which each input is read, and paused says which are left alone.
-	next   []int64
-	paused []bool
+	// next has the offset at which each input is read, and paused says which are left alone. behind says which
+	// had records from next on at the latest step.
+	next           []int64
+	paused, behind []bool
 	// limit is the number of records that are wanted, and 0 while there is no request.
 	limit int
 	// tried is set once a step has seen the request, and moved if it has changed next.
@@ -58,7 +64,7 @@ type poll struct {
 	records      []plugin.SinkRecord
 }
 
-// ownInputs returns the sink's partitions in the task's shard.
+// ownInputs returns the sink's partitions that the task reads.
 func (t *task) ownInputs() []inputPartition {
 	own := t.job.Tasks[t.id.Task]
 	return slices.DeleteFunc(t.service.inputsOf(t.job.Tenant, t.spec), func(p inputPartition) bool { return !p.isReadBy(own) })
@@ -69,8 +75,37 @@ func (t *task) openInputs() error {
 	if class := t.service.Class(t.spec.Config[className]); class != nil {
 		t.unordered = class.Unordered
 	}
+	own := t.ownInputs()
+	if err := t.openLogs(own); err != nil {
+		return err
+	}
 	var positions []inputPosition
-	for _, partition := range t.ownInputs() {
+	for i, partition := range own {
+		in := t.inputs[i]
+		at, log := p.find(in.key, t.spec), in.log
+		if at.offset < 0 && latest && !t.isNew(partition) {
+			at.offset = int64(log.End())
+			if end, recovered := t.recoveredEnd(in); recovered { // the position may be among the lost entries
+				at.offset = min(at.offset, end)
+			}
+		} else if at.offset < 0 {
+			at.offset = int64(log.Start())
+		}
+		positions, t.shared.poll.next = append(positions, at), append(t.shared.poll.next, at.offset)
+		at.rejected = slices.Clone(at.rejected)
+		t.opened = append(t.opened, at)
+	}
+	former := slices.DeleteFunc(p.inputs, func(old inputPosition) bool {
+		return slices.ContainsFunc(t.inputs, func(in *input) bool { return in.key == old.partitionKey })
+	})
+	p.inputs = append(positions, former...)
+	t.shared.poll.paused, t.shared.poll.behind = make([]bool, len(own)), make([]bool, len(own))
+	return nil
+}
+
+// openLogs sets t.inputs.
+func (t *task) openLogs(own []inputPartition) error {
+	for _, partition := range own {
 		topic, key := partition.topic, keyOf(partition)
 		if err := t.authorize(access.Consume, topic.Name); err != nil {
 			return err
@@ -80,25 +115,14 @@ func (t *task) openInputs() error {
 			return cmp.Or(reopenIfGone(t.service.broker.Jobs.Topic(key.Topic)), err)
 		}
 		in := &input{Partition: partition.describe(), key: key, log: log, isStream: topic.Definition != nil}
-		in.Chosen = t.spec.isChosen(key)
-		at := p.find(key, t.spec)
-		if at.offset < 0 && latest && !t.isNew(partition) {
-			at.offset = int64(log.End())
-			if end, recovered := t.recoveredEnd(in); recovered { // the position may be among the lost entries
-				at.offset = min(at.offset, end)
-			}
-		} else if at.offset < 0 {
-			at.offset = int64(log.Start())
+		if in.Chosen = t.spec.isChosen(key); partition.Shard() != partition.reader {
+			in.foreign, in.recoveries = partition.Partition, partition.Recoveries()
 		}
 		t.inputs = append(t.inputs, in)
-		positions, t.shared.poll.next = append(positions, at), append(t.shared.poll.next, at.offset)
-		at.rejected = slices.Clone(at.rejected)
-		t.opened = append(t.opened, at)
 	}
-	former := slices.DeleteFunc(p.inputs, func(old inputPosition) bool {
-		return slices.ContainsFunc(t.inputs, func(in *input) bool { return in.key == old.partitionKey })
-	})
-	p.inputs, t.shared.poll.paused = append(positions, former...), make([]bool, len(t.inputs))
+	if !t.env.KnowsBounds() {
+		return job.ErrNotYet
+	}
 	return nil
 }
 
@@ -154,7 +178,8 @@ func (t *task) serveInputs(budget job.Budget) (unread bool, _ error) {
 		t.notify()
 	}
 	for i, in := range t.inputs {
-		unread = unread || p.next[i] < int64(in.log.End())
+		waits := p.next[i] < int64(in.log.End())
+		unread, p.behind[i] = unread || waits, waits && !in.gated
 	}
 	return unread, nil
 }
@@ -182,6 +207,7 @@ func (t *task) fill(p *poll, room int, budget job.Budget) (size int, _ error) {
 					r := &records[taken]
 					p.records, size = append(p.records, plugin.SinkRecord{Input: i, Raw: r.Clone(), EntryID: in.log.EntryID(r.Offset)}), size+r.MaxSize()
 				}
+				in.gated = taken == 0
 			}
 			in.log.Advance(taken)
 			t.noteLoss(in)

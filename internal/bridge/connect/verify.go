@@ -63,6 +63,9 @@ func (s *sinkRun) look(ctx context.Context, input int, from int64) (answer probe
 }
 
 func (s *sinkRun) Verify(ctx context.Context, input int, stored plugin.Position) (plugin.Position, error) {
+	if err := s.renewEnd(ctx, input); err != nil {
+		return stored, err
+	}
 	if stored.Last.IsZero() {
 		return s.addEvidence(ctx, input, stored)
 	}

@@ -264,6 +264,11 @@ func (*sourceSession) Sample(context.Context, pgcdc.Table, uint32) (pgcdc.Sample
 	return pgcdc.Sample{}, errors.New("the source samples a table that was not rewritten")
 }
 
+// Oldest implements pgcdc.Snapshots. No table is rewritten, so the source has no reason to call it.
+func (*sourceSession) Oldest(context.Context, uint32, string) ([]byte, bool, error) {
+	return nil, false, errors.New("the source looks for old rows in a table that was not rewritten")
+}
+
 // Lookup implements pgcdc.Snapshots. The application changes no key, so the source has no reason to call it.
 func (*sourceSession) Lookup(context.Context, uint32, []string, []string, [][]byte) ([][]byte, error) {
 	return nil, errors.New("the source looks up a row whose key has not changed")

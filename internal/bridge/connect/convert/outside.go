@@ -177,7 +177,7 @@ func Probe(ctx context.Context, config *plugin.Config, host *plugin.Host, cluste
 func registryError(err error) error {
 	r, answered := errors.AsType[*refusal](err)
 	if err = fmt.Errorf("the outside schema registry: %w", err); errors.Is(err, egress.ErrRefused) ||
-		answered && (r.status == http.StatusConflict || r.status == http.StatusUnprocessableEntity || r.Code/100 == http.StatusNotFound) {
+		answered && (r.status == http.StatusUnprocessableEntity || r.Code/100 == http.StatusNotFound) {
 		return Fatal{err}
 	}
 	return plugin.Temporary(err)
@@ -197,7 +197,9 @@ func (o *outside) ID(ctx context.Context, subject string, source schema.Source, 
 	if err == nil && answer.ID == nil {
 		err = errors.New("the answer has no id")
 	}
-	if err != nil {
+	if r, answered := errors.AsType[*refusal](err); answered && r.status == http.StatusConflict {
+		return 0, Incompatible(fmt.Sprintf("set the compatibility of the subject %q to NONE in the outside schema registry", subject), err)
+	} else if err != nil {
 		return 0, registryError(fmt.Errorf("the subject %q: %w", subject, err))
 	}
 	return *answer.ID, nil

@@ -62,6 +62,18 @@ func registryClass(name, title string, newFormat func(*plugin.Config) format, ow
 	}
 }
 
+// DropsDefault reports whether a class of converter, named as in a configuration, writes a field's schema
+// without its default.
+func DropsDefault(class string, field *data.Schema) bool {
+	switch _, short := cutName(class); strings.TrimSuffix(short, "Converter") {
+	case "Avro":
+		return !hasAvroDefault(field)
+	case "Protobuf", "JsonSchema":
+		return true
+	}
+	return false
+}
+
 type registryConverter struct {
 	Side
 	format format

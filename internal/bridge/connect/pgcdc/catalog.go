@@ -131,7 +131,8 @@ SELECT a.attname, a.atttypid, a.atttypmod, a.attnotnull, CASE WHEN a.attgenerate
        a.attgenerated <> '' AND NOT (a.attgenerated = 's' AND $3) OR NOT (SELECT published -> 'attnames' FROM (` + publishedQuery + `) p) ? a.attname,
        (SELECT array_position((indkey::int2[])[:indnkeyatts - 1], a.attnum) FROM pg_index WHERE indrelid = c.oid AND indisprimary),
        (SELECT array_position((indkey::int2[])[:indnkeyatts - 1], a.attnum) FROM pg_index WHERE indrelid = c.oid AND indisreplident),
-       a.attnum, array_to_string(a.attmissingval, ''), a.atthasmissing, a.attgenerated <> '' OR a.attidentity <> ''
+       a.attnum, array_to_string(a.attmissingval, ''), a.atthasmissing, a.attgenerated <> '' OR a.attidentity <> '',
+       coalesce((SELECT sum(pg_relation_filenode(relid)::bigint) FROM pg_partition_tree($1::oid::regclass)), c.relfilenode::bigint)
 FROM pg_class c JOIN pg_attribute a ON a.attrelid = c.oid LEFT JOIN pg_attrdef d ON (d.adrelid, d.adnum) = (c.oid, a.attnum)
 WHERE c.oid = $1 AND a.attnum > 0 AND NOT a.attisdropped ORDER BY a.attnum`
 
@@ -184,6 +185,7 @@ func (s *session) Describe(ctx context.Context, table uint32) (d Description, er
 	rows, err := s.sql.Query(ctx, columnsQuery, table, s.publication, s.version >= firstWithGenerated)
 	for _, r := range rows {
 		identity := r[5]
+		d.Files = uint32(r.Int(13))
 		c := Column{NotNull: r.Bool(3), Default: r[4], Column: pgoutput.Column{
 			Name: r[0], Type: uint32(r.Int(1)), Modifier: int32(r.Int(2)),
 			InIdentity: identity == "f" || identity == "d" && r[7] != "" || identity == "i" && r[8] != "",

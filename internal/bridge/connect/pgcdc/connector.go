@@ -65,6 +65,8 @@ type connector struct {
 	avroSchemas, avroFields                 bool
 	// skipsByDefault says that truncates are left out although the user has not asked for that.
 	skipsByDefault bool
+	// valueConverter is the class that writes the events.
+	valueConverter string
 }
 
 var (
@@ -80,7 +82,7 @@ func newConnector(config *plugin.Config, host *plugin.Host, open Opener) (plugin
 		database: config.String("database.dbname"), prefix: config.String("topic.prefix"),
 		slot: config.String("slot.name"), publication: config.String("publication.name"), publicationMode: config.String("publication.autocreate.mode"),
 		viaRoot: config.Bool("publish.via.partition.root"), snapshots: mode == "initial" || mode == "when_needed", recovers: mode == "when_needed",
-		acknowledged: config.String(acknowledgedSetting),
+		acknowledged: config.String(acknowledgedSetting), valueConverter: config.String("value.converter"),
 		modes: pgvalue.Modes{
 			Decimal: config.String("decimal.handling.mode"), Time: config.String("time.precision.mode"), Interval: config.String("interval.handling.mode"),
 			Binary: config.String("binary.handling.mode"), Hstore: config.String("hstore.handling.mode"), MoneyDigits: int(config.Int("money.fraction.digits")),

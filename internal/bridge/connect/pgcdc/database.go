@@ -63,6 +63,9 @@ type Snapshots interface {
 	EndSnapshot(ctx context.Context) error
 	// Sample looks at the first rows of a table that has got a new file since the transaction xid.
 	Sample(ctx context.Context, table Table, xid uint32) (Sample, error)
+	// Oldest returns the text of a column in the oldest of a table's first rows, or nil for NULL. known is false if there
+	// is no such row or column, or if the user may not read it.
+	Oldest(ctx context.Context, table uint32, column string) (text []byte, known bool, _ error)
 	// Lookup returns columns of the row with a key, as of the stream's current transaction or later. It
 	// returns nil if the row or a column no longer exists, or if the user may not read them.
 	Lookup(ctx context.Context, table uint32, columns, key []string, values [][]byte) ([][]byte, error)
@@ -199,6 +202,8 @@ type Description struct {
 	PrimaryKey, IdentityKey []string
 	FullIdentity            bool
 	Indexes                 []UniqueIndex
+	// Files changes when the table or one of its partitions is rewritten.
+	Files uint32
 }
 
 // UniqueIndex is a unique index of whole columns and all rows.

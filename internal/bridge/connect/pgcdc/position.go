@@ -94,7 +94,12 @@ func (p *position) append(dst []byte) []byte {
 		}
 		dst = codec.AppendUvarint(codec.AppendUvarint(dst, uint64(e.since)), uint64(e.rekeyedBefore))
 	}
-	return p.history.append(dst)
+	if dst = p.history.append(dst); p.history.timeline.ID != 0 { // at feature level 3
+		for i := range p.tables {
+			dst = codec.AppendBytes(codec.AppendUvarint(dst, p.tables[i].past.files), p.tables[i].past.names)
+		}
+	}
+	return dst
 }
 
 // readPosition returns the zero position for no bytes.
@@ -125,7 +130,11 @@ func readPosition(b []byte) (p position, err error) {
 			since: LSN(number()), rekeyedBefore: LSN(number()),
 		})
 	}
-	p.history = readHistory(&r)
+	if p.history = readHistory(&r); r.Len() > 0 {
+		for i := range p.tables {
+			p.tables[i].past = columnHistory{small(), r.String(len(b))}
+		}
+	}
 	if err := r.Close(); err != nil {
 		return p, fmt.Errorf("read the connector's position: %w", err)
 	}

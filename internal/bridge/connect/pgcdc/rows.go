@@ -174,6 +174,27 @@ func (s *session) Sample(ctx context.Context, table Table, xid uint32) (Sample, 
 	return Sample{Older: rows[0].Bool(0), Copied: rows[0].Bool(1)}, nil
 }
 
+// oldestQuery prefers the earlier of two rows of one transaction, which a rewrite has written before any insert.
+const oldestQuery = `
+SELECT value IS NULL, value FROM (SELECT %s AS value, age(xmin), row_number() OVER () FROM %s LIMIT %d) first ORDER BY age DESC, row_number LIMIT 1`
+
+// Oldest implements Snapshots.
+func (s *session) Oldest(ctx context.Context, table uint32, column string) (text []byte, known bool, _ error) {
+	rows, err := s.sql.Query(ctx, readableQuery, table)
+	if err == nil && len(rows) > 0 {
+		rows, err = s.sql.Query(ctx, fmt.Sprintf(oldestQuery, postgres.Quote(column), rows[0][0], chunkRows))
+	}
+	switch {
+	case plugin.IsTemporary(err):
+		return nil, false, err
+	case len(rows) == 0: // also after any other error, which is about a right or a name
+		return nil, false, nil
+	case rows[0].Bool(0):
+		return nil, true, nil
+	}
+	return append([]byte{}, rows[0][1]...), true, nil
+}
+
 // Lookup implements Snapshots.
 func (s *session) Lookup(ctx context.Context, table uint32, columns, key []string, values [][]byte) (found [][]byte, err error) {
 	if s.visible != s.message.Xid {

@@ -110,8 +110,7 @@ func (s *snapshot) prepare(ctx context.Context, name Table) (*reading, error) {
 	}
 	t.fingerprint = fingerprint(name, t.order)
 	t.startsOver = s.at.readingOID == t.OID && (t.order == nil || t.fingerprint != s.at.reading)
-	s.sawColumns(t.table, d.Columns, t.fingerprint != s.at.reading)
-	return t, nil
+	return t, s.sawColumns(ctx, t.table, &d, d.Columns, t.fingerprint != s.at.reading)
 }
 
 func (s *snapshot) read(ctx context.Context, t *reading) error {

@@ -72,6 +72,7 @@ type tracked struct {
 	// For a table it is a columnSummary.
 	changedBy uint32
 	marks     marks
+	past      columnHistory
 }
 
 // identity finds an entry. A table goes by its name, which gives the topic, and a partition by its OID.
@@ -207,7 +208,7 @@ func (c *comparison) table(ctx context.Context, t Table, adopted bool) (e tracke
 			return old, false, err
 		}
 	}
-	e.changedBy = old.changedBy
+	e.changedBy, e.past = old.changedBy, old.past
 	return c.afterGap(e, old, cause), true, nil
 }
 

@@ -23,8 +23,10 @@ type change struct {
 	present []byte
 	// unsent has the columns for which the record has a placeholder.
 	unsent []int
-	// captured is the result of isCaptured. rekeys marks the delete of a row whose key has changed.
-	captured, rekeys bool
+	// captured says that the record comes from change capture.
+	captured bool
+	// continues says that the change before it in the batch may be of the same transaction at the source.
+	continues bool
 }
 
 var (
@@ -55,9 +57,9 @@ func (w *writer) changeOf(ctx context.Context, r *plugin.SinkRecord) (change, er
 	case !w.deletes || op == "t" || op == "m" || op == "" && strings.Contains(w.format, "${source."):
 		return c, nil // in the last case, the delete event before this tombstone has named the table
 	default:
-		c.action, c.rekeys = Delete, hasHeader(r, debezium.NewKeyHeader)
+		c.action = Delete
 	}
-	c.captured = isCaptured(row)
+	c.captured = isCaptured(row) || c.action == Delete && (op != "" || r.Key.Schema != nil && strings.HasSuffix(r.Key.Schema.Name, ".Key"))
 	fields, err := w.fieldsOf(r, row, c.action)
 	if err != nil {
 		return c, err
@@ -182,7 +184,7 @@ func (w *writer) render(c *change, fields []field) (err error) {
 		case f.Value.IsNull():
 			c.present[column] = 1
 		default:
-			if w.text, err = w.appendText(w.text[:0], f.Datum, &l.table.Columns[column], c.captured); err != nil {
+			if w.text, err = w.appendText(w.text[:0], f.Datum, &l.table.Columns[column], c.captured && c.action != Delete); err != nil {
 				return badRecord{fmt.Errorf("the field %q: %w", f.name, err)}
 			}
 			if c.values[column], c.present[column] = w.arena.Copy(w.text), 1; len(w.text) == 0 {

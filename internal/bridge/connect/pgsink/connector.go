@@ -60,7 +60,7 @@ var supported = []plugin.Setting{
 		Name: "db.timezone", Aliases: []string{"use.time.zone", "database.time_zone"}, Default: "UTC", Group: rows,
 		Doc: "The zone, such as `Europe/Oslo`, in which Connect's times and timestamps and Debezium's zoned timestamps go to columns without a time zone.",
 	},
-	{Name: "batch.size", Type: plugin.Int, Default: "3000", Min: 1, Max: 100_000, Group: rows, Doc: "The most records in one transaction."},
+	{Name: "batch.size", Type: plugin.Int, Default: "3000", Min: 1, Max: 100_000, Group: rows, Doc: "The most records in one transaction. Foreign keys can make it take more."},
 
 	{Name: "dialect.name", Default: "PostgreSqlDatabaseDialect", Support: plugin.Refused},
 	{Name: "table.types", Support: plugin.Ignored, Doc: "Tables, partitioned tables and views are all written."},
@@ -77,10 +77,10 @@ func Class(open func() Database) *plugin.Class {
 		table = append(table, plugin.Setting{Name: name, Support: plugin.Ignored})
 	}
 	return &plugin.Class{
-		Names:    []string{"io.debezium.connector.jdbc.JdbcSinkConnector", confluentClass},
-		Title:    "PostgreSQL sink",
-		Doc:      "Inserts, updates and deletes rows of tables, once for each record.",
-		Sink:     true,
+		Names: []string{"io.debezium.connector.jdbc.JdbcSinkConnector", confluentClass},
+		Title: "PostgreSQL sink",
+		Doc:   "Inserts, updates and deletes rows of tables, once for each record.",
+		Sink:  true, OmitsHeaders: true,
 		Settings: table,
 		New: func(config *plugin.Config, host *plugin.Host) (plugin.Connector, error) {
 			return newConnector(config, host, open)

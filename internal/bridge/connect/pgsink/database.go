@@ -47,18 +47,22 @@ type Table struct {
 	Columns []Column
 	// Version changes with the other fields.
 	Version string
+	// Linked says that a foreign key leads from or to the table, and Referenced that one leads to it.
+	Linked, Referenced bool
 	// Cascading says that a foreign key makes a delete change other rows. Cascades has those whose rows the user may read.
 	Cascading bool
 	Cascades  []Cascade
+	// OID identifies the table, whatever the search path.
+	OID uint32
 }
 
 // Cascade is a foreign key whose rows a delete removes or changes.
 type Cascade struct {
+	// From and OID are those of the table that has the key.
 	From Name
+	OID  uint32
 	// Match is the SQL that joins the rows child and parent.
 	Match string
-	// Own says that From is the table itself, and Continues that foreign keys refer to From in turn.
-	Own, Continues bool
 }
 
 // Column is a column of a table.
@@ -124,8 +128,10 @@ type Statement struct {
 	Columns, Key []int
 	// Unsent has, for Amend, the columns whose values the first row's event lacks.
 	Unsent []int
-	// Guards has, for Delete, the cascades that must find no row. Otherwise the statement is refused.
+	// Guards has, for Delete, the cascades that must find no row after the last part. Otherwise the statement is refused.
 	Guards []Cascade
+	// Joined makes the statement a part of the one before it. Foreign keys are checked after the last part.
+	Joined bool
 	// Rows has the text of a value, or nil for NULL, for each of the table's columns.
 	Rows [][][]byte
 }

@@ -13,7 +13,14 @@
 // record is alone. That record is committed as a dead letter before the table's offset passes it.
 //
 // Each transaction checks that its tables are still as they were described, and otherwise the batch is
-// translated again. A record that a foreign key refuses waits for the other partitions (waiting.go).
+// translated again.
+//
+// Once a table has a foreign key, one task reads all partitions and merges them into the source's order (ADR 78):
+//
+//	partitions ─► queues ─► batch in the source's order ─► last change of each key ─► one SQL command
+//	              (order.go)                               (plan.go)                  (command.go)
+//
+// If a foreign key still refuses a record, other partitions go ahead as little as possible (waiting.go).
 //
 // The logic reaches PostgreSQL only through Database, which the simulator fakes.
 package pgsink

@@ -127,6 +127,32 @@ func (l *layout) fits(fields []field) bool {
 	return true
 }
 
+// guards returns the cascades that a delete must not set off, because the rows that they would change have their
+// own events. Within one table, only change capture promises such events.
+func (l *layout) guards(captured bool) []Cascade {
+	return slices.DeleteFunc(slices.Clone(l.cascades), func(c Cascade) bool { return !captured && c.OID == l.table.OID })
+}
+
+// keepsParents reports whether a row that is deleted and written again is updated instead, so that the rows which refer
+// to it can stay. It is deleted if only a cascade would remove those.
+func (l *layout) keepsParents(captured bool) bool {
+	return l.table.Referenced && (!l.table.Cascading || len(l.guards(captured)) > 0)
+}
+
+// fills reports whether one of the connector's topics seems to go to a table. A change event or a transform can
+// name the table, so it also goes by the end of a topic's name.
+func (c *connector) fills(table Name) bool {
+	return slices.ContainsFunc(c.topics, func(topic string) bool {
+		last := topic[strings.LastIndexByte(topic, '.')+1:]
+		for _, renamed := range [...]string{topic, last} {
+			if name, err := c.tableName(renamed, table.Schema, last); err == nil && name.Table == table.Table {
+				return true
+			}
+		}
+		return false
+	})
+}
+
 // route identifies the records that go to one table.
 type route struct{ topic, schema, table string }
 
@@ -153,7 +179,7 @@ func (w *writer) layoutOf(ctx context.Context, r route, fields []field, removes 
 	if err != nil || t == nil {
 		return nil, err
 	}
-	l := &layout{table: t, cascades: slices.DeleteFunc(slices.Clone(t.Cascades), func(c Cascade) bool { return !c.Own && !w.fills(c.From) })}
+	l := &layout{table: t, cascades: slices.DeleteFunc(slices.Clone(t.Cascades), func(c Cascade) bool { return c.OID != t.OID && !w.fills(c.From) })}
 	for _, f := range fields {
 		column := w.columnOf(t, f.name)
 		if t.Columns[column].Generated && !f.inKey {

@@ -52,7 +52,7 @@ func (w *writer) checkCurrent(ctx context.Context, t *Table) error {
 func (w *writer) outdatedNotNull(c *change, refusal error) string {
 	const notNullViolation = "23502"
 	answer, ok := errors.AsType[*pgconn.PgError](refusal)
-	if !ok || !c.captured || postgres.Code(refusal) != notNullViolation || answer.TableName != c.layout.table.Name.Table || w.include != nil || w.exclude != nil {
+	if !ok || !c.captured || c.action == Delete || postgres.Code(refusal) != notNullViolation || answer.TableName != c.layout.table.Name.Table || w.include != nil || w.exclude != nil {
 		return ""
 	}
 	if column := w.columnOf(c.layout.table, answer.ColumnName); column < 0 || slices.Contains(c.layout.key, column) {
@@ -62,16 +62,13 @@ func (w *writer) outdatedNotNull(c *change, refusal error) string {
 }
 
 // diagnose takes the error of a change that was written alone. It returns ErrAltered if the change should be
-// translated again, errHeld if it has to wait, nil if it is not needed, and otherwise the error to report.
+// translated again, tooEarly if it has to wait, and otherwise the error to report.
 func (w *writer) diagnose(ctx context.Context, c *change, cause error) error {
 	if c.layout == nil {
 		return cause
 	}
-	if errors.Is(cause, errEarly) || postgres.Code(cause) == foreignKeyViolation {
-		if w.isSuperseded(c) {
-			return nil
-		}
-		return w.hold(c.record, cause)
+	if w.mayBeEarly(c, cause) {
+		return tooEarly{c.record, cause}
 	}
 	if err := w.checkCurrent(ctx, c.layout.table); err != nil {
 		return err

@@ -74,7 +74,8 @@ func (w *writer) move(ctx context.Context, moves []Move, statements []*Statement
 	return err
 }
 
-// positionsAfter returns the positions that follow changes, or with endsPoll all that Poll has read.
+// positionsAfter returns the positions that follow changes, or with endsPoll all that Poll has read and
+// that is not queued.
 func (w *writer) positionsAfter(changes []change, endsPoll bool) []plugin.Position {
 	next := slices.Clone(w.stored)
 	for _, c := range slices.Backward(changes) {
@@ -83,7 +84,7 @@ func (w *writer) positionsAfter(changes []change, endsPoll bool) []plugin.Positi
 		}
 	}
 	for input := range next {
-		if at, polled := &next[input], w.task.Polled(input); endsPoll && polled > at.Offset {
+		if at, polled := &next[input], w.task.Polled(input); endsPoll && polled > at.Offset && !w.isQueued(input, at.Offset) {
 			if at.Offset = polled; !w.task.LastRead(input).IsZero() {
 				at.Last = w.task.LastRead(input)
 			}

@@ -8,8 +8,7 @@ import (
 // planner turns changes into few statements with the same effect. It reorders the changes of different
 // keys. If a constraint objects to that, the halves of the batch come closer to the original order.
 //
-// A foreign key can act instead of objecting. So deletes that may cascade come last, when the rows that were
-// moved away from their parents are safe.
+// The changes of tables with foreign keys are joined into one statement, so only their end state must be valid.
 type planner struct {
 	statements []*Statement
 	// tables has the changes that are not yet statements, in the order in which their tables came.
@@ -17,14 +16,13 @@ type planner struct {
 	key    []byte
 }
 
-// pending has the changes of one table: first deletes, unless they may cascade, and then writes.
+// pending has the changes of one table: first deletes, and then writes.
 type pending struct {
 	table           *Table
 	key             []int
 	deletes, writes []change
-	// deleted and written index them by key. A write that a delete has undone has no layout.
-	deleted map[string]bool
-	written map[string]int
+	// deleted and written index them by key. A change that a later one has undone has no layout.
+	deleted, written map[string]int
 }
 
 // plan does not change the changes, because a batch may be planned again in halves.
@@ -52,9 +50,14 @@ func (p *planner) add(c change) {
 	}
 	p.key = c.appendKey(p.key[:0])
 	earlier, isWritten := t.written[string(p.key)]
+	deletion, isDeleted := t.deleted[string(p.key)]
 	switch {
+	case isDeleted && c.action == Upsert && c.layout.keepsParents(c.captured):
+		t.deletes[deletion].layout = nil
+		delete(t.deleted, string(p.key))
+		p.add(c)
 	case isWritten && t.writes[earlier].action == Insert, // two inserts are two rows, or an error
-		t.table.Cascading && c.action != Delete && t.deleted[string(p.key)]:
+		isDeleted && c.action != Delete && t.table.Cascading: // a later cascade would reach the new row's children
 		p.flush()
 		p.add(c)
 	case c.action == Delete:
@@ -62,8 +65,8 @@ func (p *planner) add(c change) {
 			t.writes[earlier].layout = nil
 			delete(t.written, string(p.key))
 		}
-		if !t.deleted[string(p.key)] {
-			t.deleted[string(p.key)], t.deletes = true, append(t.deletes, c)
+		if !isDeleted {
+			t.deleted[string(p.key)], t.deletes = len(t.deletes), append(t.deletes, c)
 		}
 	case isWritten:
 		t.writes[earlier] = overlay(t.writes[earlier], c)
@@ -88,7 +91,7 @@ func (p *planner) pendingFor(l *layout) *pending {
 		}
 		p.flush()
 	}
-	t := &pending{table: l.table, key: l.key, deleted: map[string]bool{}, written: map[string]int{}}
+	t := &pending{table: l.table, key: l.key, deleted: map[string]int{}, written: map[string]int{}}
 	p.tables = append(p.tables, t)
 	return t
 }
@@ -115,15 +118,20 @@ func overlay(earlier, later change) change {
 // flush turns the pending changes into statements.
 func (p *planner) flush() {
 	for _, t := range p.tables {
-		if !t.table.Cascading {
+		if !t.table.Linked {
 			p.group(t, t.deletes)
+			p.group(t, t.writes)
 		}
+	}
+	first, linked := len(p.statements), slices.DeleteFunc(p.tables, func(t *pending) bool { return !t.table.Linked })
+	for _, t := range linked {
+		p.group(t, t.deletes)
+	}
+	for _, t := range linked {
 		p.group(t, t.writes)
 	}
-	for _, t := range p.tables {
-		if t.table.Cascading {
-			p.group(t, t.deletes)
-		}
+	for i, s := range p.statements[first:] {
+		s.Joined = i > 0
 	}
 	p.tables = nil
 }
@@ -138,7 +146,7 @@ func (p *planner) group(t *pending, changes []change) {
 			continue
 		}
 		n := slices.IndexFunc(shapes, func(s *change) bool {
-			return s.action == c.action && s.rekeys == c.rekeys && string(s.present) == string(c.present)
+			return s.action == c.action && s.captured == c.captured && string(s.present) == string(c.present)
 		})
 		if n < 0 {
 			n, shapes, p.statements = len(shapes), append(shapes, c), append(p.statements, t.statementFor(c))
@@ -151,7 +159,7 @@ func (p *planner) group(t *pending, changes []change) {
 func (t *pending) statementFor(c *change) *Statement {
 	s := &Statement{Action: c.action, Table: t.table, Key: t.key, Unsent: c.unsent}
 	if c.action == Delete {
-		s.Guards = c.layout.guards(c.rekeys)
+		s.Guards = c.layout.guards(c.captured)
 	}
 	for column, isSet := range c.present {
 		if isSet == 1 {

@@ -110,7 +110,8 @@ func exists(ctx context.Context, conn *postgres.Conn, name Name) (bool, error) {
 // Write implements Database.
 func (p *pool) Write(ctx context.Context, owner string, moves []Move, statements []*Statement) error {
 	// The parameters are built first, so that the transaction is not idle meanwhile.
-	batch := batchOf(statements)
+	commands := commandsOf(statements)
+	batch := batchOf(commands)
 	tables := askVersions(batch, statements)
 	err := p.transact(ctx, func(conn *postgres.Conn) error {
 		for i := range moves {
@@ -121,12 +122,12 @@ func (p *pool) Write(ctx context.Context, owner string, moves []Move, statements
 		ctx, cancel := context.WithTimeout(ctx, postgres.StatementTimeout)
 		defer cancel()
 		results, err := conn.Driver.ExecBatch(ctx, batch).ReadAll()
-		if done := len(slices.DeleteFunc(results, func(r *pgconn.Result) bool { return r.Err != nil })); postgres.Code(err) != "" && done < len(statements) {
-			return statements[done].failure(postgres.Classify(err))
+		if done := len(slices.DeleteFunc(results, func(r *pgconn.Result) bool { return r.Err != nil })); postgres.Code(err) != "" && done < len(commands) && len(commands[done]) == 1 {
+			return commands[done][0].failure(postgres.Classify(err))
 		} else if err != nil {
 			return postgres.Classify(err)
 		}
-		return checkResults(results, statements, tables)
+		return checkResults(results, commands, tables)
 	})
 	if postgres.RefusesData(err) {
 		return fmt.Errorf("%w: %w", ErrRefused, err)

@@ -2,7 +2,6 @@ package pgsink
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -13,7 +12,7 @@ import (
 
 // This file has the pool's methods that read and change the definitions of tables.
 
-// versionQuery returns Table.Version. It covers all that columnsQuery and referencesQuery read of the table $1.
+// versionQuery returns Table.Version. It covers all that the other queries read of the table $1.
 const versionQuery = `
 SELECT md5(concat(t::oid,
   (SELECT string_agg(concat_ws(' ', attname, atttypid, atttypmod, attgenerated), ',' ORDER BY attnum) FROM pg_catalog.pg_attribute WHERE attrelid = t AND attnum > 0),
@@ -24,13 +23,17 @@ const columnsQuery = `
 SELECT attname, atttypid, atttypmod, attgenerated <> '' FROM pg_catalog.pg_attribute
 WHERE attrelid = to_regclass($1) AND attnum > 0 AND NOT attisdropped ORDER BY attnum`
 
+const linksQuery = `
+SELECT t::oid, EXISTS (SELECT FROM pg_catalog.pg_constraint WHERE contype = 'f' AND conrelid = t),
+       EXISTS (SELECT FROM pg_catalog.pg_constraint WHERE confrelid = t)
+FROM to_regclass($1) t`
+
 // referencesQuery has a row for each foreign key that acts on a delete from the table $1.
 const referencesQuery = `
 SELECT has_schema_privilege(n.oid, 'USAGE') AND has_table_privilege(c.oid, 'SELECT'), n.nspname, c.relname,
        (SELECT string_agg(format('child.%I = parent.%I', a.attname, b.attname), ' AND ') FROM unnest(k.conkey, k.confkey) AS pair (child, parent)
         JOIN pg_catalog.pg_attribute a ON (a.attrelid, a.attnum) = (k.conrelid, pair.child)
-        JOIN pg_catalog.pg_attribute b ON (b.attrelid, b.attnum) = (k.confrelid, pair.parent)),
-       EXISTS (SELECT FROM pg_catalog.pg_constraint further WHERE further.confrelid = k.conrelid), k.conrelid = t
+        JOIN pg_catalog.pg_attribute b ON (b.attrelid, b.attnum) = (k.confrelid, pair.parent)), c.oid
 FROM to_regclass($1) t JOIN pg_catalog.pg_constraint k ON k.confrelid = t AND k.confdeltype IN ('c', 'n', 'd')
 JOIN pg_catalog.pg_class c ON c.oid = k.conrelid JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace ORDER BY k.oid`
 
@@ -55,15 +58,26 @@ func (p *pool) Describe(ctx context.Context, name Name) (t *Table, err error) {
 				c.Cast = "numeric" // the text of money depends on the locale
 			}
 		}
-		rows, err = conn.Query(ctx, referencesQuery, name.sql())
-		for _, r := range rows {
-			if t.Cascading = true; r.Bool(0) {
-				t.Cascades = append(t.Cascades, Cascade{From: Name{r[1], r[2]}, Match: r[3], Continues: r.Bool(4), Own: r.Bool(5)})
-			}
-		}
-		return err
+		return describeLinks(ctx, conn, t)
 	})
 	return t, err
+}
+
+// describeLinks adds a table's foreign keys.
+func describeLinks(ctx context.Context, conn *postgres.Conn, t *Table) error {
+	rows, err := conn.Query(ctx, linksQuery, t.Name.sql())
+	if err != nil {
+		return err
+	}
+	t.OID, t.Referenced = uint32(rows[0].Int(0)), rows[0].Bool(2)
+	t.Linked = rows[0].Bool(1) || t.Referenced
+	rows, err = conn.Query(ctx, referencesQuery, t.Name.sql())
+	for _, r := range rows {
+		if t.Cascading = true; r.Bool(0) {
+			t.Cascades = append(t.Cascades, Cascade{From: Name{r[1], r[2]}, Match: r[3], OID: uint32(r.Int(4))})
+		}
+	}
+	return err
 }
 
 // askVersions adds to a batch a query for the version of each table that its statements write, and returns those
@@ -78,20 +92,16 @@ func askVersions(batch *pgconn.Batch, statements []*Statement) (tables []*Table)
 	return tables
 }
 
-// checkResults judges the results of statements, which are followed by those of askVersions.
-func checkResults(results []*pgconn.Result, statements []*Statement, tables []*Table) error {
+// checkResults judges the results of commands, which are followed by those of askVersions.
+func checkResults(results []*pgconn.Result, commands []command, tables []*Table) error {
 	for i, t := range tables {
-		if rows := results[len(statements)+i].Rows; len(rows) != 1 || string(rows[0][0]) != t.Version {
+		if rows := results[len(commands)+i].Rows; len(rows) != 1 || string(rows[0][0]) != t.Version {
 			return ErrAltered
 		}
 	}
-	for i, s := range statements {
-		switch rows := results[i].Rows; {
-		case len(rows) == 0:
-		case s.Action == Delete:
-			return fmt.Errorf("%w: %w: deleting it from %s would cascade to rows of %s", ErrRefused, errEarly, s.Table.Name.sql(), rows[0][0])
-		default:
-			return s.missingRow()
+	for i, c := range commands {
+		if rows := results[i].Rows; len(rows) > 0 {
+			return c.refusal(rows[0])
 		}
 	}
 	return nil

@@ -7,23 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/jackc/pgx/v5/pgconn"
-
 	"github.com/polylog-mq/polylog/internal/bridge/connect/postgres"
 )
-
-func batchOf(statements []*Statement) *pgconn.Batch {
-	const binaryFormat = 1
-	batch := &pgconn.Batch{}
-	for _, s := range statements {
-		parameters := make([][]byte, len(s.Columns))
-		for i, column := range s.Columns {
-			parameters[i] = textArray(s.Rows, column)
-		}
-		batch.ExecParams(s.sql(), parameters, nil, []int16{binaryFormat}, nil)
-	}
-	return batch
-}
 
 // failure adds the table to the server's error for the statement.
 func (s *Statement) failure(err error) error {
@@ -71,14 +56,15 @@ func textArray(rows [][][]byte, column int) []byte {
 	return array
 }
 
-// sql returns the statement, whose parameter n is the nth of its columns. The rows are u, with the
-// columns c1, c2 and so on. The result is empty unless Amend lacks a row, or Delete meets a guard.
-func (s *Statement) sql() string {
+// sql returns the command that changes the table t, and a query that has a row if Amend lacks one. Either
+// can be empty. The statement's columns are the parameters after the first skipped ones. Its rows are u, with the
+// columns c1, c2 and so on.
+func (s *Statement) sql(skipped int) (change, missing string) {
 	var names, parameters, aliases, values, key, match, set, setExcluded []string
 	for i, column := range s.Columns {
 		c := &s.Table.Columns[column]
 		name, value := postgres.Quote(c.Name), fmt.Sprintf("u.c%d::%s", i+1, c.Cast)
-		parameters, aliases = append(parameters, fmt.Sprintf("$%d::text[]", i+1)), append(aliases, fmt.Sprint("c", i+1))
+		parameters, aliases = append(parameters, fmt.Sprintf("$%d::text[]", skipped+i+1)), append(aliases, fmt.Sprint("c", i+1))
 		if !c.Generated {
 			names, values = append(names, name), append(values, value)
 		}
@@ -91,46 +77,27 @@ func (s *Statement) sql() string {
 	list := func(items []string) string { return strings.Join(items, ", ") }
 	table, where := s.Table.Name.sql(), " WHERE "+strings.Join(match, " AND ")
 	rows := "unnest(" + list(parameters) + ") AS u (" + list(aliases) + ")"
-	insert := "INSERT INTO " + table + " (" + list(names) + ") OVERRIDING SYSTEM VALUE SELECT " + list(values) + " FROM " + rows
-	update := "UPDATE " + table + " AS t SET " + list(set) + " FROM " + rows + where
-	// The count of updated rows would not show a missing row, since a trigger may skip an update.
-	missing := "SELECT 1 FROM " + rows + " WHERE NOT EXISTS (SELECT FROM " + table + " AS t" + where + ") LIMIT 1"
+	insert := "INSERT INTO " + table + " AS t (" + list(names) + ") OVERRIDING SYSTEM VALUE SELECT " + list(values) + " FROM " + rows
+	if set != nil {
+		change = "UPDATE " + table + " AS t SET " + list(set) + " FROM " + rows + where
+	}
 	switch {
 	case s.Action == Truncate: // TRUNCATE would need another right, and would wait for every reader
-		return "DELETE FROM " + table
+		return "DELETE FROM " + table + " AS t", ""
 	case s.Action == Delete:
-		return s.guarded("DELETE FROM " + table + " AS t USING " + rows + where)
+		return "DELETE FROM " + table + " AS t USING " + rows + where, ""
 	case s.Action == Insert && names == nil:
-		return fmt.Sprintf("INSERT INTO %s SELECT FROM generate_series(1, %d)", table, len(s.Rows))
+		return fmt.Sprintf("INSERT INTO %s AS t SELECT FROM generate_series(1, %d)", table, len(s.Rows)), ""
 	case s.Action == Insert:
-		return insert
+		return insert, ""
 	case s.Action == Update && set == nil:
-		return "SELECT FROM " + rows + " LIMIT 0"
+		return "", "SELECT FROM " + rows + " WHERE false" // every parameter must be used
 	case s.Action == Update:
-		return update
-	case s.Action == Amend && set == nil:
-		return missing
-	case s.Action == Amend:
-		return "WITH polylog_updated AS (" + update + ") " + missing
+		return change, ""
+	case s.Action == Amend: // the count of updated rows would not show a missing row, since a trigger may skip an update
+		return change, "SELECT FROM " + rows + " WHERE NOT EXISTS (SELECT FROM " + table + " AS t" + where + ")"
 	case set == nil:
-		return insert + " ON CONFLICT (" + list(key) + ") DO NOTHING"
+		return insert + " ON CONFLICT (" + list(key) + ") DO NOTHING", ""
 	}
-	return insert + " ON CONFLICT (" + list(key) + ") DO UPDATE SET " + list(setExcluded)
-}
-
-// guarded extends a DELETE, so that it returns the name of a table with rows that it has cascaded to. The query still
-// sees those rows, since it has the snapshot from the statement's start.
-func (s *Statement) guarded(deletion string) string {
-	if len(s.Guards) == 0 {
-		return deletion
-	}
-	var checks []string
-	for _, g := range s.Guards {
-		check := "SELECT " + postgres.Literal(g.From.sql()) + " FROM polylog_deleted AS parent JOIN " + g.From.sql() + " AS child ON " + g.Match
-		if g.Own {
-			check += " WHERE (child.tableoid, child.ctid) NOT IN (SELECT polylog_table, polylog_row FROM polylog_deleted)"
-		}
-		checks = append(checks, check)
-	}
-	return "WITH polylog_deleted AS (" + deletion + " RETURNING t.*, t.tableoid AS polylog_table, t.ctid AS polylog_row) " + strings.Join(checks, " UNION ALL ") + " LIMIT 1"
+	return insert + " ON CONFLICT (" + list(key) + ") DO UPDATE SET " + list(setExcluded), ""
 }

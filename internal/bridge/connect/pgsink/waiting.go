@@ -1,133 +1,149 @@
 package pgsink
 
 import (
-	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/bridge/connect/plugin"
+	"github.com/polylog-mq/polylog/internal/bridge/connect/postgres"
 )
 
-// Topics have no order among them, so a row can arrive before the row that it refers to, and a delete before the
-// changes of the rows that refer to it. This file holds such a record's partition back while the others go on.
+// A foreign key can refuse a batch that is in the source's order: a snapshot has no such order, a transaction may exceed
+// the batch, and a record may still be on its way to its topic. The refused record's partition is then held, and
+// the others go ahead by one batch of alike changes, after which the held record is tried again. If none of them
+// can, the batch grows.
 
-const foreignKeyViolation = "23503"
+var errEarly = errors.New("the changes of the rows that refer to it have not arrived")
 
-const (
-	// A held record is tried again after as long as it has waited, within these bounds.
-	minHoldPause, maxHoldPause = 20 * time.Millisecond, 2 * time.Second
-	// holdReportTime is how long a record waits before the status says so.
-	holdReportTime = 5 * time.Second
-	// maxTolerantHold is how long a record waits before errors.tolerance gives it up. Then no record waits for the
-	// same time, or each row without a parent would stall its partition.
-	maxTolerantHold = 30 * time.Second
-)
-
-var (
-	errEarly = errors.New("the changes of the rows that refer to it have not arrived")
-	// errHeld ends a batch at a record that waits.
-	errHeld = errors.New("a record waits for another partition")
-)
-
-// heldRecord is the record at which a partition waits. Its times are monotonic.
-type heldRecord struct {
-	offset       int64
-	since, retry time.Duration
-	paused       bool
-	problem      error
+// mayBeEarly reports whether other partitions' changes may remove the cause for which the database refuses a change.
+func (w *writer) mayBeEarly(c *change, cause error) bool {
+	const restrictViolation, foreignKeyViolation, uniqueViolation, exclusionViolation = "23001", "23503", "23505", "23P01"
+	switch postgres.Code(cause) {
+	case restrictViolation, foreignKeyViolation:
+		return true
+	case uniqueViolation, exclusionViolation: // the row may have gone ahead of the one that gives up its value
+		return w.queues != nil && c.captured && c.action != Insert
+	}
+	return errors.Is(cause, errEarly)
 }
 
-// hold pauses a record's partition and returns errHeld, or returns the cause if the record is to be given up.
-func (w *writer) hold(r *plugin.SinkRecord, cause error) error {
-	now, h := w.task.Mono(), w.held[r.Input]
-	if h == nil || h.offset != int64(r.Raw.Offset) {
-		h = &heldRecord{offset: int64(r.Raw.Offset), since: now}
-	}
-	if w.tolerant && now-h.since >= maxTolerantHold {
-		w.holdsFrom = now + maxTolerantHold
-	}
-	if now < w.holdsFrom {
-		return cause
-	}
-	p := &w.partitions[r.Input]
-	h.problem = fmt.Errorf("offset %d of partition %d of %q waits for rows of other topics: %w; if they will not come, "+
-		"add the missing row or drop the foreign key", h.offset, p.Number, p.Topic, cause)
-	h.retry, h.paused = now+min(max(now-h.since, minHoldPause), maxHoldPause), true
-	w.held[r.Input] = h
-	w.task.Pause(r.Input, true)
-	return errHeld
+// tooEarly is the error for a record that may be early. All before it in its batch are written.
+type tooEarly struct {
+	record *plugin.SinkRecord
+	cause  error
 }
 
-// release lets the partitions go on whose pause is over, and keeps the status up to date. It returns how long the
-// next Poll may wait.
-func (w *writer) release() (wait time.Duration) {
-	wait, now := time.Minute, w.task.Mono()
-	var problem error
-	for input, h := range w.held {
-		switch {
-		case h == nil:
-			continue
-		case w.stored[input].Offset > h.offset:
-			w.held[input] = nil
-			continue
-		case now < h.retry:
-			wait = min(wait, h.retry-now)
-		case h.paused:
-			h.paused = false
-			w.task.Pause(input, false)
+func (e tooEarly) Error() string { return e.cause.Error() }
+
+// orderedWriter is a writer that has met a foreign key.
+type orderedWriter struct {
+	*writer
+	ordering plugin.OrderingTask
+	// held is the earliest refused record, or has none. It has waited since the monotonic time heldSince.
+	held      tooEarly
+	heldSince time.Duration
+	// doublings enlarges the batches while that record waits.
+	doublings int
+	// No record waits before the monotonic time holdsFrom. reportsHold says that the status names one.
+	holdsFrom   time.Duration
+	reportsHold bool
+}
+
+// writeInOrder writes batches in the source's order until the run ends.
+func (w *writer) writeInOrder(ctx context.Context) error {
+	ordering, ok := w.task.(plugin.OrderingTask)
+	if !ok {
+		return errors.New("internal error: the task cannot order its partitions")
+	}
+	if err := ordering.ReadAll(ctx); err != nil {
+		return err
+	}
+	w.batch, w.queues = nil, make([]queue, len(w.partitions))
+	w.forgetTables()
+	o := &orderedWriter{writer: w, ordering: ordering}
+	for wait := time.Duration(0); ; {
+		err := o.read(ctx, wait)
+		if wait = 0; err == nil {
+			wait, err = o.step(ctx)
 		}
-		if problem == nil && now-h.since >= holdReportTime {
-			problem = h.problem
+		if errors.Is(err, ErrAltered) {
+			w.forgetTables()
+		} else if err != nil {
+			return err
 		}
-	}
-	if problem != nil || w.reportsHold {
-		w.task.Report(problem)
-		w.reportsHold = problem != nil
-	}
-	return wait
-}
-
-// fills reports whether one of the connector's topics seems to go to a table. A change event or a transform can
-// name the table, so it also goes by the end of a topic's name.
-func (c *connector) fills(table Name) bool {
-	return slices.ContainsFunc(c.topics, func(topic string) bool {
-		last := topic[strings.LastIndexByte(topic, '.')+1:]
-		for _, renamed := range [...]string{topic, last} {
-			if name, err := c.tableName(renamed, table.Schema, last); err == nil && name.Table == table.Table {
-				return true
+		if o.reportHold(); w.task.Reserve(o.dropWritten()) {
+			continue
+		}
+		w.rewind()
+		if o.doublings = 0; o.held.record != nil { // read would not wait, since it has the dropped records to return
+			if err := w.task.Sleep(ctx, wait); err != nil {
+				return err
 			}
 		}
-		return false
-	})
+	}
 }
 
-// guards returns the cascades that a delete must not set off, because the rows that they would change have their
-// own events. It cannot wait for events that follow it in its own topic: those of a table that refers to itself.
-//
-// After a change of the key, the rows live on. Their events restore them, but not what the cascade has removed further on.
-func (l *layout) guards(rekeys bool) []Cascade {
-	return slices.DeleteFunc(slices.Clone(l.cascades), func(c Cascade) bool { return rekeys && !c.Continues || !rekeys && c.Own })
+// step writes the earliest changes that the database takes, and returns how long to wait for more records.
+func (o *orderedWriter) step(ctx context.Context) (wait time.Duration, _ error) {
+	before, canGrow := slices.Clone(o.stored), false
+	for first := true; ; first = false {
+		batch, full, err := o.merge(ctx, !first)
+		if err == nil {
+			err = o.write(ctx, batch, true)
+		}
+		refused, isRefused := errors.AsType[tooEarly](err)
+		switch {
+		case err != nil && !isRefused:
+			return 0, err
+		case !slices.Equal(before, o.stored):
+			return 0, nil
+		case !isRefused && first:
+			return idleWait, nil
+		case !isRefused:
+			return o.waitForHeld(ctx, canGrow)
+		case first:
+			canGrow = full && o.doublings < maxDoublings
+			if r := o.held.record; r == nil || r.Input != refused.record.Input || r.Raw.Offset != refused.record.Raw.Offset {
+				o.heldSince = o.task.Mono()
+			}
+			o.held = refused
+		}
+		o.queues[refused.record.Input].held = true
+	}
 }
 
-// isSuperseded reports whether the batch's next change of an upsert's row replaces or deletes it. Such an upsert
-// must not wait for a row that it refers to, which may have come and gone.
-func (w *writer) isSuperseded(c *change) bool {
-	if c.action != Upsert {
-		return false
+// waitForHeld is the end of a step in which every partition was refused or had no record.
+func (o *orderedWriter) waitForHeld(ctx context.Context, canGrow bool) (wait time.Duration, _ error) {
+	now := o.task.Mono()
+	if o.tolerant && now-o.heldSince >= maxTolerantHold {
+		o.holdsFrom = now + maxTolerantHold
 	}
-	key := c.appendKey(nil)
-	for i := range w.batch {
-		later := &w.batch[i]
-		if later.layout == nil || later.layout.table != c.layout.table || later.record.Input != c.record.Input ||
-			later.record.Raw.Offset <= c.record.Raw.Offset || later.action == Truncate {
-			continue
-		}
-		if w.text = later.appendKey(w.text[:0]); bytes.Equal(w.text, key) {
-			return later.action == Delete || later.action == Upsert
-		}
+	if now < o.holdsFrom {
+		return 0, o.giveUp(ctx, o.held.record, o.held.cause, false)
 	}
-	return false
+	if canGrow {
+		o.doublings++
+	}
+	return min(max(now-o.heldSince, minHoldPause), maxHoldPause), nil
+}
+
+// reportHold keeps the status up to date.
+func (o *orderedWriter) reportHold() {
+	var problem error
+	switch r := o.held.record; {
+	case r == nil:
+	case o.stored[r.Input].Offset > int64(r.Raw.Offset):
+		o.held, o.doublings = tooEarly{}, 0
+	case o.task.Mono()-o.heldSince >= holdReportTime:
+		p := &o.partitions[r.Input]
+		problem = fmt.Errorf("offset %d of partition %d of %q waits for rows of other topics: %w; if they will not come, "+
+			"repair the copy's rows or drop the constraint", r.Raw.Offset, p.Number, p.Topic, o.held.cause)
+	}
+	if problem != nil || o.reportsHold {
+		o.task.Report(problem)
+		o.reportsHold = problem != nil
+	}
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/bridge/connect/data"
@@ -12,6 +13,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/lib/fault/envfault"
 )
+
+// idleWait bounds a wait for records.
+const idleWait = time.Minute
 
 // writer is one run of a task.
 type writer struct {
@@ -25,11 +29,8 @@ type writer struct {
 	tables  map[Name]*Table
 	layouts map[route][]*layout
 
-	// held has, for each partition, nil or the record at which it waits. No record is held before the monotonic
-	// time holdsFrom. reportsHold says that the status names one.
-	held        []*heldRecord
-	holdsFrom   time.Duration
-	reportsHold bool
+	// queues is nil until the task writes in the source's order. It then has one for each partition.
+	queues []queue
 
 	// The memory of a batch, and of the record that is being translated.
 	batch  []change
@@ -54,29 +55,43 @@ func (c *connector) RunSink(ctx context.Context, task plugin.SinkTask) error {
 	return w.writeAll(ctx)
 }
 
-// writeAll writes batches until the run ends.
+// writeAll writes batches as they come, until the run ends or a table has a foreign key.
 func (w *writer) writeAll(ctx context.Context) error {
-	w.held = make([]*heldRecord, len(w.partitions))
 	for {
-		records, err := w.task.Poll(ctx, w.batchSize, w.release())
+		records, err := w.task.Poll(ctx, w.batchSize, idleWait)
 		if err != nil {
 			return err
 		}
-		if w.batch, err = w.translate(ctx, records, w.batch[:0]); err == nil {
-			err = w.write(ctx, w.batch, true)
+		w.arena.Reset()
+		w.cells = w.cells[:0]
+		w.batch, err = w.translate(ctx, records, w.batch[:0])
+		if slices.ContainsFunc(w.batch, isLinked) {
+			return w.writeInOrder(ctx)
 		}
-		switch {
-		case err == nil:
-			continue
-		case errors.Is(err, ErrAltered):
-			clear(w.layouts)
-			clear(w.tables)
-		case !errors.Is(err, errHeld):
+		// Without errors.tolerance the connector stops exactly before a bad record.
+		err = errors.Join(w.write(ctx, w.batch, err == nil), err)
+		if _, refused := errors.AsType[tooEarly](err); refused { // a view or a trigger leads to a foreign key
+			return w.writeInOrder(ctx)
+		} else if errors.Is(err, ErrAltered) {
+			w.forgetTables()
+		} else if err != nil {
 			return err
 		}
-		for input, at := range w.stored { // the rest of the batch is read again
-			w.task.SeekTo(input, at.Offset)
-		}
+	}
+}
+
+// forgetTables makes the records that are not written be read and translated again.
+func (w *writer) forgetTables() {
+	clear(w.layouts)
+	clear(w.tables)
+	w.rewind()
+}
+
+// rewind makes the records that are not written be read again.
+func (w *writer) rewind() {
+	clear(w.queues)
+	for input, at := range w.stored {
+		w.task.SeekTo(input, at.Offset)
 	}
 }
 
@@ -86,10 +101,9 @@ func (c *connector) SetOffsets(ctx context.Context, partitions []plugin.Partitio
 	return errors.Join(db.SetOffsets(ctx, c.owner, partitions), db.Close())
 }
 
-// translate appends the changes of the records that are left to write.
+// translate appends the changes of the records that are left to write. Their values are in w.arena and w.cells. With the
+// error for a bad record, it returns the changes before that.
 func (w *writer) translate(ctx context.Context, records []plugin.SinkRecord, changes []change) ([]change, error) {
-	w.arena.Reset()
-	w.cells = w.cells[:0]
 	rejected := false
 	var checked *Table
 	for i := range records {
@@ -111,10 +125,8 @@ func (w *writer) translate(ctx context.Context, records []plugin.SinkRecord, cha
 			}
 			checked = c.layout.table
 		}
-		// Without errors.tolerance the connector stops here, exactly before the bad record.
 		if err := w.task.Reject(&records[i], bad); err != nil {
-			w.batch = changes
-			return nil, errors.Join(w.write(ctx, changes, false), err)
+			return changes, err
 		}
 		rejected = true
 	}
@@ -131,25 +143,41 @@ func (w *writer) write(ctx context.Context, changes []change, endsPoll bool) err
 	if err == nil || plugin.IsTemporary(err) || errors.Is(err, ErrAltered) || ctx.Err() != nil || len(changes) == 0 {
 		return err
 	}
-	if half := len(changes) / 2; half > 0 {
+	if half := middle(changes); half > 0 {
 		if err := w.write(ctx, changes[:half], false); err != nil {
 			return err
 		}
 		return w.write(ctx, changes[half:], endsPoll)
 	}
-	if err = w.diagnose(ctx, &changes[0], err); err == nil {
-		return w.transact(ctx, []change{{record: changes[0].record}}, endsPoll)
-	}
+	err = w.diagnose(ctx, &changes[0], err)
 	if r := changes[0].record; !errors.Is(err, ErrRefused) { // not the record's fault, so it must not be skipped
 		return fmt.Errorf("offset %d of partition %d of %q: %w", r.Raw.Offset, w.partitions[r.Input].Number, w.partitions[r.Input].Topic, err)
 	}
-	if err := w.task.Reject(changes[0].record, err); err != nil {
+	return w.giveUp(ctx, changes[0].record, err, endsPoll)
+}
+
+// middle returns where to halve changes: if possible, between two of the source's transactions.
+func middle(changes []change) int {
+	half := len(changes) / 2
+	for distance := range half + 1 {
+		for _, at := range [...]int{half - distance, half + distance} {
+			if at > 0 && at < len(changes) && !changes[at].continues {
+				return at
+			}
+		}
+	}
+	return half
+}
+
+// giveUp rejects the first record of its partition that is not written, and moves the offset past it.
+func (w *writer) giveUp(ctx context.Context, r *plugin.SinkRecord, cause error, endsPoll bool) error {
+	if err := w.task.Reject(r, cause); err != nil {
 		return err
 	}
 	if err := w.task.Commit(ctx); err != nil {
 		return err
 	}
-	return w.transact(ctx, []change{{record: changes[0].record}}, endsPoll)
+	return w.transact(ctx, []change{{record: r}}, endsPoll)
 }
 
 func (w *writer) transact(ctx context.Context, changes []change, endsPoll bool) error {

@@ -7,7 +7,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// Sink is a connector that reads topics. It has a task for each shard of its input.
+// Sink is a connector that reads topics. It has a task for each shard of its input, but see OrderingTask.
 type Sink interface {
 	Connector
 	// RunSink runs a task until ctx ends or an error occurs.
@@ -26,6 +26,16 @@ type OffsetKeeper interface {
 	// SetOffsets is called when a user changes or resets offsets of the stopped connector, before the
 	// framework changes its own. Each Partition has its new Offset, or -1 to forget it.
 	SetOffsets(ctx context.Context, partitions []Partition) error
+}
+
+// OrderingTask is the SinkTask of an OffsetKeeper that merges its partitions into one order (ADR 78).
+type OrderingTask interface {
+	SinkTask
+	// ReadAll returns nil if the task has all of the connector's partitions, or cannot get them because the cluster
+	// lacks feature level 3. Otherwise it gives them to this task permanently, which ends the runs of all tasks.
+	ReadAll(ctx context.Context) error
+	// Behind reports whether a partition had more records for Poll when that last returned, or later.
+	Behind(input int) bool
 }
 
 // Partition is a partition that a sink reads.

@@ -29,7 +29,7 @@ func ClassWith(open func(*plugin.Config, *plugin.Host) (Bucket, error)) *plugin.
 	return &plugin.Class{
 		Names: []string{"io.confluent.connect.s3.S3SinkConnector"},
 		Title: "S3 sink", Doc: "Writes topics to S3 as JSON lines, bytes, Parquet or Avro, each record once.",
-		Sink: true, Stores: true, Unordered: true, Settings: settings(),
+		Sink: true, Stores: true, Unordered: true, OmitsHeaders: true, Settings: settings(),
 		New: func(c *plugin.Config, host *plugin.Host) (plugin.Connector, error) {
 			layout, layoutErr := layoutOf(c)
 			b, bucketErr := open(c, host)

@@ -36,6 +36,15 @@ func TestTimeFieldsOfEveryUnit(t *testing.T) {
 	}
 }
 
+func TestDatesWithoutASchema(t *testing.T) {
+	m, task := newMemory(), sinktest.NewTask(1)
+	task.Add(0, plugin.Record{Value: data.Datum{Value: data.Map([]data.Value{data.String("timestamp"), data.Int(19782)})}})
+	err := m.run(t, task, "flush.size=1", "partitioner.class="+byDay, "timestamp.extractor=RecordField", "timezone=America/New_York")
+	if err != nil || m.files["topics/t/year=2024/month=02/day=29/t+0+0000000000.json"] == "" {
+		t.Errorf("the files are %v: %v", m.files, err)
+	}
+}
+
 func TestOneFileForEachOfManyValues(t *testing.T) {
 	m, task := newMemory(), sinktest.NewTask(1)
 	task.Patience = 2 * time.Minute

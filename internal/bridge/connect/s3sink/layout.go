@@ -119,6 +119,8 @@ func (l *layout) timeOf(r *plugin.SinkRecord, clock int64) (int64, error) {
 	}
 	field, _ := nestedField(r.Value, l.TimeField)
 	switch {
+	case data.MayBeDays(field) && l.Units:
+		return l.millisOf(field.Value.Int(), data.Temporal{Unit: data.Day})
 	case field.Value.Kind() == data.KindInt && l.Units:
 		return l.millisOf(field.Value.Int(), field.Schema.Temporal())
 	case field.Value.Kind() == data.KindInt && field.Schema != nil && field.Schema.Name == data.DateName:

@@ -1,0 +1,55 @@
+package connect
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/polylog-mq/polylog/internal/bridge/connect/plugin"
+	"github.com/polylog-mq/polylog/internal/bridge/job"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	jobstate "github.com/polylog-mq/polylog/internal/state/job"
+)
+
+// This file implements plugin.OrderingTask. No position moves between tasks: the sink keeps its offsets in the
+// outside system, which also fences the partitions' former readers.
+
+func (s *sinkRun) Behind(input int) (behind bool) {
+	s.withPoll(func(p *poll) { behind = p.behind[input] })
+	return behind
+}
+
+func (s *sinkRun) ReadAll(ctx context.Context) error {
+	t, j := s.task, s.task.job
+	if t.spec.Reader != 0 || !t.id.KeepsEvidence || len(t.inputs) == len(t.service.inputsOf(j.Tenant, t.spec)) {
+		return nil
+	}
+	next := *t.spec // unlike a user's change, this one keeps an accepted rollback
+	next.Reader = j.Tasks[t.id.Task].Home
+	refusal, err := call(ctx, s.run, func(done func(error)) {
+		update := &jobstate.Update{ID: j.ID, Revision: j.Revision, Owner: j.Owner, Spec: next.encode()}
+		t.service.broker.Metadata.ChangeJob(shard.NoClient, update, func(_ *job.Job, err error) { done(err) })
+	})
+	if err == nil && (refusal == nil || errors.Is(refusal, jobstate.ErrStale)) { // the new revision closes the task
+		_, err = s.await(ctx, forever, func(*shared) bool { return false })
+	}
+	return plugin.Temporary(fmt.Errorf("giving all partitions to one task: %w", cmp.Or(err, refusal)))
+}
+
+// renewEnd makes this node know all that a partition of another shard has committed. Its former reader may have
+// delivered records that have not arrived here.
+func (s *sinkRun) renewEnd(ctx context.Context, input int) error {
+	p := s.task.inputs[input].foreign
+	if p == nil {
+		return nil
+	}
+	refusal, err := call(ctx, s.run, func(done func(error)) {
+		s.task.service.broker.Views([]*shard.Partition{p}, shard.Fresh, func(_ []shard.View, err error) { done(err) })
+	})
+	if refusal != nil {
+		from := &s.partitions[input]
+		return plugin.Temporary(fmt.Errorf("reading the end of partition %d of %q: %w", from.Number, from.Topic, refusal))
+	}
+	return err
+}
