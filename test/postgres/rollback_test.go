@@ -107,6 +107,35 @@ func TestSinkOnAMirror(t *testing.T) {
 	w.awaitRows("copy", "SELECT count(*) FROM polylog_offsets", "1")
 }
 
+// The first site has confirmed a delete to the slot, and the mirror has not copied it.
+func TestSourceAfterASiteFailover(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.createTables("t")
+	w.must("PUT", "/source/config", w.source("shop", nil))
+	w.awaitEvents("shop.public.t", 1)
+	site := &world{T: t, db: w.db, server: harness.StartIn(t, t.TempDir())}
+	site.cli("", "mirror create main --interval 200ms --from "+w.server.HTTP())
+	site.awaitEvents("shop.public.t", 1)
+	harness.Eventually(t, func() error {
+		if status := request("GET", site.server.HTTP()+"/v1/mirrors/main", nil); !strings.Contains(status, `"kind":"source"`) {
+			return fmt.Errorf("the mirror lacks the connector: %s", status)
+		}
+		return nil
+	})
+	site.cli("", "mirror failover main")
+	w.sql("shop", "DELETE FROM t")
+	w.awaitEvents("shop.public.t", 3)
+	w.server.Kill()
+	w.awaitRows("shop", "SELECT active FROM pg_replication_slots", "f")
+	w.sql("shop", "INSERT INTO t VALUES (2)")
+
+	site.cli("", "mirror start-jobs main")
+	site.awaitStatus("source", "lacks the changes that the mirror had not copied")
+	site.awaitStatus("source", `"healthy":false`)
+	site.acknowledge(1)
+}
+
 func TestOffsetsTableOfAnEarlierRelease(t *testing.T) {
 	t.Parallel()
 	w := newEventsWorld(t)

@@ -31,6 +31,8 @@ type Request struct {
 	// Create refuses to replace a connector. State is that of a new one; "" is rest.Running.
 	Create bool
 	State  string
+	// TakesOver says that a new connector replaces one of a mirror's source.
+	TakesOver bool
 	// Based, if not nil, is the connector from which Config was computed. The request fails if that has changed.
 	Based *Connector
 }
@@ -146,6 +148,9 @@ func (s *Service) create(ctx context.Context, r *Request, config rest.Config, ou
 	}
 	if sp.Stopped = r.State == rest.Stopped; r.paused() {
 		cmd.State = jobstate.Paused
+	}
+	if takeOver := s.Class(config[className]).TakeOver; r.TakesOver && takeOver != nil {
+		sp.Position, sp.Reset = takeOver(s.opts.Clock.Now()), 1
 	}
 	sp.OutsideRegistries = outsideRegistries
 	cmd.Spec = sp.encode()

@@ -109,7 +109,7 @@ func (s *jobStart) effect(j *ops.InactiveJob) string {
 		effects = append(effects, "continues from its verified position, or else its group's offsets")
 	case j.Kind == apitypes.JobSource:
 		effects = append(effects, "starts without a position, so the changes that the mirror had not copied are lost; a snapshot, if snapshot.mode "+
-			"allows one, repairs all but the deletes: compare the copies of its tables with PostgreSQL")
+			"allows one, repairs all but the deletes: a PostgreSQL source warns until you have compared the copies and acknowledged that")
 	case j.Kind == apitypes.JobTableQuery:
 		effects = append(effects, "clears its topic, and rebuilds the table from the start of its input")
 	case j.Kind == apitypes.JobStreamQuery && s.asked.Streams == apitypes.StartEarliest:
@@ -221,7 +221,7 @@ func (s *jobStart) createConnector(ctx context.Context, j *ops.InactiveJob, r *a
 	if err != nil {
 		return err
 	}
-	created, _, err := connectors.Put(ctx, connect.Request{Name: j.Name, Config: j.Config, Create: true, State: j.State})
+	created, _, err := connectors.Put(ctx, connect.Request{Name: j.Name, Config: j.Config, Create: true, State: j.State, TakesOver: true})
 	for _, warning := range created.Warnings {
 		r.Remark += "; " + warning
 	}

@@ -30,6 +30,7 @@ func Class(open Opener) *plugin.Class {
 		Doc:             "Writes the rows of tables, and then every change to them, as Debezium's events.",
 		Settings:        settings(),
 		RequestSnapshot: requestSnapshot,
+		TakeOver:        takeOver,
 		New: func(config *plugin.Config, host *plugin.Host) (plugin.Connector, error) {
 			return newConnector(config, host, open)
 		},

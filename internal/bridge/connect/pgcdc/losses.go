@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -54,6 +55,15 @@ func (l *losses) fact() plugin.Fact {
 		fact.Warning = fmt.Sprintf("%s; when you have dealt with this, set %s=%d", text, acknowledgedSetting, l.code)
 	}
 	return fact
+}
+
+// takeOver implements plugin.Class.TakeOver. Nothing can show that there is no gap: the slot also moves without
+// records. The time gives the loss a code that the copied configuration has not acknowledged.
+func takeOver(now time.Time) []byte {
+	var p position
+	p.losses.add("the connector has replaced another site's, and lacks the changes that the mirror had not copied from there. "+
+		"A snapshot, if snapshot.mode allows one, does not recover the deletes among them: compare the tables' copies with the tables", LSN(now.UnixNano()))
+	return p.append(nil)
 }
 
 // note records and logs a loss.

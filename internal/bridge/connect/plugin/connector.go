@@ -42,6 +42,9 @@ type Class struct {
 	// RequestSnapshot is nil, or returns a source's position with a user's request to read a table again. It must
 	// neither block nor change its argument. Its error says why there is no such table.
 	RequestSnapshot func(position []byte, table string) ([]byte, error)
+	// TakeOver is nil, or returns the first position of a source that replaces one of another cluster, whose last
+	// records this cluster may lack. It must not block.
+	TakeOver func(now time.Time) []byte
 }
 
 // Connector is a class with a configuration. It holds no connection between calls.
