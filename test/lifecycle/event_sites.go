@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -165,4 +166,21 @@ func (w *world) startJobs() {
 	})
 	w.nodes[0].run("group delete connect-rows") // the sink must continue from its position in PostgreSQL
 	w.nodes[0].run("mirror start-jobs main --streams latest")
+	w.nodes[0].acknowledgeGap("orders")
+}
+
+var gapCode = regexp.MustCompile(`losses\.acknowledged=\d+`)
+
+// acknowledgeGap waits until a source warns of a gap, and ends the warning. The judge finds out whether there is one.
+func (n *node) acknowledgeGap(source string) {
+	var setting []byte
+	n.w.await(func() error {
+		var status []byte
+		err := n.get("/v1/connect/connectors/"+source+"/status", &status)
+		if setting = gapCode.Find(status); err == nil && setting == nil {
+			err = fmt.Errorf("the source %s warns of no gap: %s", source, status)
+		}
+		return err
+	})
+	n.run("connector alter %s %s", source, setting)
 }

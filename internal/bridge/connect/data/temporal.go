@@ -47,13 +47,6 @@ func (s *Schema) Temporal() Temporal {
 	return temporals[s.Name]
 }
 
-// MayBeDays reports whether an integer without a schema is more likely Debezium's count of days than a time: as days
-// it is in the years 1 to 9999, and as milliseconds within the hour around the start of 1970. 0 is the same in both.
-func MayBeDays(d Datum) bool {
-	const firstDay, lastDay = -719162, 2932896
-	return d.Schema == nil && d.Value.Kind() == KindInt && d.Value.Int() != 0 && d.Value.Int() >= firstDay && d.Value.Int() <= lastDay
-}
-
 // Millis converts a number of units to milliseconds, rounded down.
 func (t Temporal) Millis(n int64) int64 {
 	if t.Unit >= time.Millisecond {

@@ -109,6 +109,13 @@ func plainPath(path string) bool {
 	return !slices.ContainsFunc(strings.Split(path, "/"), func(part string) bool { return part == "" || part == "." || part == ".." })
 }
 
+// countsDays reports whether an integer without a schema is Debezium's count of days: as days it is in the years
+// 1 to 9999, and as milliseconds it would name a directory within an hour of the start of 1970.
+func countsDays(d data.Datum) bool {
+	const firstDay, lastDay = -719162, 2932896
+	return d.Schema == nil && d.Value.Kind() == data.KindInt && d.Value.Int() >= firstDay && d.Value.Int() <= lastDay
+}
+
 // timeOf returns a record's time in Unix milliseconds. clock is the time of its batch.
 func (l *layout) timeOf(r *plugin.SinkRecord, clock int64) (int64, error) {
 	switch l.TimeOf {
@@ -119,7 +126,7 @@ func (l *layout) timeOf(r *plugin.SinkRecord, clock int64) (int64, error) {
 	}
 	field, _ := nestedField(r.Value, l.TimeField)
 	switch {
-	case data.MayBeDays(field) && l.Units:
+	case l.Units && l.Pattern != "" && countsDays(field):
 		return l.millisOf(field.Value.Int(), data.Temporal{Unit: data.Day})
 	case field.Value.Kind() == data.KindInt && l.Units:
 		return l.millisOf(field.Value.Int(), field.Schema.Temporal())

@@ -59,8 +59,6 @@ func TestStockTransforms(t *testing.T) {
 		iso             = "field=a;format=yyyy-MM-dd'T'HH:mm:ss.SSSXXX;target.type="
 	)
 	for _, c := range [][4]string{
-		{timestamp, "field=a;format=yyyy-MM-dd;target.type=string", `{"a":19782}`, `{"a":"2024-02-29"}`},
-		{timestamp, "field=a;format=yyyy-MM-dd;target.type=string;unix.precision=milliseconds", `{"a":19782}`, `{"a":"1970-01-01"}`},
 		{"Flatten$Value", "delimiter=_", `{"a":{"b":{"c":1},"d":[{"e":2}]},"f":null}`, `{"a_b_c":1,"a_d":[{"e":2}],"f":null}`},
 		{"Flatten$Value", "", `{"a":{"b":1},"a.b":2}`, `two fields named "a.b"`},
 		{"Flatten$Value", "", row(nested, `{"b":1}`), `"payload":{"a.b":1}`},

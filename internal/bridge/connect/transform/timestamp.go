@@ -49,12 +49,11 @@ func timestampClasses() []*plugin.TransformClass {
 		{Name: "format", Doc: "For reading or writing strings. " + formatDoc},
 		{
 			Name: "unix.precision", Default: "milliseconds", Values: []string{"seconds", "milliseconds", "microseconds", "nanoseconds"},
-			Doc: "The unit of `unix`, and of integers whose schema names none. Unless it is set, a schemaless integer below 2,932,897 counts days, as Debezium's dates do.",
+			Doc: "The unit of `unix`, and of integers whose schema names none.",
 		},
 	}
 	return keyAndValue("TimestampConverter", "Converts a time, to the millisecond.", settings, func(config *plugin.Config) (_ change, err error) {
 		t := &timestampConverter{target: config.String("target.type"), unix: data.Temporal{Unit: unixUnits[config.String("unix.precision")]}}
-		t.findsDays = !config.Has("unix.precision") && t.target != "Time"
 		apply := converting(map[string]conversion{config.String("field"): {timestampTargets[t.target], t.convert}}, config.Bool(defaultsName))
 		if t.format, err = parseDateFormat("format", config.String("format")); err == nil && t.format == nil && t.target == "string" {
 			err = plugin.Invalid("format", "is required for the target.type string")
@@ -67,8 +66,6 @@ type timestampConverter struct {
 	target string
 	unix   data.Temporal
 	format dateFormat
-	// findsDays says that no setting gives integers without a schema their unit.
-	findsDays bool
 }
 
 var errTimeRange = errors.New("the time is out of range")
@@ -100,9 +97,7 @@ func (t *timestampConverter) convert(d data.Datum) (data.Value, error) {
 
 func (t *timestampConverter) millisOf(d data.Datum) (int64, error) {
 	unit := d.Schema.Temporal()
-	if t.findsDays && data.MayBeDays(d) {
-		unit.Unit = data.Day
-	} else if unit.Unit == 0 {
+	if unit.Unit == 0 {
 		unit = t.unix
 	}
 	switch kind := d.Value.Kind(); {
