@@ -3,7 +3,6 @@ package server
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"net"
 	"net/http"
 
@@ -38,13 +37,15 @@ func (s *Server) newHTTPServer(h http.Handler) *http.Server {
 	versions.SetHTTP1(true)
 	versions.SetHTTP2(true)
 	versions.SetUnencryptedHTTP2(true)
-	return &http.Server{
+	server := &http.Server{
 		Handler: listen.Recover(paced(budgeted(h, s.Budget()), httpBodyTime), s.log), ConnContext: listen.WithConn,
-		Protocols: versions, ErrorLog: slog.NewLogLogger(s.log.Handler(), slog.LevelInfo),
+		Protocols:         versions,
 		HTTP2:             &http.HTTP2Config{WriteByteTimeout: httpWriteTime},
 		ReadHeaderTimeout: httpHeaderTime, IdleTimeout: httpIdleTime, MaxHeaderBytes: httpHeaderBytes,
 		ConnState: newConnLimiter(min(s.opts.Config.HTTP.MaxConnections, int(listen.MaxHTTP())), s.log).note,
 	}
+	listen.LogErrors(server, s.log)
+	return server
 }
 
 // httpService adapts an HTTP server to the service interface.

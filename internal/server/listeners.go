@@ -7,8 +7,10 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"slices"
 	"syscall"
 
+	"github.com/polylog-mq/polylog/internal/lib/mismatch"
 	"github.com/polylog-mq/polylog/internal/lib/osfs"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
@@ -89,9 +91,26 @@ func (s *Server) bind(ctx context.Context, p *protocol, setting, address string,
 		return refuseListen(p.name+"."+setting, "--"+p.name+"-"+setting, address, err)
 	}
 	for _, l := range ls {
-		s.listeners = append(s.listeners, listener{listen.Secure(l, secured), p, secured})
+		s.listeners = append(s.listeners, listener{s.screened(l, p, secured), p, secured})
 	}
 	return nil
+}
+
+// screened returns l with TLS, if it has a configuration, and with the checks for clients of
+// another protocol that crypto/tls and net/http lack. The other protocols check their own input.
+func (s *Server) screened(l net.Listener, p *protocol, secured *tls.Config) net.Listener {
+	log := s.log.With("protocol", p.name)
+	if secured != nil {
+		l = listen.Secure(mismatch.NewScreen(mismatch.TLS, log).Listener(l), secured)
+	}
+	switch screen := mismatch.NewScreen(mismatch.HTTP, log); {
+	case !slices.Contains(p.alpn, "http/1.1"):
+		return l
+	case secured != nil:
+		return screen.HTTPS(l)
+	default:
+		return screen.Listener(l)
+	}
 }
 
 // bound listens on an address. For localhost it listens on 127.0.0.1 and, if available, ::1,

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/lib/fault"
+	"github.com/polylog-mq/polylog/internal/lib/mismatch"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/member"
 )
@@ -88,10 +89,17 @@ func (p *Peers) serveConn(raw net.Conn) {
 	if err := raw.SetDeadline(time.Now().Add(handshakeTime)); err != nil {
 		return
 	}
-	socket := &bufferedSocket{Conn: raw, from: raw}
+	socket := &bufferedSocket{Conn: raw, from: p.screen.Conn(raw)}
 	conn := tls.Server(socket, &tls.Config{
 		MinVersion: tls.VersionTLS13, NextProtos: []string{protocolProbe, protocolPeer, protocolJoin}, ClientAuth: tls.RequireAnyClientCert,
 		SessionTicketsDisabled: true,
+		GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+			if slices.Contains(hello.SupportedProtos, protocolPeer) || slices.Contains(hello.SupportedProtos, protocolJoin) {
+				return nil, nil // keep this configuration
+			}
+			p.screen.Report(raw.RemoteAddr().String(), mismatch.TLS)
+			return nil, errors.New("the client is not a node")
+		},
 		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 			if self := p.self.Load(); self != nil {
 				return &self.shown, nil

@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/lib/mismatch"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/state/member"
@@ -112,6 +113,7 @@ type Peers struct {
 	ctx         context.Context //nolint:containedctx // it bounds the lifetime of the connections
 	end         context.CancelFunc
 	running     sync.WaitGroup
+	screen      *mismatch.Screen
 	silence     silence // of all work connections together
 
 	known atomic.Pointer[map[record.NodeID]*peer] // copy-on-write
@@ -137,6 +139,7 @@ type peer struct {
 func New(o Options) *Peers {
 	p := &Peers{o: o, pingTimeout: answerTime, addresses: map[record.NodeID]string{}, incoming: map[record.NodeID]*remoteProcess{}, pasts: map[record.NodeID]*past{}, complaints: map[string]time.Time{}}
 	p.outsiders, p.silence.began = map[Outsider]time.Time{}, time.Now()
+	p.screen = mismatch.NewScreen(mismatch.Peer, o.Logger)
 	p.ctx, p.end = context.WithCancel(context.Background())
 	p.known.Store(&map[record.NodeID]*peer{})
 	return p

@@ -46,8 +46,9 @@ func (s *session) greet(b []byte) (n int, err error) {
 	const size = len(wire.ProtocolHeader)
 	got := b[:min(len(b), size)]
 	if !strings.HasPrefix(wire.ProtocolHeader, string(got)) {
+		s.server.screen.Note(s.client, b)
 		s.out.append(func(b []byte) []byte { return append(b, wire.ProtocolHeader...) })
-		return 0, fmt.Errorf("%w: %q is not an AMQP 0-9-1 header", errClosed, got)
+		return 0, fmt.Errorf("%w: the client sent no AMQP 0-9-1 header", errClosed)
 	}
 	if len(got) < size {
 		return 0, nil

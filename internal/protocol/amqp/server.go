@@ -13,6 +13,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/lib/budget"
 	"github.com/polylog-mq/polylog/internal/lib/clock"
+	"github.com/polylog-mq/polylog/internal/lib/mismatch"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/client"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
 	"github.com/polylog-mq/polylog/internal/security/audit"
@@ -74,6 +75,7 @@ type Server struct {
 	flushers *listen.Flushers
 
 	gate    *listen.Gate[*conn]
+	screen  *mismatch.Screen
 	tracing tracing
 	// exchanges holds the per-exchange counters.
 	exchanges exchangeCounters
@@ -122,6 +124,7 @@ func New(opts Options) *Server {
 		poller:   listen.NewPoller(max(1, runtime.GOMAXPROCS(0)/2)),
 	}
 	s.stats = newServerStats(opts.Broker)
+	s.screen = mismatch.NewScreen(mismatch.AMQP, s.log)
 	s.gate = listen.New(listen.Clients(), s.log, s.newConn)
 	s.serveCluster()
 	return s

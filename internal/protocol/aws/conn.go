@@ -42,7 +42,7 @@ func (s *Server) track(nc net.Conn, state http.ConnState) {
 	switch state {
 	case http.StateNew:
 		client := nc.RemoteAddr().String()
-		_, secure := nc.(*tls.Conn)
+		_, secure := nc.(interface{ ConnectionState() tls.ConnectionState })
 		s.open.Store(nc, ConnectionInfo{Name: client + " -> " + nc.LocalAddr().String(), Client: client, Since: s.opts.Clock.Now(), TLS: secure})
 	case http.StateClosed, http.StateHijacked:
 		s.open.Delete(nc)

@@ -73,7 +73,6 @@ func New(opts Options) *Server {
 	s.http = &http.Server{
 		Handler: listen.Recover(s, s.log), Protocols: protocols, HTTP2: &http.HTTP2Config{MaxConcurrentStreams: streams},
 		ReadHeaderTimeout: headerTime, IdleTimeout: idleTime, MaxHeaderBytes: headerBytes,
-		ErrorLog:    slog.NewLogLogger(s.log.Handler(), slog.LevelInfo),
 		BaseContext: func(net.Listener) context.Context { return ctx },
 		ConnContext: listen.WithConn,
 		ConnState: func(nc net.Conn, state http.ConnState) {
@@ -81,6 +80,7 @@ func New(opts Options) *Server {
 			s.track(nc, state)
 		},
 	}
+	listen.LogErrors(s.http, s.log)
 	return s
 }
 

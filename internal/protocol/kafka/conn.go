@@ -68,6 +68,7 @@ type conn struct {
 	fault  error         // the poller's error
 	quiet  *time.Timer   // idle check while the poller has the socket
 	heard  bool          // the client sent data since the last check
+	spoken bool          // the client has sent a frame, so it speaks Kafka
 	last   int           // bytes of the last frame, up to trustedRead
 	idle   time.Time     // the read deadline while idle
 	resume func()        // the broker calls it when backpressure ends
@@ -212,6 +213,7 @@ func (c *conn) lend() error {
 
 // begin turns a frame into a call and handles it, unless it must wait its turn.
 func (c *conn) begin(f *wire.Frame) (atOnce bool, err error) {
+	c.spoken = true
 	x, err := c.session.open(c.pipe, f)
 	if err != nil {
 		return false, err
@@ -309,6 +311,14 @@ func (c *conn) readFull(b []byte) error {
 // awaitFrame waits for the first bytes of a frame without consuming them, and returns the
 // frame's length, not counting the length prefix.
 func (c *conn) awaitFrame() (int, error) {
+	if !c.spoken {
+		if _, err := c.await(1); err != nil {
+			return 0, err
+		}
+		if head, _ := c.in.Peek(c.in.Buffered()); c.session.server.screen.Refuse(c.nc, head) {
+			return 0, errGone
+		}
+	}
 	if c.session.login.bare {
 		head, err := c.await(wire.LengthSize)
 		if err != nil {

@@ -210,7 +210,7 @@ func TestBytesThatAreNotKafkaEndTheConnection(t *testing.T) {
 		return binary.BigEndian.AppendUint16(b, 0xffff)
 	}
 	for name, b := range map[string][]byte{
-		"http":                    []byte("GET / HTTP/1.1\r\nHost: x\r\n\r\n"),
+		"text":                    []byte("hello, is anybody there?\r\n"),
 		"a negative length":       {0xff, 0xff, 0xff, 0xff, 0, 0, 0, 0},
 		"a length below a header": {0, 0, 0, 7, 0, 18, 0, 0, 0, 0, 0},
 		"a length beyond limits":  {0x7f, 0xff, 0xff, 0xff, 0, 0, 0, 9, 0, 0, 0, 1},

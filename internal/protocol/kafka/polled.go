@@ -59,7 +59,7 @@ func (s *Server) reader(src io.Reader) *bufio.Reader {
 // consumed; see listen.Runner.
 func (c *conn) take(b []byte, alone bool) (n int, more bool) {
 	c.heard = true
-	if alone && c.pipe.idle() && c.produces(b) {
+	if !c.spoken && c.session.server.screen.Foreign(b) || alone && c.pipe.idle() && c.produces(b) {
 		return 0, false
 	}
 	for more = true; more && n < len(b); {

@@ -15,6 +15,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/lib/budget"
 	"github.com/polylog-mq/polylog/internal/lib/clock"
+	"github.com/polylog-mq/polylog/internal/lib/mismatch"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
 	"github.com/polylog-mq/polylog/internal/security/audit"
 	"github.com/polylog-mq/polylog/internal/state/access"
@@ -82,6 +83,7 @@ type Server struct {
 	poller   *listen.Poller
 	flushers *listen.Flushers
 	gate     *listen.Gate[*conn]
+	screen   *mismatch.Screen
 }
 
 // timeouts are those of limits.go; tests shorten them.
@@ -109,6 +111,7 @@ func New(opts Options) *Server {
 		poller:   listen.NewPoller(max(1, runtime.GOMAXPROCS(0)/2)),
 	}
 	_, _ = rand.Read(s.secret[:]) // it never fails
+	s.screen = mismatch.NewScreen(mismatch.Kafka, s.log)
 	s.gate = listen.New(listen.Clients(), s.log, s.newConn)
 	return s
 }

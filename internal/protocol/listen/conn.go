@@ -194,10 +194,16 @@ func (g *Gate[C]) Shutdown(ctx context.Context) {
 // would notice only on its second write, and unsent data would linger for minutes for a
 // peer that does not read.
 func Reset(nc net.Conn) {
-	if t, ok := nc.(*tls.Conn); ok {
-		nc = t.NetConn()
-	}
-	if t, ok := nc.(*net.TCPConn); ok {
+	if t, ok := tcpBelow(nc); ok {
 		_ = t.SetLinger(0)
 	}
+}
+
+// tcpBelow returns the socket below TLS and the wrappers of package mismatch.
+func tcpBelow(nc net.Conn) (*net.TCPConn, bool) {
+	if wrapper, ok := nc.(interface{ NetConn() net.Conn }); ok {
+		return tcpBelow(wrapper.NetConn())
+	}
+	t, ok := nc.(*net.TCPConn)
+	return t, ok
 }

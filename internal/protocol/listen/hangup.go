@@ -2,7 +2,6 @@ package listen
 
 import (
 	"context"
-	"crypto/tls"
 	"net"
 	"net/http"
 	"time"
@@ -54,10 +53,7 @@ func AwaitHungUp(nc net.Conn) bool {
 // inspectSocket calls fn with a TCP connection's descriptor, and returns false for other
 // connections. An error means that this side has closed the connection.
 func inspectSocket(nc net.Conn, fn func(fd uintptr) bool) (result bool, err error) {
-	if t, ok := nc.(*tls.Conn); ok {
-		nc = t.NetConn()
-	}
-	t, ok := nc.(*net.TCPConn)
+	t, ok := tcpBelow(nc)
 	if !ok {
 		return false, nil
 	}

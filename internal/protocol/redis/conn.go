@@ -32,6 +32,7 @@ type conn struct {
 	// in[start:end] is input that has not been executed yet.
 	in         []byte
 	start, end int
+	screened   bool      // the first read has been checked for another protocol
 	slow       time.Time // the write deadline
 	due        int       // bytes of an unfinished command that the client must still send by dueBy
 	dueBy      time.Time // read deadline; renewed each time c.due reaches 0
@@ -279,10 +280,14 @@ func (c *conn) fill() error {
 	n, err := c.read()
 	c.end += n
 	c.run.Read(n)
-	if n > 0 {
-		return nil
+	if n == 0 {
+		return err
 	}
-	return err
+	if !c.screened && c.session.server.screen.Refuse(c.nc, c.in[c.start:c.end]) {
+		return io.EOF
+	}
+	c.screened = true
+	return nil
 }
 
 // read reads once: without a deadline between commands, and with one within a command.

@@ -12,6 +12,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/lib/budget"
 	"github.com/polylog-mq/polylog/internal/lib/clock"
+	"github.com/polylog-mq/polylog/internal/lib/mismatch"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/security/audit"
@@ -71,6 +72,7 @@ type Server struct {
 	poller   *listen.Poller
 	flushers *listen.Flushers
 	gate     *listen.Gate[*conn]
+	screen   *mismatch.Screen
 }
 
 // protocolName is the name of this protocol in logs.
@@ -94,6 +96,7 @@ func New(opts Options) *Server {
 	}
 	s.inCluster = func() bool { return opts.Broker.Replicated(record.MetadataShard) }
 	s.tuning.init()
+	s.screen = mismatch.NewScreen(mismatch.Redis, s.log)
 	s.gate = listen.New(listen.Clients(), s.log, s.newConn)
 	return s
 }
