@@ -121,6 +121,7 @@ func (a *App) root() *cobra.Command {
 		a.connectorCommand(), a.mirrorCommand(), a.tierCommand(), a.backupCommand(), a.trashCommand(), a.schemaCommand(), a.sqlCommand(), a.healthCommand(), a.checkCommand(), a.generateCommand(),
 		a.clockCommand(), a.configCommand(), a.envCommand(), a.debugCommand(), a.versionCommand(),
 	)
+	acceptDays(root)
 	return root
 }
 

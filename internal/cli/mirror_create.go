@@ -14,6 +14,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/bridge/mirror"
 	"github.com/polylog-mq/polylog/internal/bridge/secret"
+	"github.com/polylog-mq/polylog/internal/lib/duration"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/server/config"
 )
@@ -49,7 +50,7 @@ func (m *mirrorFlags) register(f *pflag.FlagSet) {
 	f.StringVar(&m.registry, "registry", "", "the URL of the source's schema registry, to copy its schemas with their ids")
 	f.StringVar(&m.registryUser, "registry-user", "", "name:password for that registry; also "+registryUserEnv)
 	f.StringVar(&m.registryCA, "registry-ca", "", "PEM file of that registry's certificate authorities")
-	f.StringVar(&m.retention, "retention", "", "keep records for this long, such as 720h, or 'forever'; default: as long as the source")
+	f.StringVar(&m.retention, "retention", "", "keep records for this long, such as 30d, or 'forever'; default: as long as the source")
 	f.StringVar(&m.rate, "max-rate", "", "the most that each node fetches in a second, such as 20MiB")
 	f.DurationVar(&m.interval, "interval", 0, "how often topics are listed and offsets are copied (default 5s)")
 	f.BoolVar(&m.mirror.Replace, "replace", false, "replace the whole definition of an existing mirror, which keeps its topics")
@@ -116,12 +117,12 @@ func (a *App) newMirror(ctx context.Context, f *mirrorFlags) (_ *apitypes.NewMir
 			return nil, fmt.Errorf("--max-rate: %w", err)
 		}
 	}
-	switch retention, err := time.ParseDuration(f.retention); {
+	switch retention, err := duration.Parse(f.retention); {
 	case f.retention == "":
 	case f.retention == "forever":
 		m.RetentionMs = -1
 	case err != nil || retention < time.Millisecond:
-		return nil, fmt.Errorf("--retention %q is neither a positive duration, such as 720h, nor 'forever'", f.retention)
+		return nil, fmt.Errorf("--retention %q is neither a positive duration, such as 30d, nor 'forever'", f.retention)
 	default:
 		m.RetentionMs = retention.Milliseconds()
 	}

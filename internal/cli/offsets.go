@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/cli/kafkaclient"
+	"github.com/polylog-mq/polylog/internal/lib/duration"
 )
 
 // offsetHelp describes --offset.
@@ -72,7 +73,7 @@ func parsePlace(text string, now time.Time) (place, error) {
 // parseTime reads milliseconds, a date, an RFC 3339 time, or a duration before
 // now such as -1h.
 func parseTime(text string, now time.Time) (int64, error) {
-	if d, err := time.ParseDuration(text); err == nil && strings.HasPrefix(text, "-") {
+	if d, err := duration.Parse(text); err == nil && strings.HasPrefix(text, "-") {
 		return now.Add(d).UnixMilli(), nil
 	}
 	if ms, err := strconv.ParseInt(text, 10, 64); err == nil && ms >= 0 {

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -13,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/polylog-mq/polylog/internal/cli/kafkaclient"
+	"github.com/polylog-mq/polylog/internal/lib/textfile"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/record/recordfmt"
 )
@@ -172,25 +174,40 @@ func (p *production) file(ctx context.Context, producer *kafkaclient.Producer, n
 		in = f
 	}
 	if p.o.whole {
-		value, err := io.ReadAll(io.LimitReader(in, recordfmt.MaxRecord+1))
-		if err != nil {
-			return fmt.Errorf("reading: %w", err)
-		}
-		r := recordfmt.Record{Partition: recordfmt.Unset}
-		r.Timestamp, r.Value = record.NoTimestamp, value
-		if err := p.add(ctx, producer, &r); err != nil {
-			return err
-		}
-		return producer.Flush(ctx)
+		return p.whole(ctx, producer, in)
 	}
-	source := recordfmt.NewJSONSource(in)
-	if p.format != formatJSON {
-		var err error
-		if source, err = recordfmt.NewSource(in, p.format, p.warn); err != nil {
-			return err
-		}
+	if p.format == formatJSON {
+		return p.stream(ctx, producer, recordfmt.NewJSONSource(in))
+	}
+	open := recordfmt.NewSource
+	if p.values != nil {
+		open = recordfmt.NewTextSource
+	}
+	source, err := open(in, p.format, p.warn)
+	if err != nil {
+		return err
 	}
 	return p.stream(ctx, producer, source)
+}
+
+// whole produces the input as one record.
+func (p *production) whole(ctx context.Context, producer *kafkaclient.Producer, in io.Reader) error {
+	if p.values != nil {
+		in = textfile.NewTextReader(in)
+	}
+	value, err := io.ReadAll(io.LimitReader(in, recordfmt.MaxRecord+1))
+	if err != nil {
+		return fmt.Errorf("reading: %w", err)
+	}
+	r := recordfmt.Record{Partition: recordfmt.Unset}
+	r.Timestamp, r.Value = record.NoTimestamp, value
+	if err := p.encode(&r); err != nil {
+		return err
+	}
+	if err := p.add(ctx, producer, &r); err != nil {
+		return err
+	}
+	return producer.Flush(ctx)
 }
 
 // warn prints a warning about input that is accepted but probably a mistake.
@@ -200,7 +217,7 @@ func (p *production) warn(what string) { fmt.Fprintf(p.app.Err, "warning: %s\n",
 // can be sent when the input pauses. After an error that goroutine may stay blocked until the
 // process exits.
 func (p *production) stream(ctx context.Context, producer *kafkaclient.Producer, source recordfmt.Source) error {
-	records := make(chan recordfmt.Record, 1024)
+	records := make(chan inputRecord, 1024)
 	failed := make(chan error, 1)
 	stop := make(chan struct{})
 	defer close(stop)
@@ -214,7 +231,7 @@ func (p *production) stream(ctx context.Context, producer *kafkaclient.Producer,
 				return
 			}
 			select {
-			case records <- own(r):
+			case records <- inputRecord{own(r), source.Position()}:
 			case <-stop:
 				return
 			}
@@ -234,7 +251,7 @@ func (p *production) stream(ctx context.Context, producer *kafkaclient.Producer,
 				}
 				return nil
 			}
-			if err := p.add(ctx, producer, &r); err != nil {
+			if err := p.addInput(ctx, producer, &r); err != nil {
 				return err
 			}
 			pause.Reset(linger)
@@ -261,8 +278,26 @@ func clone(b []byte) []byte {
 	return append(make([]byte, 0, len(b)), b...)
 }
 
-// add applies the flags to a record and gives it to the producer.
-func (p *production) add(ctx context.Context, producer *kafkaclient.Producer, r *recordfmt.Record) error {
+// inputRecord is a record with its place in the input.
+type inputRecord struct {
+	recordfmt.Record
+	at recordfmt.Position
+}
+
+// addInput encodes and adds a record. With a schema for values it skips a blank line, which is no
+// JSON, unless that stands for a tombstone.
+func (p *production) addInput(ctx context.Context, producer *kafkaclient.Producer, r *inputRecord) error {
+	if p.values != nil && strings.TrimSuffix(p.format, `\n`) == "%v" && len(bytes.TrimSpace(r.Value)) == 0 && !p.o.tombstone {
+		return nil
+	}
+	if err := p.encode(&r.Record); err != nil {
+		return errors.Join(r.at.Wrap(err), producer.Flush(ctx)) // the records before it are written
+	}
+	return p.add(ctx, producer, &r.Record)
+}
+
+// encode applies the flags for keys and values to a record.
+func (p *production) encode(r *recordfmt.Record) error {
 	if r.Key == nil && p.o.key != "" {
 		r.Key = []byte(p.o.key)
 	}
@@ -271,10 +306,12 @@ func (p *production) add(ctx context.Context, producer *kafkaclient.Producer, r 
 	}
 	key, keyErr := p.keys.encode(r.Key)
 	value, valueErr := p.values.encode(r.Value)
-	if err := cmp.Or(keyErr, valueErr); err != nil {
-		return errors.Join(err, producer.Flush(ctx)) // the records before it are written
-	}
 	r.Key, r.Value = key, value
+	return cmp.Or(keyErr, valueErr)
+}
+
+// add applies the other flags to an encoded record and gives it to the producer.
+func (p *production) add(ctx context.Context, producer *kafkaclient.Producer, r *recordfmt.Record) error {
 	if r.Timestamp == record.NoTimestamp {
 		r.Timestamp = time.Now().UnixMilli()
 	}

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -14,6 +13,8 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"github.com/polylog-mq/polylog/internal/lib/textfile"
 )
 
 const (
@@ -68,7 +69,7 @@ func (a *App) readRegistry(ctx context.Context, source *registryClient, from str
 		if err != nil {
 			return all, hinted{err, "the source is a file, or a URL that starts with http:// or https://", exitFailed}
 		}
-		if err := json.Unmarshal(text, &all); err != nil || all.Subjects == nil {
+		if err := textfile.UnmarshalJSON(text, &all); err != nil || all.Subjects == nil {
 			return all, errors.Join(fmt.Errorf("%s is not a file of 'polylog schema export'", from), err)
 		}
 		return all, nil

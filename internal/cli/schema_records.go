@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -166,6 +167,9 @@ func (e *recordEncoder) encode(text []byte) ([]byte, error) {
 		return text, nil
 	}
 	payload, err := e.compiled.EncodeMessage(e.message, text)
+	if syntax, ok := errors.AsType[*schema.Error](err); ok && syntax.Line == 1 && !bytes.Contains(text, []byte("\n")) {
+		err = fmt.Errorf("column %d: %s", syntax.Column, syntax.Message) // its "line 1" would contradict the input's line
+	}
 	if err != nil {
 		return nil, fmt.Errorf("%.60q does not match schema %d: %w", text, e.id, err)
 	}

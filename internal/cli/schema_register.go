@@ -69,6 +69,16 @@ func (a *App) readDocument(ctx context.Context, name string) ([]byte, error) {
 	return textfile.ReadFile(name)
 }
 
+// warnOfSchema prints the faults that the registry tolerates in a schema. Its API has no place for them.
+func (a *App) warnOfSchema(ctx context.Context, c *registryClient, subject string, v schemaVersion) {
+	v.Subject = subject
+	if compiled, err := c.compile(ctx, &v); err == nil { // the registry's own verdict has been reported
+		for _, warning := range compiled.Warnings() {
+			fmt.Fprintf(a.Err, "warning: %s\n", warning)
+		}
+	}
+}
+
 func (a *App) schemaRegister() *cobra.Command {
 	var c registryClient
 	var file schemaFile
@@ -85,6 +95,7 @@ func (a *App) schemaRegister() *cobra.Command {
 			if err := c.call(cmd.Context(), http.MethodPost, path, v, &v); err != nil {
 				return fmt.Errorf("%s: %w", args[1], err)
 			}
+			a.warnOfSchema(cmd.Context(), &c, args[0], v)
 			return a.show(v, func(w io.Writer, _ bool) error {
 				_, err := fmt.Fprintf(w, "%s is version %d of %s, with id %d\n", args[1], v.Version, v.Subject, v.ID)
 				return err
@@ -113,6 +124,7 @@ func (a *App) schemaCheck() *cobra.Command {
 			if err := c.call(cmd.Context(), http.MethodPost, path, v, &result); err != nil {
 				return fmt.Errorf("%s: %w", args[1], err)
 			}
+			a.warnOfSchema(cmd.Context(), &c, args[0], v)
 			if _, err := c.version(cmd.Context(), args[0], latest, false); isNotFound(err) {
 				fmt.Fprintf(a.Err, "warning: the subject %s does not exist, so any valid schema is compatible\n", args[0])
 			}

@@ -16,6 +16,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/lib/duration"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/protocol/sqs"
 	"github.com/polylog-mq/polylog/internal/state/access"
@@ -251,9 +252,9 @@ func parseMillis(text string, none int64, into *int64) bool {
 	if *into = none; text == "" {
 		return true
 	}
-	d, err := time.ParseDuration(text)
+	d, err := duration.Parse(text)
 	if err != nil {
-		d, err = time.ParseDuration(text + "s")
+		d, err = duration.Parse(text + "s")
 	}
 	*into = d.Milliseconds()
 	return err == nil && d >= 0 && *into <= lease.MaxTime

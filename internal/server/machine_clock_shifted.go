@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/lib/clock"
+	"github.com/polylog-mq/polylog/internal/lib/duration"
 )
 
 // shiftVariable names a file that holds a duration such as "-62m". A binary built with the tag
@@ -46,7 +47,7 @@ func (c *shiftedClock) Now() time.Time {
 // leaves the shift as it is.
 func (c *shiftedClock) follow() {
 	if text, err := os.ReadFile(c.path); err == nil {
-		if shift, err := time.ParseDuration(strings.TrimSpace(string(text))); err == nil {
+		if shift, err := duration.Parse(strings.TrimSpace(string(text))); err == nil {
 			c.shift.Store(int64(shift))
 		}
 	}

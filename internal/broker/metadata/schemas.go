@@ -28,7 +28,7 @@ func (x *Metadata) ChangeSchemas(client shard.Client, cmd *subject.Command, done
 			m.awaitReplicas(func() { done(r, err) })
 		})
 	}
-	x.node.RequireLevel(member.Level2, func(err error) {
+	x.node.RequireLevel(max(member.Level2, cmd.Level), func(err error) {
 		if err != nil {
 			done(subject.Result{}, err)
 			return

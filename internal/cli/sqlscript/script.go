@@ -33,7 +33,7 @@ func Read(r io.Reader) (*Script, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Script{Text: strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(text))}, nil
+	return &Script{Text: textfile.UnixLines(string(text))}, nil
 }
 
 // ReadFile is like Read, for a file.

@@ -35,7 +35,7 @@ func UnmarshalJSON(text []byte, into any) error {
 		return nil
 	}
 	reason, place := explain(err, text, into)
-	return &JSONError{1 + bytes.Count(text[:min(max(place, 0), len(text))], []byte("\n")), reason, err}
+	return &JSONError{lineAfter(text[:min(max(place, 0), len(text))]), reason, err}
 }
 
 // JSONStream decodes consecutive JSON values, usually one per line.
@@ -77,6 +77,9 @@ func (s *JSONStream) Next(into any) error {
 	}
 	return &JSONError{s.text.line(begin + int64(place)), reason, err}
 }
+
+// Line returns the line, from 1, in which the last decoded value ends.
+func (s *JSONStream) Line() int { return s.text.line(s.dec.InputOffset() - 1) }
 
 // shifted returns a copy of the syntax error whose offset is relative to the given start
 // offset.

@@ -3,6 +3,7 @@ package textfile
 import (
 	"bytes"
 	"io"
+	"strings"
 )
 
 // NewLineReader is like NewReader, but also converts "\r\n" to "\n".
@@ -39,11 +40,51 @@ func (l *lineReader) fill() {
 	if err == nil && bytes.HasSuffix(piece, []byte("\r")) {
 		piece, l.held = piece[:len(piece)-1], 1
 	}
-	l.rest = unixLines(piece)
+	l.rest = dropCRs(piece)
 }
 
-// unixLines takes the "\r" of each "\r\n" out of a piece, in place.
-func unixLines(piece []byte) []byte {
+// NewTextReader is like NewReader, but converts "\r\n" and "\r" to "\n". It is for input in which a
+// carriage return cannot be data, such as JSON.
+func NewTextReader(r io.Reader) io.Reader { return &textReader{text: NewReader(r)} }
+
+type textReader struct {
+	text    io.Reader
+	afterCR bool // the last byte that was read is "\r"
+}
+
+func (t *textReader) Read(p []byte) (kept int, err error) {
+	for kept == 0 && err == nil && len(p) > 0 {
+		var n int
+		n, err = t.text.Read(p)
+		if !t.afterCR && bytes.IndexByte(p[:n], '\r') < 0 {
+			return n, err
+		}
+		for _, c := range p[:n] {
+			skip := t.afterCR && c == '\n'
+			if t.afterCR = c == '\r'; t.afterCR {
+				c = '\n'
+			}
+			if !skip {
+				p[kept] = c
+				kept++
+			}
+		}
+	}
+	return kept, err
+}
+
+// UnixLines returns a text with "\n" in place of each "\r\n" and "\r".
+func UnixLines(text string) string {
+	return strings.ReplaceAll(strings.ReplaceAll(text, "\r\n", "\n"), "\r", "\n")
+}
+
+// lineAfter returns the number, from 1, of the line in which a text ends.
+func lineAfter(text []byte) int {
+	return 1 + bytes.Count(text, []byte("\n")) + bytes.Count(text, []byte("\r")) - bytes.Count(text, []byte("\r\n"))
+}
+
+// dropCRs takes the "\r" of each "\r\n" out of a piece, in place.
+func dropCRs(piece []byte) []byte {
 	at := bytes.Index(piece, []byte("\r\n"))
 	if at < 0 {
 		return piece

@@ -22,3 +22,16 @@ func TestLineEnds(t *testing.T) {
 		}
 	}
 }
+
+func TestTextReaderEndsLinesAtCarriageReturns(t *testing.T) {
+	for in, want := range map[string]string{"a\r\nb\rc\n\r\r\n": "a\nb\nc\n\n\n", "\xef\xbb\xbf\r": "\n", "\r\n\n": "\n\n", "": ""} {
+		for _, r := range []io.Reader{strings.NewReader(in), iotest.OneByteReader(strings.NewReader(in)), iotest.DataErrReader(strings.NewReader(in))} {
+			if got, err := io.ReadAll(NewTextReader(r)); string(got) != want || err != nil {
+				t.Errorf("%q became %q, %v; want %q", in, got, err, want)
+			}
+		}
+	}
+	if err := UnmarshalJSON([]byte("[\r1,\r\n2,\nx]"), new(any)); err == nil || !strings.HasPrefix(err.Error(), "line 4: ") {
+		t.Error(err)
+	}
+}

@@ -20,7 +20,7 @@ type strictReader struct {
 	above int     // the number of newlines before those in s.ends
 }
 
-func newStrictReader(r io.Reader) *strictReader { return &strictReader{text: NewReader(r)} }
+func newStrictReader(r io.Reader) *strictReader { return &strictReader{text: NewTextReader(r)} }
 
 // Read returns the available bytes immediately, even part of a character, since the caller
 // cannot use that part before the rest arrives.

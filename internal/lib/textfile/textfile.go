@@ -71,7 +71,7 @@ func Read(r io.Reader) ([]byte, error) {
 		return nil, ErrTooLong
 	}
 	if at := invalid(text); at >= 0 {
-		return nil, foreign(text, at, 1+bytes.Count(text[:at], []byte("\n")))
+		return nil, foreign(text, at, lineAfter(text[:at]))
 	}
 	return text, nil
 }

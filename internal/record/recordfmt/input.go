@@ -27,7 +27,20 @@ type Source interface {
 	// Next reads the next record into r, whose bytes are valid until the following call. It
 	// returns io.EOF at the end of the input.
 	Next(r *Record) error
+	// Position returns where the last record was read.
+	Position() Position
 }
+
+// Position is the place of a record in the input.
+type Position struct {
+	// Unit is "line", or "record" if the format does not have one record per line.
+	Unit string
+	// Number starts at 1.
+	Number int
+}
+
+// Wrap returns err with the position before its text.
+func (p Position) Wrap(err error) error { return fmt.Errorf("%s %d: %w", p.Unit, p.Number, err) }
 
 // NewSource returns a source that reads records in a percent format from in. If the format has
 // no terminator, a newline ends each record.
@@ -37,6 +50,16 @@ type Source interface {
 // \r. Other bytes are unchanged. doubt, which may be nil, is called once, for the first field
 // that looks like text in another encoding.
 func NewSource(in io.Reader, format string, doubt func(string)) (Source, error) {
+	return newSource(in, format, doubt, textfile.NewLineReader)
+}
+
+// NewTextSource is NewSource for fields in which a carriage return cannot be data, such as JSON.
+// It also takes "\r" alone for the end of a line.
+func NewTextSource(in io.Reader, format string, doubt func(string)) (Source, error) {
+	return newSource(in, format, doubt, textfile.NewTextReader)
+}
+
+func newSource(in io.Reader, format string, doubt func(string), unixLines func(io.Reader) io.Reader) (Source, error) {
 	parts, err := parseParts(format, "kvpdh")
 	if err != nil {
 		return nil, fmt.Errorf("format %q: %w", format, err)
@@ -59,7 +82,7 @@ func NewSource(in io.Reader, format string, doubt func(string)) (Source, error) 
 		if strings.Contains(all, "\r") {
 			in = textfile.NewReader(in)
 		} else {
-			in = textfile.NewLineReader(in)
+			in = unixLines(in)
 		}
 		if s.lines = strings.Count(all, "\n") == 1; s.lines {
 			s.unit = "line"
@@ -109,7 +132,7 @@ func (s *formatSource) Next(r *Record) error {
 		p := &s.parts[i]
 		if p.field == 0 {
 			if err := s.expect(p.literal); err != nil {
-				return s.wrong(err)
+				return s.Position().Wrap(err)
 			}
 			continue
 		}
@@ -121,17 +144,14 @@ func (s *formatSource) Next(r *Record) error {
 			err = p.take(r, text)
 		}
 		if err != nil {
-			return s.wrong(err)
+			return s.Position().Wrap(err)
 		}
 		i++ // the literal was consumed with the field
 	}
 	return nil
 }
 
-// wrong adds the line or record number to an error.
-func (s *formatSource) wrong(err error) error {
-	return fmt.Errorf("%s %d: %w", s.unit, s.count, err)
-}
+func (s *formatSource) Position() Position { return Position{s.unit, s.count} }
 
 // begin waits for the start of the next record. If the format has several fields, it skips
 // blank lines, because files often end with empty lines.
@@ -218,7 +238,7 @@ func (s *formatSource) until(dst []byte, literal string, last bool) ([]byte, err
 		case err == nil || errors.Is(err, bufio.ErrBufferFull):
 		case errors.Is(err, io.EOF) && last:
 			if s.lines && s.count == 1 && s.doubt != nil && bytes.IndexByte(dst, '\r') >= 0 {
-				s.doubt("the input is one line with carriage returns in it, and becomes one record; is it a file of an old Mac?")
+				s.doubt("the input is one line with carriage returns in it, and becomes one record; if they are line ends, convert them to LF")
 			}
 			return dst, nil
 		case errors.Is(err, io.EOF):

@@ -79,6 +79,8 @@ func NewJSONSource(in io.Reader) Source { return jsonSource{textfile.NewJSONStre
 
 type jsonSource struct{ values *textfile.JSONStream }
 
+func (s jsonSource) Position() Position { return Position{"line", s.values.Line()} }
+
 func (s jsonSource) Next(r *Record) error {
 	var l line
 	if err := s.values.Next(&l); err != nil {

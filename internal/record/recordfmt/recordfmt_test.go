@@ -197,7 +197,7 @@ func TestDoubts(t *testing.T) {
 		{`%v`, "a\nGr\xfc\xdfe\nGr\xfc\xdfe\n", `line 2 looks like text in an older encoding, such as Windows-1252: "Gr\xfc\xdfe"; its bytes are taken as they are`},
 		{`%k:%v`, "a\x00b\x00:\x00c\x00\n", `line 1 looks like text in UTF-16 without a byte-order mark: "a\x00b\x00"; its bytes are taken as they are`},
 		{`%v{hex}`, "47fc\n", ""},
-		{`%v`, "a\rb\rc", `the input is one line with carriage returns in it, and becomes one record; is it a file of an old Mac?`},
+		{`%v`, "a\rb\rc", `the input is one line with carriage returns in it, and becomes one record; if they are line ends, convert them to LF`},
 		{`%v`, "a\rb\rc\n", ""},
 	} {
 		var told []string

@@ -93,6 +93,9 @@ func compileAvro(root document, references []document, opts Options) (*Compiled,
 		return nil, err
 	}
 	c := &Compiled{format: Avro, codec: t}
+	if c.warnings, err = p.checkDefaults(); err != nil {
+		return nil, err
+	}
 	c.text = printAvro(t, avroPrinter{})
 	c.normalized = printAvro(t, avroPrinter{normalize: true})
 	c.inlined, c.serialized = c.normalized, c.text
@@ -134,18 +137,28 @@ func (p *avroParser) parseDocument(doc document, lenient bool) (*avroType, error
 		}
 		*placeholder = *p.named[placeholder.name]
 	}
-	if lenient {
-		return t, nil
-	}
-	e := avroEncoder{steps: maxSteps, inDefault: true}
+	return t, nil
+}
+
+// checkDefaults returns warnings of the invalid defaults in the current document. Other registries
+// accept them, and schemas in use have them. Everywhere an invalid default counts as none.
+func (p *avroParser) checkDefaults() (warnings []string, err error) {
+	e := avroEncoder{steps: maxSteps}
 	for _, f := range p.withDefault {
-		value := f.node.members["default"]
 		e.out = e.out[:0]
-		if err := e.value(f.typ, value, 0); err != nil {
-			return nil, p.errorAt(value.offset, "the default of field %q is invalid: %v", f.name, err)
+		err := e.fieldDefault(f, 0)
+		if err == nil {
+			continue
+		}
+		offset := f.node.members["default"].offset
+		if e.steps < 0 && !p.lenient {
+			return nil, p.errorAt(offset, "the default of field %q is invalid: %v", f.name, err)
+		}
+		if e.steps >= 0 && len(warnings) < maxWarnings {
+			warnings = append(warnings, p.errorAt(offset, "the default of field %q is invalid, and counts as none: %.300s", f.name, err).Error())
 		}
 	}
-	return t, nil
+	return warnings, nil
 }
 
 func (p *avroParser) parse(n *jsonNode, namespace string) (*avroType, error) {
@@ -381,7 +394,8 @@ func (p *avroParser) parseSymbols(t *avroType) error {
 		}
 		t.symbols = append(t.symbols, n.text)
 	}
-	if n := t.node.members["default"]; n != nil && !n.is(jsonNull) && !p.lenient && !t.hasDefaultSymbol() {
+	// Java's Avro library refuses an unknown symbol, but ignores a default that is no string.
+	if n := t.node.members["default"]; n.is(jsonString) && !p.lenient && !t.hasDefaultSymbol() {
 		return p.errorAt(n.offset, "the default of %s must be one of its symbols", t)
 	}
 	return nil

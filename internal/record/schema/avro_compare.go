@@ -101,6 +101,13 @@ func (c avroComparison) field(f *avroField, writer *avroType) {
 	if f.node.members["default"] == nil {
 		c.report(`give the field a "default", or, if it was renamed, list its other name in "aliases"`,
 			"the reader's field %q has no default, and the writer lacks it", f.name)
+		return
+	}
+	e := avroEncoder{steps: c.steps}
+	err := e.fieldDefault(f, 0)
+	if c.steps = e.steps; err != nil {
+		c.report(`give the field a "default" of its type; null needs a union with "null"`,
+			"the writer lacks the reader's field %q, whose default is invalid: %.300s", f.name, err)
 	}
 }
 

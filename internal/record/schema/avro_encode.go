@@ -76,8 +76,9 @@ func (t *avroType) describe() string {
 }
 
 var (
-	errFieldMissing = errors.New("the field is missing and has no default")
-	errFieldUnknown = errors.New("the schema has no such field")
+	errFieldMissing   = errors.New("the field is missing and has no default")
+	errDefaultInvalid = errors.New("the field is missing, and its default in the schema is invalid")
+	errFieldUnknown   = errors.New("the schema has no such field")
 )
 
 func (e *avroEncoder) long(v int) { e.out = binary.AppendVarint(e.out, int64(v)) }
@@ -158,19 +159,40 @@ func (e *avroEncoder) record(t *avroType, n *jsonNode, depth int) error {
 		}
 	}
 	for _, f := range t.fields {
-		value, outer := n.members[f.name], e.inDefault
-		if value == nil {
-			value, e.inDefault = f.node.members["default"], true
-		}
-		err := errFieldMissing
-		if value != nil {
+		var err error
+		if value := n.members[f.name]; value != nil {
 			err = e.value(f.typ, value, depth+1)
+		} else if err = e.fieldDefault(f, depth+1); isMismatch(err) {
+			err = errDefaultInvalid
 		}
-		if e.inDefault = outer; err != nil {
+		if err != nil {
 			return &valueError{f.name, err}
 		}
 	}
 	return nil
+}
+
+// fieldDefault encodes a field's default. It fails if the field has none, or an invalid one.
+func (e *avroEncoder) fieldDefault(f *avroField, depth int) error {
+	value, outer := f.node.members["default"], e.inDefault
+	if value == nil {
+		return errFieldMissing
+	}
+	e.inDefault = true
+	err := e.value(f.typ, value, depth)
+	e.inDefault = outer
+	return err
+}
+
+// isMismatch reports whether err means that a value, or a part of it, does not have its type.
+func isMismatch(err error) bool {
+	switch err.(type) { //nolint:errorlint // the encoder wraps errors only in a valueError
+	case mismatchError:
+		return true
+	case *valueError:
+		return !errors.Is(err, errTooDeep) && !errors.Is(err, errTooComplex) && !errors.Is(err, errTooLarge)
+	}
+	return false
 }
 
 func (e *avroEncoder) collection(t *avroType, n *jsonNode, depth int) error {

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/polylog-mq/polylog/internal/lib/textfile"
 )
 
 // Format is a schema language, named as in the registry's REST API.
@@ -34,7 +36,7 @@ type Reference struct {
 // Options change how Compile treats a schema.
 type Options struct {
 	// Lenient accepts faults that other registries let through and that do not prevent
-	// decoding, such as an Avro default of the wrong type. It is for imported and stored schemas.
+	// decoding, such as a hyphen in an Avro name. It is for imported and stored schemas.
 	Lenient bool
 }
 
@@ -64,7 +66,7 @@ type document struct{ name, text string }
 
 // errorAt returns an *Error at a byte offset of the document.
 func (d document) errorAt(offset int, format string, args ...any) error {
-	before := d.text[:min(max(offset, 0), len(d.text))]
+	before := textfile.UnixLines(d.text[:min(max(offset, 0), len(d.text))])
 	return &Error{
 		Reference: d.name,
 		Line:      1 + strings.Count(before, "\n"),
@@ -89,6 +91,7 @@ type Compiled struct {
 	text, normalized, inlined, serialized string
 	codec                                 codec
 	memory                                int
+	warnings                              []string
 }
 
 // Compile parses and checks a schema. Every error is an *Error.
@@ -103,7 +106,7 @@ func Compile(src Source, opts Options) (c *Compiled, err error) {
 	case Avro:
 		c, err = compileAvro(root, references, opts)
 	case Protobuf:
-		c, err = compileProtobuf(root, references)
+		c, err = compileProtobuf(root, references, opts)
 	case JSON:
 		c, err = compileJSONSchema(root, references, opts)
 	default:
@@ -184,6 +187,13 @@ func (c *Compiled) Inlined() string { return c.inlined }
 
 // Serialized returns a Protobuf schema as a FileDescriptorProto in base64, and any other as Text.
 func (c *Compiled) Serialized() string { return c.serialized }
+
+// Warnings describes up to maxWarnings faults that the schema may have, although they are probably
+// mistakes: invalid Avro defaults, and undeclared Protobuf options. The caller must not change it.
+func (c *Compiled) Warnings() []string { return c.warnings }
+
+// HasUndeclaredOptions reports whether a Protobuf schema uses options that nothing declares.
+func (c *Compiled) HasUndeclaredOptions() bool { return c.format == Protobuf && len(c.warnings) > 0 }
 
 // RecordName returns the name that the record name strategies use: the full name of an Avro
 // type, the title of a JSON schema, or the full name of the Protobuf message that the indexes at

@@ -72,8 +72,6 @@ var invalidSchemas = []struct {
 	{Avro, `{"type":"enum","name":"E","symbols":["A"],"default":"B"}`, "one of its symbols"},
 	{Avro, `{"type":"record","name":"a-b.R","fields":[]}`, `column 25: invalid name "a-b"`},
 	{Avro, avroRecordOf(`{"name":"a","type":"int"},{"name":"a","type":"int"}`), "two fields"},
-	{Avro, avroRecordOf(`{"name":"a","type":"int","default":"1"}`), `the default of field "a"`},
-	{Avro, avroRecordOf(`{"name":"a","type":"R","default":{}}`), "levels deep"},
 	{Avro, avroRecordOf(`{"name":"a","type":{"type":"fixed","name":"R","size":1}}`), "already defined"},
 	{Avro, strings.Repeat("[", 300) + strings.Repeat("]", 300), "column 201: the text is nested"},
 	{Protobuf, " ", "is empty"},

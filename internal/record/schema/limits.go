@@ -24,6 +24,8 @@ const (
 	maxDepth = 100
 	// maxDecoded bounds the bytes of the JSON text of one value.
 	maxDecoded = 16 << 20
+	// maxWarnings bounds the warnings of one schema.
+	maxWarnings = 10
 	// maxSteps bounds the work of one comparison, and of checking the defaults of one schema.
 	maxSteps = 2_000_000
 	// maxRecursion bounds the recursion of a comparison and of a JSON Schema validation, which

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 
 	"github.com/bufbuild/protocompile"
+	"github.com/bufbuild/protocompile/linker"
 	"github.com/bufbuild/protocompile/parser"
 	"github.com/bufbuild/protocompile/protoutil"
 	"github.com/bufbuild/protocompile/reporter"
@@ -19,6 +20,8 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/descriptorpb"
 	"google.golang.org/protobuf/types/dynamicpb"
+
+	"github.com/polylog-mq/polylog/internal/lib/textfile"
 )
 
 // rootFile is the file name of the schema itself.
@@ -29,24 +32,26 @@ type protoSchema struct {
 	file protoreflect.FileDescriptor
 	// types finds the messages and extensions of the file and of all its imports.
 	types *dynamicpb.Types
+	// undeclared holds the options that were left out of file.
+	undeclared undeclaredOptions
 }
 
-func compileProtobuf(root document, references []document) (*Compiled, error) {
+func compileProtobuf(root document, references []document, opts Options) (*Compiled, error) {
 	if strings.TrimSpace(root.text) == "" {
 		return nil, root.errorAt(0, "the schema is empty")
 	}
-	s, file, err := linkProto(root, references)
+	s, file, err := linkProto(root, references, opts)
 	if err != nil {
 		return nil, err
 	}
-	text := printProto(file, s.types)
+	text := printProto(s.undeclared.restore(file), s.types)
 	if len(text) > MaxText {
 		return nil, errPrintedTooLong
 	}
 	// The printed text is stored instead of the original, so compile the printed text and
 	// return that result.
 	if text != root.text {
-		if s, file, err = linkProto(document{text: text}, references); err != nil {
+		if s, file, err = linkProto(document{text: text}, references, opts); err != nil {
 			return nil, &Error{Message: "the schema has no valid form as .proto text: " + err.Error()}
 		}
 	}
@@ -54,10 +59,10 @@ func compileProtobuf(root document, references []document) (*Compiled, error) {
 	if err != nil {
 		return nil, &Error{Message: err.Error()}
 	}
-	c := &Compiled{format: Protobuf, codec: s, text: text, normalized: text}
+	c := &Compiled{format: Protobuf, codec: s, text: text, normalized: text, warnings: s.undeclared.warnings()}
 	if !slices.IsSorted(file.GetDependency()) {
 		sortImports(file)
-		c.normalized = printProto(file, s.types)
+		c.normalized = printProto(s.undeclared.restore(file), s.types)
 	}
 	c.inlined, c.serialized = c.normalized, base64.StdEncoding.EncodeToString(serialized)
 	return c, nil
@@ -74,36 +79,61 @@ func sortImports(file *descriptorpb.FileDescriptorProto) {
 }
 
 // linkProto compiles a schema and its imports. The caller owns the returned descriptor.
-func linkProto(root document, references []document) (*protoSchema, *descriptorpb.FileDescriptorProto, error) {
-	documents := map[string]document{}
+func linkProto(root document, references []document, opts Options) (*protoSchema, *descriptorpb.FileDescriptorProto, error) {
+	sources := protoSources{}
 	for _, doc := range references {
-		documents[doc.name] = doc
+		sources[doc.name] = withUnixLines(doc, true)
 	}
-	documents[rootFile] = root
+	sources[rootFile] = withUnixLines(root, opts.Lenient)
+	linked, undeclared, err := sources.linkWithUndeclared()
+	if err != nil {
+		return nil, nil, protoError(err)
+	}
+	files := new(protoregistry.Files)
+	file, err := registerFile(files, linked)
+	if err != nil {
+		return nil, nil, protoError(err)
+	}
+	return &protoSchema{file, dynamicpb.NewTypes(files), undeclared}, protoutil.ProtoFromFileDescriptor(linked), nil
+}
+
+// withUnixLines converts a document's line ends to "\n", the only one at which the parser ends a
+// comment. A stored text with such line ends stays as it is if it would no longer parse: it has a
+// stray "\r" inside a comment or a string.
+func withUnixLines(doc document, stored bool) document {
+	converted := document{doc.name, textfile.UnixLines(doc.text)}
+	if ends := strings.Count(doc.text, "\n"); stored && ends > 0 && ends < strings.Count(converted.text, "\n") {
+		if _, err := parseProto(rootFile, converted, new(atomic.Int64), nil); err != nil {
+			return doc
+		}
+	}
+	return converted
+}
+
+// protoSources holds the documents of a schema by their paths.
+type protoSources map[string]document
+
+// link compiles rootFile. filter, which may be nil, sees each document that is text.
+func (s protoSources) link(filter optionFilter) (linker.File, error) {
 	var declarations atomic.Int64
 	// The resolver knows only these documents, so that an import can never read a file.
 	resolver := protocompile.ResolverFunc(func(path string) (protocompile.SearchResult, error) {
 		if file := standardImport(path); file != nil {
 			return protocompile.SearchResult{Desc: file}, nil
 		}
-		if doc, found := documents[path]; found {
-			return parseProto(path, doc, &declarations)
+		if doc, found := s[path]; found {
+			return parseProto(path, doc, &declarations, filter)
 		}
 		if text, found := builtInImport(path); found {
-			return parseProto(path, document{path, text}, &declarations)
+			return parseProto(path, document{path, text}, &declarations, nil)
 		}
 		return protocompile.SearchResult{}, fmt.Errorf("%.200q is not built in: add a reference with this name, or paste the messages into the schema", path)
 	})
 	linked, err := (&protocompile.Compiler{Resolver: resolver, MaxParallelism: 1}).Compile(context.Background(), rootFile)
 	if err != nil {
-		return nil, nil, protoError(err)
+		return nil, err
 	}
-	files := new(protoregistry.Files)
-	file, err := registerFile(files, linked[0])
-	if err != nil {
-		return nil, nil, protoError(err)
-	}
-	return &protoSchema{file, dynamicpb.NewTypes(files)}, protoutil.ProtoFromFileDescriptor(linked[0]), nil
+	return linked[0], nil
 }
 
 // registerFile adds a file and its imports to the registry. It rebuilds them as the Protobuf
@@ -145,7 +175,7 @@ func protoError(err error) error {
 }
 
 // parseProto parses .proto text or a descriptor in base64, and checks its limits.
-func parseProto(path string, doc document, declarations *atomic.Int64) (result protocompile.SearchResult, err error) {
+func parseProto(path string, doc document, declarations *atomic.Int64, filter optionFilter) (result protocompile.SearchResult, err error) {
 	file := new(descriptorpb.FileDescriptorProto)
 	// Text is never valid base64, because each statement has a semicolon or a brace.
 	if raw, notBase64 := base64.StdEncoding.DecodeString(strings.TrimSpace(doc.text)); notBase64 == nil {
@@ -154,7 +184,7 @@ func parseProto(path string, doc document, declarations *atomic.Int64) (result p
 		}
 		file.Name, file.SourceCodeInfo = &path, nil
 		fillJSONNames(file.MessageType)
-		result.Proto = file
+		result.Proto, filter = file, nil
 	} else {
 		if err := checkProtoText(doc); err != nil {
 			return result, err
@@ -174,6 +204,17 @@ func parseProto(path string, doc document, declarations *atomic.Int64) (result p
 	if problem := checkDescriptor(file.ProtoReflect(), 0, declarations); problem != "" {
 		return result, &Error{Reference: doc.name, Message: problem}
 	}
+	if filter == nil {
+		return result, nil
+	}
+	if result.AST != nil { // the compiler would validate the tree, and convert it with all its options
+		parsed, err := parser.ResultFromAST(result.AST, true, reporter.NewHandler(nil))
+		if err != nil {
+			return result, protoError(err)
+		}
+		result, file = protocompile.SearchResult{ParseResult: parsed}, parsed.FileDescriptorProto()
+	}
+	filter(path, file)
 	return result, nil
 }
 

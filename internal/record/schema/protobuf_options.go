@@ -56,9 +56,14 @@ func defaultJSONName(name string) string {
 	return strings.Join(words, "")
 }
 
-// options returns "name = value" for each option, in the order of the field numbers. It omits
-// custom options that no import declares, because they have no name.
+// options returns "name = value" for each option: first the declared ones, then the others.
 func (p *protoPrinter) options(options proto.Message) []string {
+	return append(p.declaredOptions(options), rawAssignments(options)...)
+}
+
+// declaredOptions returns the options in the order of their field numbers. It omits a descriptor's
+// custom options that no import declares, because they have no name.
+func (p *protoPrinter) declaredOptions(options proto.Message) []string {
 	// In a descriptor, custom options are unknown fields until they are parsed with the imports.
 	raw, err := proto.MarshalOptions{AllowPartial: true}.Marshal(options)
 	if err != nil || len(raw) == 0 {
@@ -66,8 +71,9 @@ func (p *protoPrinter) options(options proto.Message) []string {
 	}
 	parsed := options.ProtoReflect().New()
 	if (proto.UnmarshalOptions{Resolver: p.types, AllowPartial: true, RecursionLimit: maxNesting}).Unmarshal(raw, parsed.Interface()) != nil {
-		parsed = options.ProtoReflect()
+		parsed = proto.Clone(options).ProtoReflect()
 	}
+	parsed.Clear(parsed.Descriptor().Fields().ByName(rawOptionsField))
 	return assignments(parsed, func(f protoreflect.FieldDescriptor) string {
 		if !f.IsExtension() {
 			return string(f.Name()) + " = "

@@ -89,7 +89,7 @@ func TestProtobufRoundTrip(t *testing.T) {
 		texts = append(texts, text)
 	}
 	for _, text := range texts {
-		_, unprinted, err := linkProto(document{text: text}, nil)
+		_, unprinted, err := linkProto(document{text: text}, nil, Options{})
 		if err != nil {
 			t.Fatal(err)
 		}

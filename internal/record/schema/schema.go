@@ -101,7 +101,7 @@ func (s *Schema) useAvro(text string) error {
 }
 
 func (s *Schema) useProtobuf(text string) error {
-	p, _, err := linkProto(document{text: text}, nil)
+	p, _, err := linkProto(document{text: text}, nil, Options{Lenient: true})
 	if err != nil {
 		return err
 	}

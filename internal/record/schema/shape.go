@@ -65,7 +65,8 @@ type ShapeField struct {
 	Shape *Shape
 	// Aliases are the former names of an Avro field. They must not be changed.
 	Aliases []string
-	// Default is the Avro encoding of the field's default, if HasDefault is set.
+	// Default is the Avro encoding of the field's default, if HasDefault is set. An invalid default
+	// counts as none.
 	Default    []byte
 	HasDefault bool
 }
@@ -74,7 +75,7 @@ type ShapeField struct {
 func (c *Compiled) Shape() *Shape {
 	switch root := c.codec.(type) {
 	case *avroType:
-		return root.shape(map[*avroType]*Shape{}, &avroEncoder{steps: maxSteps, inDefault: true})
+		return root.shape(map[*avroType]*Shape{}, &avroEncoder{steps: maxSteps})
 	case *jsonRoot:
 		return root.schema.shape(map[*jsonSchema]*Shape{})
 	default:
@@ -98,10 +99,8 @@ func (t *avroType) shape(known map[*avroType]*Shape, defaults *avroEncoder) *Sha
 	}
 	for _, f := range t.fields {
 		field := ShapeField{Name: f.name, Aliases: f.aliases, Shape: f.typ.shape(known, defaults)}
-		if value := f.node.members["default"]; value != nil {
-			defaults.out = nil
-			field.HasDefault = defaults.value(f.typ, value, 0) == nil
-			field.Default = defaults.out
+		if defaults.out = nil; defaults.fieldDefault(f, 0) == nil {
+			field.Default, field.HasDefault = defaults.out, true
 		}
 		s.Fields = append(s.Fields, field)
 	}

@@ -3,6 +3,8 @@ package config
 import (
 	"errors"
 	"time"
+
+	"github.com/polylog-mq/polylog/internal/lib/duration"
 )
 
 // Trash holds the settings trash.*.
@@ -13,7 +15,7 @@ const autoRetention = "auto"
 
 // ChosenRetention returns the value of trash.retention, or nil if it depends on the cluster.
 func (t *Trash) ChosenRetention() *time.Duration {
-	if d, err := time.ParseDuration(t.Retention); err == nil {
+	if d, err := duration.Parse(t.Retention); err == nil {
 		return &d
 	}
 	return nil
@@ -26,8 +28,8 @@ var trashSettings = []setting{{
 
 func trashRetention(v any) error {
 	text := v.(string)
-	if d, err := time.ParseDuration(text); text != autoRetention && (err != nil || d < 0 || d > 365*24*time.Hour) {
-		return errors.New("it must be auto, or a duration from 0 to 8760h")
+	if d, err := duration.Parse(text); text != autoRetention && (err != nil || d < 0 || d > 365*24*time.Hour) {
+		return errors.New("it must be auto, or a duration from 0 to 365d")
 	}
 	return nil
 }

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/lib/duration"
 	"github.com/polylog-mq/polylog/internal/lib/egress"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
 )
@@ -116,9 +117,9 @@ func store(p, value any) error {
 		}
 		*p = n
 	case *time.Duration:
-		d, err := time.ParseDuration(text)
+		d, err := duration.Parse(text)
 		if err != nil || d < 0 {
-			return fmt.Errorf("%q is not a duration: write it like 500ms, 10s or 2h", text)
+			return fmt.Errorf("%q is not a duration: write it like 500ms, 10s, 2h or 7d", text)
 		}
 		*p = d
 	default:

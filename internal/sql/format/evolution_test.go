@@ -56,6 +56,7 @@ func TestAvroDefaultsAndAliases(t *testing.T) {
 		payload, want  string
 	}{
 		"default":            {a, a + "," + added, flat, "\x02", `[1,"EUR"]`},
+		"invalid default":    {a, a + `,{"name":"b","type":"string","default":7}`, flat, "\x02", `[1,null]`},
 		"written null":       {a + `,{"name":"b","type":["string","null"]}`, a + "," + added, flat, "\x02\x02", `[1,null]`},
 		"older name":         {x, renamed, flat, "\x02", `[1,null]`},
 		"newer name":         {`{"name":"z","type":"int","aliases":["a"]}`, a, flat, "\x02", `[1,null]`},

@@ -15,6 +15,9 @@ type Command struct {
 	// Reads lists the subjects on which the proposer based the command.
 	Reads  []Read
 	Change Change
+	// Level, if above 2, is the feature level from which all nodes can compile the command's schema.
+	// The proposer waits for it; it is not encoded.
+	Level uint32
 }
 
 // Read is the revision that a subject had when the proposer read it.

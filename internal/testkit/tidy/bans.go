@@ -86,6 +86,10 @@ var bans = []ban{
 		because: "a test that sleeps is slow or flaky: wait for the event itself",
 	},
 	{
+		path: "time", names: []string{"ParseDuration"}, in: []string{"internal", "cmd", "polylogtest"}, except: []string{"internal/lib/duration"},
+		because: "use internal/lib/duration, so that 7d works wherever a duration is taken",
+	},
+	{
 		path: "os", names: fileCalls, in: simulated,
 		because: "files are reached through pebble's vfs, so that crashes and errors can be injected",
 	},

@@ -3,8 +3,8 @@ package api
 import (
 	"cmp"
 	"math"
-	"time"
 
+	"github.com/polylog-mq/polylog/internal/lib/duration"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/ops/inspect"
@@ -34,9 +34,9 @@ func findMessages(c *call) (*apitypes.Search, error) {
 	if err := cmp.Or(errLimit, errPartition, errCold); err != nil {
 		return nil, err
 	}
-	since, err := time.ParseDuration(cmp.Or(query.Get("since"), "0"))
+	since, err := duration.Parse(cmp.Or(query.Get("since"), "0"))
 	if err != nil {
-		return nil, wrong("since must be a duration such as 90m or 48h")
+		return nil, wrong("since must be a duration such as 90m or 7d")
 	}
 	f := ops.Find{
 		Query: inspect.Query{Text: query.Get("text"), Key: query.Get("key"), ID: query.Get("id")},

@@ -8,8 +8,8 @@ import (
 	"reflect"
 	"strconv"
 	"strings"
-	"time"
 
+	"github.com/polylog-mq/polylog/internal/lib/duration"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/state/access"
@@ -97,7 +97,7 @@ func readCheckup(query url.Values) (ops.Checkup, error) {
 		case "name":
 			c.Name = text
 		case "max-lag":
-			if c.MaxLag, err = time.ParseDuration(text); err != nil || c.MaxLag < 0 {
+			if c.MaxLag, err = duration.Parse(text); err != nil || c.MaxLag < 0 {
 				return c, fmt.Errorf("max-lag is a duration like 90s or 5m, not %q", text)
 			}
 		case "max-messages":

@@ -3,8 +3,8 @@ package console
 import (
 	"cmp"
 	"strings"
-	"time"
 
+	"github.com/polylog-mq/polylog/internal/lib/duration"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/ops/inspect"
@@ -39,7 +39,7 @@ func searchView(q *request) (*view, error) {
 		return nil, wrong("messages cannot be found by %q", p.By)
 	}
 	var err error
-	if f.Since, err = time.ParseDuration(cmp.Or(p.Since, "0")); err != nil {
+	if f.Since, err = duration.Parse(cmp.Or(p.Since, "0")); err != nil {
 		return nil, wrong("%q is not a duration such as 1h", p.Since)
 	}
 	p.Search, p.Rows, err = q.search(f)

@@ -237,6 +237,8 @@ func TestSchemasOfOtherProducers(t *testing.T) {
 			{"name":"d","type":{"type":"fixed","name":"F","size":2,"logicalType":"decimal","precision":4,"scale":1}}]}`,
 			`{"u":"x","e":"B","d":-1.5}`, `{"u":{"int":null,"string":"x"},"e":"B","d":-1.5}`,
 		},
+		{"Avro", schema.Avro, `{"type":"record","name":"R","fields":[{"name":"s","type":["null","string"],"default":7}]}`, `{"s":null}`, `{"s":null}`},
+		{"Protobuf", schema.Protobuf, `syntax="proto3"; message M { string s=1 [(undeclared)=1]; }`, `{"s":"x"}`, `{"s":"x"}`},
 		{"Avro", schema.Avro, `{"type":"record","name":"R","fields":[{"name":"r","type":["null","R"]}]}`, `{"r":null}`, "recursive"},
 		{
 			"Protobuf", schema.Protobuf, `syntax="proto3"; import "google/protobuf/wrappers.proto"; enum E { A=0; B=1; }
