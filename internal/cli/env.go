@@ -70,7 +70,8 @@ func variables(listeners map[string]string, host string) (all []variable) {
 	}
 	if aws := at("aws"); aws != "" {
 		all = append(all,
-			variable{"AWS_ENDPOINT_URL_SQS", "http://" + aws}, variable{"AWS_ENDPOINT_URL_KINESIS", "http://" + aws},
+			variable{"AWS_ENDPOINT_URL_SQS", "http://" + aws}, variable{"AWS_ENDPOINT_URL_SNS", "http://" + aws},
+			variable{"AWS_ENDPOINT_URL_KINESIS", "http://" + aws},
 			variable{"AWS_ENDPOINT_URL_DYNAMODB", "http://" + aws}, variable{"AWS_REGION", "us-east-1"}, variable{"AWS_DEFAULT_REGION", "us-east-1"},
 			variable{"AWS_ACCESS_KEY_ID", "any"}, variable{"AWS_SECRET_ACCESS_KEY", "any"})
 	}

@@ -95,7 +95,11 @@ func (f *draft) copyBindings(ctx context.Context, vhost, source string) error {
 	}
 	f.copied[nameIn(vhost, source)] = true
 	for b := range all {
-		_, _ = f.routes.Apply(&route.Bind{Ends: f.ends(&b)}, f) // fails only if an end was deleted meanwhile
+		var cmd route.Command = &route.Bind{Ends: f.ends(&b)}
+		if b.ByName {
+			cmd = &route.PutSubscription{Ends: f.ends(&b), ByName: true}
+		}
+		_, _ = f.routes.Apply(cmd, f) // fails only if an end was deleted meanwhile
 	}
 	return nil
 }
@@ -120,7 +124,7 @@ func (f *draft) importBinding(ctx context.Context, b *metadata.Binding) error {
 		return &route.NotFoundError{What: "exchange", Name: b.Source, Tenant: shard.TenantKey(b.Tenant)}
 	case attributes && !subscribes:
 		return fmt.Errorf("%w: x-sns- arguments are for the binding of a queue to an SNS topic", broker.ErrInvalidArgument)
-	case to != nil:
+	case to != nil && (!attributes || !b.ByName):
 		if err := checkTarget(source, to, attributes); err != nil {
 			return err
 		}
@@ -129,7 +133,9 @@ func (f *draft) importBinding(ctx context.Context, b *metadata.Binding) error {
 		return err
 	}
 	var cmd route.Command = &route.Bind{Ends: f.ends(b)}
-	if subscribes {
+	if attributes {
+		cmd = &route.PutSubscription{Ends: f.ends(b), ByName: b.ByName}
+	} else if subscribes {
 		cmd = &route.Subscribe{Ends: f.ends(b)}
 	}
 	r, err := f.routes.Apply(cmd, f)

@@ -22,7 +22,8 @@ func checkLosses(ctx context.Context, c *checkup) report {
 	if err != nil {
 		return reportWarning("the losses are unknown: %v", err)
 	}
-	if c.Name != "" && len(groups) == 0 && !c.hasQueue() {
+	undelivered := c.subscriptionLosses()
+	if c.Name != "" && len(groups)+len(undelivered) == 0 && !c.hasQueue() {
 		return reportWarning("there is no group or queue %q", c.Name)
 	}
 	found, err := c.queueLosses(ctx)
@@ -36,7 +37,7 @@ func checkLosses(ctx context.Context, c *checkup) report {
 	if err != nil {
 		return reportWarning("the losses are unknown: %v", err)
 	}
-	return reportFindings(found, "none in the last hour")
+	return reportFindings(append(found, undelivered...), "none in the last hour")
 }
 
 func missedFinding(g *Group, n int64) finding {

@@ -14,7 +14,8 @@ func (o *Operator) Unroutable(exchange string) *apitypes.Unroutable {
 		return nil
 	}
 	u := &apitypes.Unroutable{
-		Dropped: c.Messages[unroutable.Dropped], Returned: c.Messages[unroutable.Returned], Filtered: c.Messages[unroutable.Filtered], Last: c.Time,
+		Dropped: c.Messages[unroutable.Dropped], Returned: c.Messages[unroutable.Returned], Filtered: c.Messages[unroutable.Filtered],
+		Undelivered: c.Messages[unroutable.Undelivered], Last: c.Time,
 	}
 	if o.Authorize(access.Consume, access.Exchange, exchange) == nil { // a routing key is a part of a message
 		u.LastKey = c.Key

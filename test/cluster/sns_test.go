@@ -12,7 +12,7 @@ import (
 )
 
 // snsTopics checks that a subscription, and each change of its filter policy, applies to the next
-// Publish at another node, and that both nodes recognize a repeat.
+// Publish at another node, and that both nodes answer a repeat as its original.
 func snsTopics(t *testing.T, follower, other *harness.Server) {
 	const topic = "TopicArn=arn:aws:sns:us-east-1:000000000000:events.fifo"
 	ask := func(s *harness.Server, action string, parameters ...string) string {
@@ -40,8 +40,13 @@ func snsTopics(t *testing.T, follower, other *harness.Server) {
 	nodes := [2]*harness.Server{follower, other}
 	for round := range rounds {
 		ask(nodes[round%2], "SetSubscriptionAttributes", subscription, "AttributeName=FilterPolicy", fmt.Sprintf(`AttributeValue={"n":[%d]}`, round))
+		var results []string
 		for i, n := range []int{round, round, -1 - round} {
-			ask(nodes[(round+1+i)%2], "Publish", topic, fmt.Sprintf(`Message={"n":%d}`, n), "MessageGroupId=g", fmt.Sprint("MessageDeduplicationId=", n))
+			answer := ask(nodes[(round+1+i)%2], "Publish", topic, fmt.Sprintf(`Message={"n":%d}`, n), "MessageGroupId=g", fmt.Sprint("MessageDeduplicationId=", n))
+			results = append(results, regexp.MustCompile(`<PublishResult>.*</PublishResult>`).FindString(answer))
+		}
+		if results[0] != results[1] || results[0] == results[2] {
+			t.Errorf("a message, its repeat and another message get %q", results)
 		}
 	}
 	for queue, want := range map[string]int{"sns-all": 2 * rounds, "sns-filtered": rounds} {

@@ -62,6 +62,7 @@ var (
 	always        = condition{}
 	isTrue        = condition{"true", func(v string, _ Facts) bool { return strings.EqualFold(v, "true") }}
 	singleNode    = condition{"on a single node", func(_ string, f Facts) bool { return f.Replicas == 1 }}
+	snsWithoutARN = condition{"type sns, without an ARN", func(v string, f Facts) bool { return f.Type == "sns" && !strings.Contains(v, ":sqs:") }}
 	aboveReplicas = condition{"above the number of replicas", func(v string, f Facts) bool { return number(v) > f.Replicas }}
 	aboveMajority = condition{"above a majority of the replicas", func(v string, f Facts) bool { return number(v) > f.Replicas/2+1 }}
 )
@@ -114,6 +115,7 @@ var rules = []rule{
 	{AWSAttribute, "Policy", always, "only users' permissions and ACLs decide access"},
 	{AWSAttribute, "KmsMasterKeyId KeyId", always, "messages are not encrypted at rest; encrypt the disk"},
 	{AWSAttribute, "SqsManagedSseEnabled", isTrue, "messages are not encrypted at rest; encrypt the disk"},
-	{AWSAttribute, "DeliveryPolicy RedrivePolicy", ofType("sns"), "a delivery that fails makes the Publish fail"},
+	{AWSAttribute, "DeliveryPolicy", ofType("sns"), "a delivery that fails makes the Publish fail"},
+	{AWSAttribute, "RedrivePolicy", snsWithoutARN, "deadLetterTargetArn must be the ARN of a queue"},
 	{AWSAttribute, "SignatureVersion", always, "notifications are not signed"},
 }

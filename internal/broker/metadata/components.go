@@ -38,7 +38,7 @@ func (m *machine) listComponents() []component {
 		kind: shard.KindCatalog,
 		reset: func() shard.Section {
 			m.catalog = topic.NewCatalog()
-			m.catalog.SaveBindingsWith(func(id topic.ID) []byte { return m.routes.SaveBindings(id) })
+			m.catalog.SaveBindingsWith(func(id topic.ID) []byte { return m.routes.SaveBindings(id, m.keepsSubscriptions(m.catalog.ByID(id))) })
 			return m.catalog
 		},
 		apply: m.applyCatalog,

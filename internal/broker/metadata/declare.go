@@ -164,6 +164,9 @@ func (m *machine) dropTopic(now record.LogTime, id topic.ID) *topic.Topic {
 // deleted.
 func (m *machine) updateIndexes(cmd topic.CatalogCommand, t *topic.Topic) {
 	if t.Deleted {
+		if m.keepsSubscriptions(t) {
+			m.routes.KeepSubscriptions(t.ID, t.Name)
+		}
 		m.routes.TopicGone(t.ID)
 	}
 	_, created := cmd.(*topic.CreateTopic)

@@ -104,6 +104,10 @@ type Binding struct {
 	Key        string
 	// Arguments are kept byte for byte; a headers exchange matches them.
 	Arguments route.Table
+	// Author and ByName describe an SNS subscription, as in route.PutSubscription. They are no part of its
+	// identity, and only ImportBinding and CopySubscription store them.
+	Author string
+	ByName bool
 }
 
 func (x *Binding) ends() route.Ends {
@@ -185,7 +189,7 @@ func (x *Metadata) BindingsFrom(tenant, exchange string, done func(iter.Seq[Bind
 }
 
 // BindingsTo is like Bindings, but only for bindings to the given queue or exchange. A missing
-// destination has none.
+// destination has only the SNS subscriptions that name it.
 func (x *Metadata) BindingsTo(tenant, destination string, toExchange bool, done func(iter.Seq[Binding])) {
 	x.machine.Post(func() {
 		var dest route.Dest
@@ -194,7 +198,17 @@ func (x *Metadata) BindingsTo(tenant, destination string, toExchange bool, done 
 		} else if t := x.machine.catalog.Lookup(shard.TenantKey(tenant), destination); !toExchange && t != nil {
 			dest.Topic = t.ID
 		}
-		done(x.bindingsOf(x.machine.routes.BindingsTo(dest)))
+		var byID, byName immutable.Set[*route.Binding]
+		if dest != (route.Dest{}) {
+			byID = x.machine.routes.BindingsTo(dest)
+		}
+		named := x.machine.routes.BindingsTo(route.Dest{})
+		for b := range named.All() {
+			if from := x.machine.routes.ExchangeByID(b.Source); !toExchange && b.Queue == destination && from != nil && from.Tenant == shard.TenantKey(tenant) {
+				byName = immutable.With(byName, b)
+			}
+		}
+		done(x.bindingsOf(byID, byName))
 	})
 }
 
@@ -231,11 +245,16 @@ func (x *Metadata) describe(routes *route.Snapshot, b *route.Binding) (shown Bin
 		}
 		return shown, to != nil
 	}
-	to := x.node.Topics.ByID(b.Dest.Topic)
-	if to != nil {
-		shown.Destination = to.Name
+	shown.Destination, shown.Author, shown.ByName = x.queueOf(b), b.Author, b.Queue != ""
+	return shown, shown.Destination != ""
+}
+
+// queueOf returns the name of a binding's queue, or "" if it leads to an exchange or to a deleted queue.
+func (x *Metadata) queueOf(b *route.Binding) string {
+	if to := x.node.Topics.ByID(b.Dest.Topic); to != nil {
+		return to.Name
 	}
-	return shown, to != nil
+	return b.Queue
 }
 
 // CountBindings returns the number of bindings whose source is the exchange. It takes no lock.

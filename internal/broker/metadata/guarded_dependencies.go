@@ -103,6 +103,8 @@ func (m *machine) exchangesUsedBy(cmd Command) (all []exchangeUse) {
 		tenant, all = c.Tenant, boundExchanges(&c.Ends)
 	case *route.Subscribe:
 		tenant, all = c.Tenant, boundExchanges(&c.Ends)
+	case *route.PutSubscription:
+		tenant, all = c.Tenant, boundExchanges(&c.Ends)
 	case *route.DeleteBinding:
 		if b := m.routes.Binding(c.Number); b != nil {
 			source := m.routes.ExchangeByID(b.Source)

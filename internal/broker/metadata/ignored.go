@@ -116,9 +116,13 @@ func (x *Metadata) BindingWarnings(source *Exchange, arguments route.Table) []st
 	return append(ignored.Check(ignored.BindingArgument, ignored.InTable(arguments), x.facts(routesBy)), x.snsWarnings(arguments)...)
 }
 
-// SubscriptionWarnings is BindingWarnings for a subscription.
+// SubscriptionWarnings is BindingWarnings for a subscription, and also says why its queue receives nothing.
 func (x *Metadata) SubscriptionWarnings(s *Subscription) []string {
-	return x.BindingWarnings(s.Topic.Exchange, s.binding.Arguments)
+	warnings := x.BindingWarnings(s.Topic.Exchange, s.binding.Arguments)
+	if problem, _ := x.SubscriptionProblem(s); problem != "" {
+		warnings = append(warnings, problem)
+	}
+	return warnings
 }
 
 func (x *Metadata) snsWarnings(arguments route.Table) []string {
@@ -157,6 +161,8 @@ func (m *machine) logIgnoredOfRoute(cmd route.Command) {
 	case *route.Bind:
 		ofBinding(&cmd.Ends)
 	case *route.Subscribe:
+		ofBinding(&cmd.Ends)
+	case *route.PutSubscription:
 		ofBinding(&cmd.Ends)
 	case *route.AlterBinding: // the command does not name its exchange
 		x.ignored.Report(x.node.Log, "", "an SNS subscription", x.snsWarnings(cmd.Arguments))

@@ -85,7 +85,7 @@ var subscriptionRules = attributeRules{
 	route.FilterPolicy:       {parseFilter, ""},
 	route.FilterPolicyScope:  {oneOf(route.ScopeMessageAttributes, route.ScopeMessageBody), route.ScopeMessageAttributes},
 	"DeliveryPolicy":         {parseObject, ""},
-	"RedrivePolicy":          {parseObject, ""},
+	route.RedrivePolicy:      {parseObject, ""},
 	"ReplayPolicy":           {unsupported("a topic keeps no messages"), ""},
 	"SubscriptionRoleArn":    {unsupported("it is for Firehose subscriptions"), ""},
 }
@@ -150,11 +150,25 @@ func (rules attributeRules) differing(asked map[string]string, arguments route.T
 		if parsed, err := rules[name].parse(has); err == nil { // another protocol may have spelled it differently
 			has = parsed
 		}
-		if name != route.Region && !sameValue(cmp.Or(asked[name], fallback), cmp.Or(has, fallback)) {
+		switch {
+		case name == route.Region, name == tagsAttribute && includesTags(has, asked[name]):
+		case !sameValue(cmp.Or(asked[name], fallback), cmp.Or(has, fallback)):
 			return name
 		}
 	}
 	return ""
+}
+
+// includesTags reports whether a value of tagsAttribute has all the tags of another one, which may be "".
+func includesTags(has, asked string) bool {
+	var all, some map[string]string
+	_, _ = json.Unmarshal([]byte(has), &all), json.Unmarshal([]byte(asked), &some) // invalid values have no tags
+	for key, value := range some {
+		if found, ok := all[key]; !ok || found != value {
+			return false
+		}
+	}
+	return true
 }
 
 // sameValue compares two values, as JSON if they are objects.

@@ -46,12 +46,17 @@ func (x *Metadata) CompareSubscription(tenant, topic, queue string, attributes m
 // compares as ImportBinding does.
 func (x *Metadata) CompareSNSBinding(b *Binding) (exists bool, err error) {
 	asked, err := parseSubscription(b.Arguments.SNSAttributes())
-	t, to := x.SNSTopic(b.Tenant, b.Source), x.TopicOf(b.Tenant, b.Destination)
-	if err != nil || t == nil || to == nil {
+	t := x.SNSTopic(b.Tenant, b.Source)
+	if err != nil || t == nil {
 		return false, err
 	}
-	bindings := x.node.Routes.Snapshot().BindingsFrom(t.ID)
-	old := route.FindSubscription(bindings.All(), &route.Binding{Source: t.ID, Dest: route.Dest{Topic: to.ID}, Key: b.Key, Arguments: b.Arguments})
+	var candidates []*route.Binding
+	for _, s := range x.Subscriptions(t) {
+		if s.Queue == b.Destination {
+			candidates = append(candidates, s.binding)
+		}
+	}
+	old := route.FindSubscriptionOf(candidates, b.Key, b.Arguments)
 	if old == nil {
 		return false, nil
 	}

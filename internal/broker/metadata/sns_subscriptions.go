@@ -5,11 +5,13 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"slices"
 	"strconv"
 
 	"github.com/google/uuid"
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/broker/sqsmessage"
 	"github.com/polylog-mq/polylog/internal/state/lease"
 	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/route"
@@ -20,7 +22,7 @@ import (
 var ErrFIFOQueue = refusedParameter("Invalid parameter: Endpoint", route.ErrInvalidArgument, "FIFO SQS Queues can not be subscribed to standard SNS topics")
 
 // Subscription is an immutable view of an SNS subscription: the binding of a topic to a queue,
-// whichever protocol created it. It is deleted with either of them.
+// whichever protocol created it. It is deleted with its topic; see keepsSubscriptions for its queue.
 type Subscription struct {
 	// ID is the UUID that ends the subscription's ARN. It is derived from names, so that it is the
 	// same in a mirror and after an import of definitions.
@@ -45,9 +47,9 @@ func (x *Metadata) Subscriptions(t *SNSTopic) (all []Subscription) {
 	earlier := map[ends]int{} // AMQP can bind a queue several times, with different arguments
 	bindings := x.node.Routes.Snapshot().BindingsFrom(t.ID)
 	for b := range bindings.All() {
-		if to := x.node.Topics.ByID(b.Dest.Topic); to != nil {
-			all = append(all, newSubscription(t, to.Name, b, earlier[ends{to.Name, b.Key}]))
-			earlier[ends{to.Name, b.Key}]++
+		if queue := x.queueOf(b); queue != "" {
+			all = append(all, newSubscription(t, queue, b, earlier[ends{queue, b.Key}]))
+			earlier[ends{queue, b.Key}]++
 		}
 	}
 	return all
@@ -74,6 +76,15 @@ func (x *Metadata) Subscription(t *SNSTopic, id string) *Subscription {
 // the given attributes, or the error wraps ErrNotEquivalent. Other errors: ErrUnknownExchange,
 // ErrUnknownQueue, ErrInvalidArgument, ErrLocked, ErrPolicy, ErrUpgradeUnfinished.
 func (x *Metadata) Subscribe(client shard.Client, t *SNSTopic, queue string, attributes map[string]string, done func(*Subscription, error)) {
+	x.subscribeQueue(client, t, queue, attributes, false, done)
+}
+
+// SubscribeEndpoint is Subscribe, except that the queue need not exist yet. Such a subscription needs feature level 3.
+func (x *Metadata) SubscribeEndpoint(client shard.Client, t *SNSTopic, queue string, attributes map[string]string, done func(*Subscription, error)) {
+	x.subscribeQueue(client, t, queue, attributes, true, done)
+}
+
+func (x *Metadata) subscribeQueue(client shard.Client, t *SNSTopic, queue string, attributes map[string]string, mayWait bool, done func(*Subscription, error)) {
 	asked, err := subscriptionRules.parse(attributes)
 	if err != nil {
 		done(nil, err)
@@ -82,22 +93,10 @@ func (x *Metadata) Subscribe(client shard.Client, t *SNSTopic, queue string, att
 	all := maps.Clone(asked)
 	all[route.RawMessageDelivery] = cmp.Or(all[route.RawMessageDelivery], "false")
 	e := route.Ends{Tenant: t.Tenant, Source: t.Name, Destination: queue, Arguments: route.Table(nil).WithSNSAttributes(all)}
-	x.subscribe(client, &e, 0, func() (*route.Binding, error) {
-		to := x.machine.catalog.Lookup(t.Tenant, queue) // subscribe has checked that it exists
-		if err := CheckEndpoint(queue, definitionOf(to), len(to.Partitions)); err != nil {
-			return nil, err
-		}
-		bindings := x.machine.routes.BindingsTo(route.Dest{Topic: to.ID})
-		for b := range bindings.All() {
-			if b.Source == t.ID { // a second binding with another key would deliver what the first filters out
-				return b, nil
-			}
-		}
-		return x.machine.routes.CheckSubscribe(&e, x.machine)
+	x.subscribe(client, &subscribing{
+		wanted: route.PutSubscription{Ends: e, Author: authorOf(client)}, mayWait: mayWait, throughSNS: true,
+		repeats: func(b *route.Binding) error { return repeatsSubscribe(asked, b) },
 	}, func(b *route.Binding, err error) {
-		if err == nil {
-			err = repeatsSubscribe(asked, b)
-		}
 		if err != nil {
 			done(nil, err)
 			return
@@ -128,21 +127,6 @@ func repeatsSubscribe(asked map[string]string, b *route.Binding) error {
 	return sameSubscription(asked, b)
 }
 
-// subscribe checks a subscription, and creates it unless find returns a binding or an error. find runs
-// on the group's loop. done gets the existing or the new binding.
-func (x *Metadata) subscribe(client shard.Client, e *route.Ends, by uint64, find func() (*route.Binding, error), done func(*route.Binding, error)) {
-	var existing *route.Binding
-	x.proposeBuilt(client, nil, func() (cmd route.Command, err error) {
-		if err = x.checkSubscription(e, nil, by); err == nil {
-			existing, err = find()
-		}
-		if existing == nil {
-			cmd = &route.Subscribe{Ends: *e}
-		}
-		return cmd, wrapLimitError(err)
-	}, func(r routeResult, err error) { done(cmp.Or(r.Binding, existing), err) })
-}
-
 // bindWithAttributes is Bind for a binding with SNS attributes. See bindAs for exactly.
 func (x *Metadata) bindWithAttributes(client shard.Client, b *Binding, by uint64, exactly bool, done func(error)) {
 	asked, err := subscriptionRules.parse(b.Arguments.SNSAttributes())
@@ -150,17 +134,12 @@ func (x *Metadata) bindWithAttributes(client shard.Client, b *Binding, by uint64
 		done(err)
 		return
 	}
+	wanted := route.PutSubscription{Ends: b.ends(), Author: authorOf(client)}
 	if exactly {
-		asked = subscriptionRules.complete(asked)
+		asked, wanted.Author, wanted.ByName = subscriptionRules.complete(asked), b.Author, b.ByName
 	}
-	e := b.ends()
-	find := func() (*route.Binding, error) { return x.machine.routes.CheckSubscribe(&e, x.machine) }
-	x.subscribe(client, &e, by, find, func(found *route.Binding, err error) {
-		if err == nil {
-			err = sameSubscription(asked, found)
-		}
-		done(err)
-	})
+	r := &subscribing{wanted: wanted, session: by, repeats: func(b *route.Binding) error { return sameSubscription(asked, b) }}
+	x.subscribe(client, r, func(_ *route.Binding, err error) { done(err) })
 }
 
 // forSubscription returns the command to propose for a Bind or an Unbind, and the one that the guard
@@ -174,8 +153,8 @@ func (m *machine) forSubscription(cmd route.Command, b *Binding) (proposed, guar
 	if _, binds := cmd.(*route.Bind); binds {
 		return &route.Subscribe{Ends: e}, cmd
 	}
-	old, _ := m.routes.CheckSubscribe(&e, m) // applying cmd reports a missing queue
-	if old == nil {
+	old := route.FindSubscriptionOf(m.subscriptionsOf(&e), e.Key, e.Arguments)
+	if old == nil { // applying cmd reports a missing queue
 		return cmd, cmd
 	}
 	e.Arguments = old.Arguments
@@ -191,42 +170,54 @@ func sameSubscription(asked map[string]string, b *route.Binding) error {
 
 // checkSubscription returns nil if a subscription may be created, or may replace the binding old.
 // by is the caller's session, as in Bind. Only the group's loop calls it.
-func (x *Metadata) checkSubscription(e *route.Ends, old *route.Binding, by uint64) error {
-	m := x.machine
-	source, to := m.routes.Snapshot().Exchange(e.Tenant, e.Source), m.catalog.Lookup(e.Tenant, e.Destination)
+func (x *Metadata) checkSubscription(c *route.PutSubscription, old *route.Binding, by uint64) error {
+	source := x.machine.routes.Snapshot().Exchange(c.Tenant, c.Source)
 	switch {
 	case source == nil:
-		return &route.NotFoundError{What: "exchange", Name: e.Source, Tenant: e.Tenant}
-	case asSNSTopic(source) == nil || e.ToExchange:
+		return &route.NotFoundError{What: "exchange", Name: c.Source, Tenant: c.Tenant}
+	case asSNSTopic(source) == nil || c.ToExchange:
 		return invalidSNS("x-sns- arguments are for the binding of a queue to an SNS topic")
-	case to == nil:
-		return &route.NotFoundError{What: "queue", Name: e.Destination, Tenant: e.Tenant}
 	}
-	if err := definitionOf(to).MayUse(x.owner(by), e.Tenant, e.Destination); err != nil {
+	if err := cmp.Or(x.checkSubscribedQueue(c, source, old == nil, by), checkSize(c.Arguments)); err != nil {
 		return err
 	}
-	if s, err := lease.DecodeSettings(to.Lease); err == nil && s.Grouped && !source.FIFO && old == nil {
-		return ErrFIFOQueue
-	}
-	if err := cmp.Or(checkFIFOTarget(source, to.Name, len(to.Partitions)), checkSize(e.Arguments)); err != nil {
-		return err
-	}
-	filter, err := route.CompileFilter(e.Arguments.SNSAttribute(route.FilterPolicy), e.Arguments.SNSAttribute(route.FilterPolicyScope))
+	filter, err := route.CompileFilter(c.Arguments.SNSAttribute(route.FilterPolicy), c.Arguments.SNSAttribute(route.FilterPolicyScope))
 	if err != nil {
 		return invalidSNS("%v", err)
 	}
-	return m.roomInTopic(source, to.ID, filter != nil)
+	return x.machine.roomInTopic(source, x.machine.subscriptionsOf(&c.Ends), filter != nil)
 }
 
-// roomInTopic returns nil if a topic's limits allow a subscription of a queue, beside those of other
-// queues. Concurrent requests may exceed the limits by their number.
-func (m *machine) roomInTopic(t *Exchange, queue topic.ID, filtered bool) error {
+// checkSubscribedQueue is the part of checkSubscription about the queue. One that goes by name is checked
+// when a message is routed.
+func (x *Metadata) checkSubscribedQueue(c *route.PutSubscription, source *Exchange, isNew bool, by uint64) error {
+	to := x.machine.catalog.Lookup(c.Tenant, c.Destination)
+	switch {
+	case c.ByName && (c.Destination == "" || len(c.Destination) > route.MaxNameLen || !sqsmessage.IsText([]byte(c.Destination))):
+		return refusedParameter("Endpoint", route.ErrInvalidArgument, "a queue's name has 1 to %d bytes of text", route.MaxNameLen)
+	case c.ByName:
+		return nil
+	case to == nil:
+		return &route.NotFoundError{What: "queue", Name: c.Destination, Tenant: c.Tenant}
+	}
+	if err := definitionOf(to).MayUse(x.owner(by), c.Tenant, c.Destination); err != nil {
+		return err
+	}
+	if s, err := lease.DecodeSettings(to.Lease); err == nil && s.Grouped && !source.FIFO && isNew {
+		return ErrFIFOQueue
+	}
+	return checkFIFOTarget(source, to.Name, len(to.Partitions))
+}
+
+// roomInTopic returns nil if a topic's limits allow a subscription of a queue, which has the bindings own, beside
+// those of other queues. Concurrent requests may exceed the limits by their number.
+func (m *machine) roomInTopic(t *Exchange, own []*route.Binding, filtered bool) error {
 	if !filtered && !t.FIFO {
 		return nil
 	}
 	others, filters, bindings := 0, 0, m.routes.BindingsFrom(t.ID)
 	for b := range bindings.All() {
-		if b.Dest.Topic == queue {
+		if slices.Contains(own, b) {
 			continue
 		}
 		if others++; b.Filter != nil {
@@ -265,24 +256,28 @@ func (x *Metadata) AlterSubscription(client shard.Client, s *Subscription, attri
 		if e.Arguments = b.Arguments.WithSNSAttributes(all); bytes.Equal(e.Arguments, before) {
 			return nil, nil //nolint:nilnil // no command is no error
 		}
-		return &route.AlterBinding{Number: b.Number, Was: b.Arguments, Arguments: e.Arguments}, x.checkSubscription(&e, b, 0)
+		c := &route.PutSubscription{Ends: e, Author: authorOf(client), ByName: b.Queue != ""}
+		return x.replacement(b, c), x.checkSubscription(c, b, 0)
 	}, done)
 }
 
 // CopySubscription gives an existing subscription the SNS attributes in the arguments of b and no
-// others. It is for mirrors. Errors are those of AlterSubscription.
+// others, and its Author and ByName. It is for mirrors. Errors are those of AlterSubscription.
 func (x *Metadata) CopySubscription(b *Binding, done func(error)) {
 	if _, err := subscriptionRules.parse(b.Arguments.SNSAttributes()); err != nil {
 		done(err)
 		return
 	}
 	x.alterRoute(shard.NoClient, func() (route.Command, error) {
-		e := b.ends()
-		old, err := x.machine.routes.CheckSubscribe(&e, x.machine)
+		c := &route.PutSubscription{Ends: b.ends(), Author: b.Author, ByName: b.ByName}
+		old := route.FindSubscriptionOf(x.machine.subscriptionsOf(&c.Ends), c.Key, c.Arguments)
 		if old == nil {
-			return nil, cmp.Or(err, route.ErrUnknownBinding)
+			return nil, route.ErrUnknownBinding
 		}
-		return &route.AlterBinding{Number: old.Number, Was: old.Arguments, Arguments: e.Arguments}, x.checkSubscription(&e, old, 0)
+		if to := x.machine.catalog.Lookup(c.Tenant, c.Destination); old.Queue != "" && (to == nil || to.Mirror.Job == 0) {
+			c.ByName = true // the source's queue has no copy here
+		}
+		return x.replacement(old, c), x.checkSubscription(c, old, 0)
 	}, done)
 }
 
@@ -299,9 +294,13 @@ func (x *Metadata) Unsubscribe(client shard.Client, s *Subscription, done func(e
 // loop calls it.
 func (x *Metadata) changeable(client shard.Client, s *Subscription) (*route.Binding, route.Ends, error) {
 	b, to := x.machine.routes.Binding(s.binding.Number), x.machine.catalog.Lookup(s.Topic.Tenant, s.Queue)
-	if b == nil || to == nil {
+	if b == nil || to == nil && b.Queue == "" {
 		return nil, route.Ends{}, route.ErrUnknownBinding
 	}
 	e := route.Ends{Tenant: s.Topic.Tenant, Source: s.Topic.Name, Destination: s.Queue, Key: b.Key, Arguments: b.Arguments}
-	return b, e, cmp.Or(definitionOf(to).MayUse(x.owner(0), e.Tenant, e.Destination), x.CopyRefusal(client, &route.Unbind{Ends: e}))
+	var locked error
+	if b.Queue == "" {
+		locked = definitionOf(to).MayUse(x.owner(0), e.Tenant, e.Destination)
+	}
+	return b, e, cmp.Or(locked, x.CopyRefusal(client, &route.Unbind{Ends: e}))
 }

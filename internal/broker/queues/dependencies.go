@@ -130,6 +130,9 @@ type Definitions interface {
 	DeleteUnused(queue *shard.Topic, used func() bool)
 	// CountUnroutable counts a message that no queue has received. key is not retained.
 	CountUnroutable(tenant, exchange string, key []byte, outcome unroutable.Outcome)
+	// SubscriptionTarget returns the queue that receives the messages of a subscription that names its queue: that
+	// queue, its dead-letter queue, or nil. It takes no lock, and its answer holds for one version of the routes.
+	SubscriptionTarget(source *route.Exchange, b *route.Binding) *shard.Topic
 	// HoldsExpiry reports whether idle queues must be kept for now.
 	HoldsExpiry() bool
 	// Owner returns the owner identity of a session of this node or, if its

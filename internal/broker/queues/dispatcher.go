@@ -59,6 +59,7 @@ type dispatcher struct {
 	pacedAt time.Duration
 	paced   int64
 	rate    tokenBucket
+	raised  raisedDelay
 	// drainState is the last known state of the drain; drainPending is set while records marked
 	// to be moved await their commit.
 	drainState   Draining
@@ -236,6 +237,7 @@ func (d *dispatcher) work() {
 	if !d.queue.mirrored() {
 		d.expire()
 		d.overflow()
+		d.raised.waiting = d.countDelayedAgain()
 	}
 	d.flushDeliveries()
 	d.deliverConfirmed()
@@ -260,9 +262,9 @@ func (d *dispatcher) work() {
 // publishCounts publishes the counts.
 func (d *dispatcher) publishCounts() {
 	s, set := &d.queue.stats, d.Set()
-	s.ready.Store(d.Ready())
+	s.ready.Store(max(d.Ready()-d.raised.waiting, 0))
 	s.unacked.Store(d.Leased())
-	s.scheduled.Store(set.Held() - set.DeadLettering() - set.TimedLeaseCount())
+	s.scheduled.Store(set.Held() - set.DeadLettering() - set.TimedLeaseCount() + d.raised.waiting)
 	s.deadLettering.Store(set.DeadLettering())
 	s.bytes.Store(set.Bytes())
 	s.letters.Store(set.Letters())

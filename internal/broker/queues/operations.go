@@ -345,7 +345,8 @@ func (q *Queue) Receive(spec *ReceiveSpec) (cancel func()) {
 
 // SettleTimedLease applies an outcome to records with timed leases. Any caller that knows the
 // leases may do so, even if another leader granted them. An expired lease is honored, unless
-// strict is set, the outcome is a release, or the record was leased to another receiver since.
+// strict is set or the outcome is a release. If the record was leased again since, only an Accept
+// is, and only if the queue has no message groups and no session holds the record.
 // done runs on the shard's loop and receives, for each lease, nil, ErrSettled, ErrLeaseOver or
 // ErrLeaseLost. err says why the outcomes are not known to be committed: ErrNotLeader,
 // ErrUnknownQueue, ErrUnknownFate. The slice is not retained. An Accept is repeated after a leader

@@ -40,6 +40,10 @@ func (d *dispatcher) pump() (more bool) {
 			d.expired(w, f, at)
 			continue
 		}
+		if d.delayedAgain(w, f) { // so are all later records
+			d.flushRequests()
+			return false
+		}
 		if d.overReceiveLimit(f) {
 			d.MarkDead(w, d.found(f), lease.ReceiveLimit, 0)
 			for _, g := range d.requests {

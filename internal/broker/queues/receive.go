@@ -142,6 +142,9 @@ func (d *dispatcher) received(g *request) {
 
 // settleTimedLease is SettleTimedLease at the leader.
 func (q *Queue) settleTimedLease(v Outcome, strict bool, leases []LeaseID, done func(each []error, err error)) {
+	if v == Accept && !strict {
+		done = q.thenAcceptSuperseded(leases, done)
+	}
 	q.applyToTimedLeases(leases, func(d *dispatcher, id LeaseID) error {
 		o := d.SettleTimedLease(id, v, strict)
 		if o == lease.Valid {
@@ -159,7 +162,7 @@ func (q *Queue) extend(leases []LeaseID, ms, most int64, done func(each []error,
 	}
 	q.applyToTimedLeases(leases, func(d *dispatcher, id LeaseID) error {
 		l := d.Set().TimedLease(id.Offset)
-		if l != nil && !d.Set().Settings().Grouped && id.Compare(l.ID) < 0 {
+		if l != nil && id.Compare(l.ID) < 0 && d.honorsSuperseded(id) {
 			id = l.ID // as in SQS, an earlier lease id acts on the current lease
 		}
 		if most > 0 && l != nil && l.ID == id && int64(d.q.logTime()-l.Since)+ms > most {

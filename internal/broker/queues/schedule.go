@@ -103,6 +103,9 @@ func (q *shardQueues) applyScheduleChange(e *replica.Entry, payload []byte, loca
 	case set == nil || q.queues[l.entry.Partition].trashed() || !q.schedule.Remove(l.entry):
 		err = shard.ErrNotScheduled
 	case l.now || fault.On(fault.KeepCancelled):
+		if d := q.dispatcherOf(l.entry.Partition); d != nil {
+			d.raised.below = min(d.raised.below, l.entry.Offset)
+		}
 		q.releaseScheduled(l.entry)
 	default:
 		q.state.Delete(e.Now, set, l.entry.Offset)

@@ -307,6 +307,7 @@ func (q *shardQueues) opened(x *Queue) {
 	switch {
 	case x.dispatcher != nil:
 		x.dispatcher.Configure()
+		x.dispatcher.noteDelay(false)
 		x.dispatcher.heads = nil // their deadlines may have changed
 		x.dispatcher.drainState = initialDrainState(x.set.Settings())
 		if x.setGate(); x.trashed() {
@@ -359,6 +360,7 @@ func (q *shardQueues) openDispatcher(x *Queue) {
 		Dispatcher: lease.NewDispatcher(x.set, q.shard.Term()), q: q, part: x.part, queue: x, holders: map[uint64]*holder{},
 	}
 	x.dispatcher.initTransactions()
+	x.dispatcher.noteDelay(true)
 	x.setGate()
 	q.touch(x.dispatcher)
 }

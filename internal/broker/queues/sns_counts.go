@@ -5,7 +5,7 @@ import "sync/atomic"
 // NotifyCounts counts the successful calls of Notify on this node since its start.
 type NotifyCounts struct {
 	Published atomic.Int64
-	// Delivered counts the queues that have a message, also as a repeat of an earlier one, and
+	// Delivered counts the queues that have a message, also from an earlier attempt that failed, and
 	// Filtered those whose filter policies have rejected it.
 	Delivered, Filtered atomic.Int64
 }

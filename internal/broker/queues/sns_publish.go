@@ -1,14 +1,10 @@
 package queues
 
 import (
-	"crypto/sha256"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
-	"sync"
 	"unicode"
 	"unicode/utf8"
 
@@ -38,8 +34,8 @@ type Notification struct {
 // Notified is the result of publishing a Notification.
 type Notified struct {
 	MessageID string
-	// SequenceNumber is set for a FIFO topic. Its 20 digits come from this node's clock, and grow
-	// with each of the topic's messages that this node publishes.
+	// SequenceNumber is set for a FIFO topic. Its 20 digits grow with each of the topic's messages;
+	// below feature level 3, only with those that this node publishes.
 	SequenceNumber string
 	// Queues is the number of queues that the message was for. It is also set if a queue is full.
 	Queues int
@@ -99,79 +95,97 @@ func (n *Notification) CheckIDs(topic *route.Exchange) error {
 	return nil
 }
 
-// sequencer numbers the messages of FIFO topics. It is locked while a message is submitted, so that
-// the messages published through one node have the same order in all queues.
-type sequencer struct {
-	sync.Mutex
-	last uint64
-}
-
 // Notify publishes a notification to an SNS topic. done is called once, as Publish.Done is, and
 // without an error only if the message is durable in every queue that it is for. After an error
 // some of them may have it. Each queue recognizes the repeats of a FIFO topic's message by itself,
-// so a retry reaches just the others. n is not retained.
+// so a retry reaches just the others. n must not be modified until done is called.
 //
 // Notify blocks as Publish does with shard.CurrentSchemas, and done must not call it. Errors: those
 // of Check and Publish.Err, ErrUnknownExchange, ErrResharded.
 func (x *Queues) Notify(topic *route.Exchange, n *Notification, done func(Notified, error)) {
+	switch o, err := x.selectTargets(topic, n); {
+	case err != nil:
+		done(Notified{}, err)
+	case topic.FIFO:
+		o.publishInOrder(done)
+	default:
+		o.publish(done)
+	}
+}
+
+// outgoing is a notification whose queues are chosen.
+type outgoing struct {
+	queues   *Queues
+	topic    *route.Exchange
+	message  sqsmessage.Message
+	envelope sqsmessage.Envelope
+	client   shard.Client
+	selected
+	// candidates is the number of queues before filtering.
+	candidates int
+	// dedupKey is set for a FIFO topic.
+	dedupKey [16]byte
+}
+
+// selectTargets checks a notification, applies the filter policies, and gives it a new id.
+func (x *Queues) selectTargets(topic *route.Exchange, n *Notification) (*outgoing, error) {
 	routes, err := x.routeNotification(topic, n)
-	var id string
-	if err == nil {
-		id, err = x.newMessageID()
-	}
 	if err != nil {
-		done(Notified{}, err)
-		return
+		return nil, err
 	}
-	m, raw := n.Message, routes.Queues
-	var envelopes []Envelope
+	o := &outgoing{
+		queues: x, topic: topic, message: n.Message, client: n.Client, selected: selected{raw: routes.Queues}, candidates: len(routes.Queues),
+		envelope: sqsmessage.Envelope{Region: n.Region, Subject: n.Subject, Time: x.node.Clock.Now().UnixMilli()},
+	}
 	if routes.Selection != nil {
-		if raw, envelopes, err = routes.Selection.match(m.Attributes, m.Body, n.Client); err != nil {
-			done(Notified{}, err)
-			return
+		if o.selected, err = routes.Selection.match(n.Attributes, n.Body, n.Client); err != nil {
+			return nil, err
 		}
 	}
-	now := x.node.Clock.Now()
-	e := sqsmessage.Envelope{Region: n.Region, MessageID: id, Subject: n.Subject, Time: now.UnixMilli()}
-	var dedupKey [16]byte
-	if topic.FIFO {
-		if m.Deduplication == nil {
-			m.Deduplication = sqsmessage.ContentID(m.Body)
-		}
-		dedupKey = deduplicationKey(topic, &m)
-		s := &x.sequencers[topic.ID%topicSequencers]
-		s.Lock()
-		defer s.Unlock()
-		s.last = max(s.last+1, 1e19+uint64(max(0, now.UnixNano())))
-		e.SequenceNumber = strconv.FormatUint(s.last, 10)
+	o.envelope.MessageID, err = x.newMessageID()
+	return o, err
+}
+
+// build returns the message's forms with its present id and sequence number, and the publishes that they need.
+func (o *outgoing) build() (forms []Envelope, parts []notifyPart, err error) {
+	forms = slices.Clone(o.envelopes)
+	for i := range forms {
+		forms[i].wrap(o.envelope, &o.message)
 	}
-	for i := range envelopes {
-		envelopes[i].wrap(e, &m)
+	if forms, err = appendRawForms(forms, o.raw, &o.message, &o.envelope); err != nil {
+		return nil, nil, err
 	}
-	if envelopes, err = appendRawForms(envelopes, raw, &m, &e); err != nil {
-		done(Notified{}, err)
-		return
-	}
-	key := m.Group
+	key := o.message.Group
 	if key == nil {
-		key = []byte(id) // random, so that messages without a group spread
+		key = []byte(o.envelope.MessageID) // random, so that messages without a group spread
 	}
-	parts, err := x.placeForms(topic, envelopes, key)
+	parts, err = o.queues.placeForms(o.topic, forms, key)
+	return forms, parts, err
+}
+
+// publish checks and publishes the message. It may block.
+func (o *outgoing) publish(done func(Notified, error)) {
+	forms, parts, err := o.build()
+	if err == nil {
+		err = CheckForms(forms, shard.CurrentSchemas)
+	}
 	if err != nil {
 		done(Notified{}, err)
 		return
 	}
-	done = x.NotifyCounts.counting(len(routes.Queues), done)
-	if err := CheckForms(envelopes, shard.CurrentSchemas); err != nil {
-		done(Notified{}, err)
-		return
+	o.publishParts(parts, shard.CurrentSchemas, done)
+}
+
+// countUnroutable counts the message if it misses a subscription, or has no queue at all.
+func (o *outgoing) countUnroutable(hasQueues bool) {
+	switch d := o.queues.definitions; {
+	case o.undelivered != nil:
+		o.queues.countUndelivered(o.undelivered)
+	case o.candidates == 0 && !o.filtered:
+		d.CountUnroutable(o.topic.Tenant, o.topic.Name, nil, unroutable.Dropped)
+	case !hasQueues:
+		d.CountUnroutable(o.topic.Tenant, o.topic.Name, nil, unroutable.Filtered)
 	}
-	if len(routes.Queues) == 0 {
-		x.definitions.CountUnroutable(topic.Tenant, topic.Name, nil, unroutable.Dropped)
-	} else if len(parts) == 0 {
-		x.definitions.CountUnroutable(topic.Tenant, topic.Name, nil, unroutable.Filtered)
-	}
-	x.publishParts(parts, dedupKey, n.Client, Notified{MessageID: id, SequenceNumber: e.SequenceNumber}, done)
 }
 
 // appendRawForms appends the records for the queues that receive a message without its envelope e.
@@ -200,6 +214,10 @@ func CheckForms(forms []Envelope, schemas shard.SchemaCheck) error {
 	if len(forms) < 2 {
 		return nil // Publish checks all of its targets first
 	}
+	return checkEachForm(forms, schemas)
+}
+
+func checkEachForm(forms []Envelope, schemas shard.SchemaCheck) error {
 	for i := range forms {
 		batch, err := batchOf(forms[i].Record)
 		if err != nil {
@@ -244,22 +262,25 @@ func (x *Queues) routeNotification(topic *route.Exchange, n *Notification) (Rout
 }
 
 // publishParts publishes the parts of a message, and passes done the result when all have answered.
-func (x *Queues) publishParts(parts []notifyPart, dedupKey [16]byte, client shard.Client, result Notified, done func(Notified, error)) {
+func (o *outgoing) publishParts(parts []notifyPart, schemas shard.SchemaCheck, done func(Notified, error)) {
+	o.countUnroutable(len(parts) > 0)
+	result := Notified{MessageID: o.envelope.MessageID, SequenceNumber: o.envelope.SequenceNumber}
+	done = o.queues.NotifyCounts.counting(o.candidates, done)
 	for i := range parts {
 		result.Queues += len(parts[i].queues)
 	}
 	answered := shard.Gather(len(parts), func(err error) { done(result, err) })
 	for i := range parts {
 		r, c := &parts[i].form.Record, parts[i].fence
-		c.DedupKey = dedupKey
+		c.DedupKey = o.dedupKey
 		batch, err := batchOf(*r)
 		if err != nil {
 			answered(err)
 			continue
 		}
-		x.Publish(&Publish{
+		o.queues.Publish(&Publish{
 			Batch: batch, Targets: parts[i].queues, Info: BatchInfo{Bytes: int64(len(r.Value))},
-			Conditions: c, Schemas: shard.CurrentSchemas, Client: client, Done: func(p *Publish) { answered(p.namedError()) },
+			Conditions: c, Schemas: schemas, Client: o.client, Done: func(p *Publish) { answered(p.namedError()) },
 		})
 	}
 }
@@ -279,17 +300,4 @@ func (p *Publish) namedError() error {
 
 func (q *Queue) deliveryError(err error) error {
 	return fmt.Errorf("delivery to the subscribed queue %q failed: %w", q.Name(), err)
-}
-
-// deduplicationKey returns the key by which queues recognize a repeated message of a FIFO topic. It
-// includes the topic's name and id, so that the messages of another topic, or of a deleted one with
-// the same name, are never taken for repeats.
-func deduplicationKey(topic *route.Exchange, m *sqsmessage.Message) (key [16]byte) {
-	b := binary.AppendUvarint([]byte("\xff"+topic.Name+" "), uint64(topic.ID))
-	if topic.Arguments.SNSAttribute(route.FIFOThroughputScope) == route.ScopeMessageGroup {
-		b = append(b, m.Group...)
-	}
-	sum := sha256.Sum256(append(append(b, ' '), m.Deduplication...)) // ids have no spaces
-	copy(key[:], sum[:])
-	return key
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/state/route"
+	"github.com/polylog-mq/polylog/internal/state/unroutable"
 )
 
 // Selection decides by a message's content which queues of SNS topics receive it, and in which
@@ -30,11 +31,30 @@ type Selection struct {
 	fifo *route.Exchange
 }
 
-// subscription is a binding with a filter policy or wrapped delivery.
+// subscription is a binding with a filter policy or wrapped delivery, or one that names its queue.
 type subscription struct {
 	*route.Binding
 	topic *route.Exchange
+	// queue is nil if neither the subscription's queue nor its dead-letter queue can take messages.
 	queue *Queue
+}
+
+// selected is the outcome of a Selection for one message.
+type selected struct {
+	// raw are the queues that receive the message as it is. The envelopes lack their records. The caller may
+	// append to both.
+	raw       []*Queue
+	envelopes []Envelope
+	// undelivered are the topics with a subscription that matches the message, but has no queue.
+	undelivered []*route.Exchange
+	// filtered is set if a filter policy has rejected the message.
+	filtered bool
+}
+
+func (x *Queues) countUndelivered(topics []*route.Exchange) {
+	for _, t := range topics {
+		x.definitions.CountUnroutable(t.Tenant, t.Name, nil, unroutable.Undelivered)
+	}
 }
 
 // Envelope is a message wrapped by one topic, and the queues that receive it.
@@ -53,8 +73,12 @@ func (routes *Routes) addSelection(x *Queues, snapshot *route.Snapshot, f *route
 		isPlain[q] = true
 	}
 	for _, b := range f.Subscriptions {
-		t := x.node.Topics.ByID(b.Dest.Topic)
+		source, t := snapshot.ExchangeByID(b.Source), x.node.Topics.ByID(b.Dest.Topic)
+		if b.Queue != "" {
+			t = x.definitions.SubscriptionTarget(source, b)
+		}
 		if t == nil {
+			s.subscriptions = append(s.subscriptions, subscription{Binding: b, topic: source})
 			continue
 		}
 		q := x.ofTopic(t, key)
@@ -65,7 +89,7 @@ func (routes *Routes) addSelection(x *Queues, snapshot *route.Snapshot, f *route
 		if s.repeats = s.repeats || known; !known {
 			isPlain[q], routes.Queues = false, append(routes.Queues, q)
 		}
-		s.subscriptions = append(s.subscriptions, subscription{b, snapshot.ExchangeByID(b.Source), q})
+		s.subscriptions = append(s.subscriptions, subscription{b, source, q})
 	}
 	if s.repeats {
 		slices.SortStableFunc(s.subscriptions, byPrecedence)
@@ -85,10 +109,9 @@ func byPrecedence(a, b subscription) int {
 	return -1
 }
 
-// match returns the queues that receive a message as it is, and the envelopes without their
-// records. The caller may append to the results. Costly filtering stops if the client, which may be
+// match evaluates the subscriptions for a message. Costly filtering stops if the client, which may be
 // nil, has disconnected.
-func (s *Selection) match(attributes []sqsmessage.Attribute, body []byte, client shard.Client) (raw []*Queue, envelopes []Envelope, err error) {
+func (s *Selection) match(attributes []sqsmessage.Attribute, body []byte, client shard.Client) (to selected, err error) {
 	m := filterpolicy.Message{Attributes: make([]filterpolicy.Attribute, len(attributes)), Body: body}
 	for i := range attributes {
 		m.Attributes[i] = filterpolicy.Attribute{Name: attributes[i].Name, Type: attributes[i].Type, Value: attributes[i].Text()}
@@ -97,7 +120,7 @@ func (s *Selection) match(attributes []sqsmessage.Attribute, body []byte, client
 	if s.repeats {
 		served = map[*Queue]bool{}
 	}
-	raw = s.plain
+	to.raw = s.plain
 	for _, sub := range s.subscriptions {
 		if served[sub.queue] {
 			continue
@@ -105,26 +128,43 @@ func (s *Selection) match(attributes []sqsmessage.Attribute, body []byte, client
 		if sub.Filter != nil {
 			switch matched, err := sub.Filter.Matches(&m); {
 			case err != nil:
-				return nil, nil, costlyError{sub.topic.Name, sub.queue.Name()}
+				return to, costlyError{sub.topic.Name, sub.queueName()}
 			case m.Costly() && client != nil && client.Gone():
-				return nil, nil, errPublisherGone
+				return to, errPublisherGone
 			case !matched:
+				to.filtered = true
 				continue
 			}
 		}
-		if s.repeats {
+		if s.repeats && sub.queue != nil {
 			served[sub.queue] = true
 		}
-		switch n := len(envelopes); {
-		case !sub.Wrapped:
-			raw = append(raw, sub.queue)
-		case n > 0 && envelopes[n-1].topic == sub.topic: // a topic's wrapped subscriptions are adjacent
-			envelopes[n-1].Queues = append(envelopes[n-1].Queues, sub.queue)
-		default:
-			envelopes = append(envelopes, Envelope{Queues: []*Queue{sub.queue}, topic: sub.topic})
-		}
+		to.add(sub)
 	}
-	return raw, envelopes, nil
+	return to, nil
+}
+
+func (s subscription) queueName() string {
+	if s.queue == nil {
+		return s.Queue
+	}
+	return s.queue.Name()
+}
+
+// add adds a subscription that matches the message.
+func (to *selected) add(sub subscription) {
+	switch n := len(to.envelopes); {
+	case sub.queue == nil:
+		if !slices.Contains(to.undelivered, sub.topic) {
+			to.undelivered = append(to.undelivered, sub.topic)
+		}
+	case !sub.Wrapped:
+		to.raw = append(to.raw, sub.queue)
+	case n > 0 && to.envelopes[n-1].topic == sub.topic: // a topic's wrapped subscriptions are adjacent
+		to.envelopes[n-1].Queues = append(to.envelopes[n-1].Queues, sub.queue)
+	default:
+		to.envelopes = append(to.envelopes, Envelope{Queues: []*Queue{sub.queue}, topic: sub.topic})
+	}
 }
 
 var errPublisherGone = fmt.Errorf("%w: the publisher disconnected while its message was being filtered", replica.ErrBusy)
@@ -150,8 +190,15 @@ func (s *Selection) Select(r *record.Record) (raw []*Queue, envelopes []Envelope
 	headersOnly := *r
 	headersOnly.Value = nil
 	described := typedMessage(&headersOnly)
-	if raw, envelopes, err = s.match(described.Attributes, r.Value, shard.NoClient); envelopes == nil {
-		return raw, nil, err
+	to, err := s.match(described.Attributes, r.Value, shard.NoClient)
+	if err != nil {
+		return nil, nil, err
+	}
+	if raw, envelopes = to.raw, to.envelopes; len(raw)+len(envelopes) > 0 { // otherwise the caller counts the record as unroutable
+		s.queues.countUndelivered(to.undelivered)
+	}
+	if envelopes == nil {
+		return raw, nil, nil
 	}
 	if size := len(r.Value) + attributesSize(described.Attributes); size > MaxNotification {
 		return nil, nil, invalidNotification("a message of %d bytes is too large for the envelope of the SNS topic '%s', which holds %d: use raw delivery",
@@ -223,8 +270,13 @@ func (x *Queues) newMessageID() (string, error) {
 	if err := x.node.Random(id[:]); err != nil {
 		return "", err
 	}
-	id[6], id[8] = id[6]&0x0f|0x40, id[8]&0x3f|0x80 // version and variant
-	return id.String(), nil
+	return asRandomUUID(id), nil
+}
+
+// asRandomUUID sets the version and the variant.
+func asRandomUUID(id uuid.UUID) string {
+	id[6], id[8] = id[6]&0x0f|0x40, id[8]&0x3f|0x80
+	return id.String()
 }
 
 func attributesSize(all []sqsmessage.Attribute) (n int) {

@@ -36,6 +36,7 @@ const (
 	KindRedisStream Kind = 12 // redisstream.Command
 	KindItem        Kind = 13 // item.Put
 	KindCountedMove Kind = 14 // a move that says what became of each dead letter
+	KindClaim       Kind = 15 // claims a deduplication key, or fulfills its claim
 	KindShare       Kind = 18 // lease.ShareCommand
 
 	KindBundle Kind = 20 // several commands as one, see Bundle

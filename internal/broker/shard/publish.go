@@ -146,10 +146,12 @@ func (s *Shard) admitPublish(a *appendProposal) error {
 		return err
 	}
 	if s.node.lacksDedupKeys(&a.conds) {
-		return fmt.Errorf("%w: too many deduplication keys are in use", replica.ErrBusy)
+		return errTooManyDedupKeys
 	}
 	return s.node.Admit(a.Size())
 }
+
+var errTooManyDedupKeys = fmt.Errorf("%w: too many deduplication keys are in use", replica.ErrBusy)
 
 // lacksDedupKeys reports whether a batch needs a deduplication key and this node has its limit of them.
 func (n *Node) lacksDedupKeys(c *Conditions) bool {

@@ -8,6 +8,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
+	"github.com/polylog-mq/polylog/internal/state/dedup"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
@@ -120,6 +121,9 @@ func (s *Shard) appendResult(dst []byte, r partResult) []byte {
 	case KindTopic:
 		t := r.result.(TopicResult)
 		return codec.AppendVarint(codec.AppendUvarint(dst, t.Revision), t.LogStart)
+	case KindClaim:
+		c := r.result.(dedup.Claim)
+		return codec.AppendBool(codec.AppendVarint(dst, c.Number), c.Fulfilled)
 	case KindMark:
 		return AppendErrors(dst, r.result.([]error))
 	case KindBundle:
@@ -141,6 +145,8 @@ func (s *Shard) readResult(r *codec.Reader) partResult {
 		a.proposal.result, x.result = answer, a
 	case KindTopic:
 		x.result = TopicResult{topic.Revision(r.Uvarint(math.MaxUint64)), record.Offset(ReadInt64(r))}
+	case KindClaim:
+		x.result = dedup.Claim{Number: ReadInt64(r), Fulfilled: r.Bool()}
 	case KindMark:
 		x.result = ReadErrors(r)
 	case KindBundle:

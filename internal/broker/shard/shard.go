@@ -128,6 +128,8 @@ func (s *Shard) apply(e *replica.Entry, batch []replica.Proposal) error {
 			err = s.applyTopic(e, payload)
 		case KindBundle:
 			err = s.applyBundle(e, payload, cmds.pos)
+		case KindClaim:
+			err = s.applyClaim(e, payload)
 		case KindTier:
 			err = s.applyTier(e, payload)
 		case KindMirror:

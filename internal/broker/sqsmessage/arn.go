@@ -1,6 +1,9 @@
 package sqsmessage
 
-import "strings"
+import (
+	"encoding/json"
+	"strings"
+)
 
 const (
 	// DefaultAccount is the account of the default tenant.
@@ -43,4 +46,16 @@ func ParseARN(service, text string) (tenant, resource string, ok bool) {
 		return "", "", false
 	}
 	return TenantOf(parts[4]), parts[5], true
+}
+
+// ParseRedriveTarget returns the dead-letter queue in an SNS subscription's RedrivePolicy. ok is false unless the
+// policy has the ARN of a queue.
+func ParseRedriveTarget(policy string) (tenant, queue string, ok bool) {
+	var p struct {
+		Target string `json:"deadLetterTargetArn"`
+	}
+	if policy == "" || json.Unmarshal([]byte(policy), &p) != nil {
+		return "", "", false
+	}
+	return ParseARN("sqs", p.Target)
 }

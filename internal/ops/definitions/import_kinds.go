@@ -209,6 +209,7 @@ func (x *Binding) binding() (*metadata.Binding, error) {
 	}
 	return &metadata.Binding{
 		Tenant: x.Vhost, Source: x.Source, Destination: x.Destination, ToExchange: x.Kind == "exchange", Key: x.Key, Arguments: route.Table(args),
+		Author: x.Author, ByName: x.ByName,
 	}, err
 }
 

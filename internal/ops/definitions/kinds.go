@@ -225,8 +225,11 @@ var kinds = []kind{
 		list:   func(e *exporting) []queueSettingsInfo { return e.objects().queueSettings }, put: (*queueSettingsInfo).definition,
 	},
 	&kindOf[Binding]{
-		traits: traits{part: "bindings", noun: "binding", always: true, fields: "source vhost destination destination_type routing_key arguments properties_key"},
-		fresh:  Binding{Kind: "queue"}, list: (*exporting).bindings, put: (*Binding).definition,
+		traits: traits{
+			part: "bindings", noun: "binding", always: true,
+			fields: "source vhost destination destination_type routing_key arguments properties_key polylog_author polylog_by_name",
+		},
+		fresh: Binding{Kind: "queue"}, list: (*exporting).bindings, put: (*Binding).definition,
 		key: func(x *Binding) any { return x.withoutSNS() },
 		describe: func(x *Binding) string {
 			return called(fmt.Sprintf("the binding with the key '%s' of '%s' to", x.Key, x.Destination), x.Source, x.Vhost)

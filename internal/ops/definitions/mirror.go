@@ -354,14 +354,18 @@ func exchangeKey(x objectID) mirror.Key {
 	return keyOf(&Exchange{Vhost: x.vhost, Name: x.name})
 }
 
-// bindsOtherQueue reports whether a definition is the binding of a queue that is no mirror here.
+// bindsOtherQueue reports whether a definition is the binding of a queue that is no mirror here. An SNS
+// subscription that goes by name needs no queue.
 func bindsOtherQueue(b *broker.Broker, value any) bool {
 	x, ok := value.(*Binding)
 	if !ok || x.Kind != "queue" {
 		return false
 	}
 	t := b.Metadata.TopicOf(x.Vhost, x.Destination)
-	return t == nil || t.Mirror.Job == 0
+	if t == nil {
+		return !x.ByName
+	}
+	return t.Mirror.Job == 0
 }
 
 // pauseShovel pauses a shovel, which would otherwise move the same messages as the source's.

@@ -28,6 +28,7 @@ func splitSNS(all Arguments) (attributes map[string]string, others Arguments) {
 func (x *Binding) withoutSNS() *Binding {
 	bare := *x
 	_, bare.Arguments = splitSNS(x.Arguments)
+	bare.Author, bare.ByName = "", false
 	return &bare
 }
 
@@ -41,6 +42,7 @@ func snsParts(value any) (attributes map[string]string, rest string) {
 		return attributes, text(&bare)
 	case *Binding:
 		attributes, _ = splitSNS(x.Arguments)
+		attributes["polylog_author"], attributes["polylog_by_name"] = x.Author, text(x.ByName) // these change in place too
 		return attributes, text(x.withoutSNS())
 	}
 	return nil, ""

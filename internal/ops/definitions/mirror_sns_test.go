@@ -104,3 +104,34 @@ func createQueueCopy(t *testing.T, b *broker.Broker, original *queues.Queue) {
 		t.Fatal(err)
 	}
 }
+
+func TestMirrorCopiesASubscriptionWithoutItsQueue(t *testing.T) {
+	source, standby := start(t), start(t)
+	earlier := definitions.SharedDefinitions(standby.node, "")
+	follow := func(when, want string) {
+		t.Helper()
+		document := definitions.SharedDefinitions(source.node, "")
+		if err := definitions.FollowCopied(standby.node, earlier, document); err != nil {
+			t.Fatal(when, err)
+		}
+		earlier = document
+		const path = "/api/exchanges/%2F/t/bindings/source"
+		if got := standby.ok(200, "GET", path, ""); got != source.ok(200, "GET", path, "") || !strings.Contains(got, want) {
+			t.Errorf("%s, the standby has %s", when, got)
+		}
+	}
+	const binding = `{"arguments":{"x-sns-RawMessageDelivery":"true"}}`
+	source.ok(204, "POST", "/api/definitions", `{"sns_topics":[{"name":"t"}],"queues":[{"name":"q","durable":true}]}`)
+	source.ok(201, "POST", "/api/bindings/%2F/e/t/q/q", binding)
+	source.ok(204, "DELETE", "/api/queues/%2F/q", "")
+	follow("without the queue", `"polylog_author":"guest","polylog_by_name":true`)
+
+	source.ok(201, "PUT", "/api/queues/%2F/q", `{"durable":true}`)
+	source.ok(201, "POST", "/api/bindings/%2F/e/t/q/q", binding)
+	createQueueCopy(t, standby.node.Broker(), source.node.Broker().Queue("/", "q"))
+	follow("with a new queue", `"polylog_author":"guest"}`)
+	source.ok(204, "DELETE", "/api/queues/%2F/q", "")
+	follow("after its deletion", `"polylog_by_name":true`)
+	source.ok(204, "DELETE", "/v1/sns-topics/t/subscriptions?subscription=q", "")
+	follow("after unsubscribing", "[]")
+}

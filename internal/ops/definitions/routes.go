@@ -84,6 +84,9 @@ type Binding struct {
 	Arguments   Arguments `json:"arguments"`
 	// Properties identifies the binding in URL paths; see PropertiesKey.
 	Properties string `json:"properties_key,omitempty"`
+	// Author and ByName describe an SNS subscription; see metadata.Binding.
+	Author string `json:"polylog_author,omitempty"`
+	ByName bool   `json:"polylog_by_name,omitempty"`
 
 	// Table holds the stored bytes of Arguments. It is nil in a binding that was read from JSON.
 	Table wire.Table `json:"-"`
@@ -93,7 +96,7 @@ func describeBinding(vhost string, x *metadata.Binding) Binding {
 	t := wire.Table(x.Arguments)
 	info := Binding{
 		Source: x.Source, Vhost: vhost, Destination: x.Destination, Kind: "queue", Key: x.Key, Arguments: ObjectOf(t),
-		Properties: PropertiesKey(x.Key, t), Table: t,
+		Properties: PropertiesKey(x.Key, t), Table: t, Author: x.Author, ByName: x.ByName,
 	}
 	if x.ToExchange {
 		info.Kind = "exchange"

@@ -89,6 +89,9 @@ func (g *Graph) addExchanges(ctx context.Context, tenant string) error {
 			kind = bySubscription
 		}
 		g.add(kind, "", Object{Kind: Exchange, Tenant: tenant, Name: x.Source}, to)
+		if letters := metadata.DeadLetterQueue(tenant, x.Arguments); letters != "" {
+			g.add(bySubscription, "", Object{Kind: Exchange, Tenant: tenant, Name: x.Source}, Object{Kind: Topic, Tenant: tenant, Name: letters})
+		}
 	}
 	return nil
 }

@@ -30,6 +30,8 @@ type Options struct {
 	Clock clock.Clock
 	// Audit records refusals and changes, and delays failed logins; nil does neither.
 	Audit *audit.Log
+	// Strict refuses the requests that Call.Tolerate otherwise logs.
+	Strict bool
 	// Logger; default slog.Default().
 	Logger *slog.Logger
 }
@@ -37,13 +39,14 @@ type Options struct {
 // Server answers the clients of the services. All methods may be called from any
 // goroutine.
 type Server struct {
-	opts     Options
-	log      *slog.Logger
-	services []*Service
-	buffers  buffers
-	http     *http.Server
-	halt     context.CancelFunc // cancels the requests' contexts, so that waiting operations respond
-	open     sync.Map           // net.Conn to ConnectionInfo
+	opts      Options
+	log       *slog.Logger
+	services  []*Service
+	buffers   buffers
+	http      *http.Server
+	halt      context.CancelFunc // cancels the requests' contexts, so that waiting operations respond
+	open      sync.Map           // net.Conn to ConnectionInfo
+	tolerated sync.Map           // the texts that Call.Tolerate has logged
 }
 
 // New returns a server that does not listen yet. Besides the given services it offers STS

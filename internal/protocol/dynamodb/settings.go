@@ -63,7 +63,7 @@ type settingsInput struct {
 }
 
 // set changes the settings that a request names.
-func (s *settings) set(in *settingsInput) error {
+func (s *settings) set(c *aws.Call, in *settingsInput) error {
 	switch {
 	case in.StreamSpecification.StreamEnabled:
 		return errValidation.Say("Streams are not supported. %s", subset)
@@ -82,6 +82,7 @@ func (s *settings) set(in *settingsInput) error {
 	if e := in.SSESpecification; e != nil {
 		if s.Encryption = nil; e.Enabled {
 			s.Encryption = &encryption{Status: enabled, SSEType: "KMS", KMSMasterKeyArn: e.KMSMasterKeyID}
+			return c.Tolerate("dynamodb", aws.NoEncryption, errValidation.Say("SSESpecification is not supported."))
 		}
 	}
 	return nil
@@ -198,6 +199,12 @@ func (r *request) updateContinuousBackups(in *updateBackupsInput) (*backupsOutpu
 	spec := in.PointInTimeRecoverySpecification
 	if spec.RecoveryPeriodInDays < 0 || spec.RecoveryPeriodInDays > maxRecoveryDays {
 		return nil, errValidation.Say("RecoveryPeriodInDays must be between 1 and %d.", maxRecoveryDays)
+	}
+	if spec.PointInTimeRecoveryEnabled {
+		const problem = "point-in-time recovery has no effect; use the cluster's backup"
+		if err := r.Tolerate("dynamodb", problem, errValidation.Say("PointInTimeRecoverySpecification is not supported.")); err != nil {
+			return nil, err
+		}
 	}
 	return backupsOf(r.changeSettings(func(s *settings) error {
 		if s.RecoveryDays = 0; spec.PointInTimeRecoveryEnabled {

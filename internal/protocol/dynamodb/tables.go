@@ -73,7 +73,7 @@ type createTableInput struct {
 
 func (r *request) createTable(in *createTableInput) (*changeOutput, error) {
 	t := &table{schema: in.schema, TableID: r.RequestID, TableStatus: active, CreationDateTime: r.Clock.Now().Unix()}
-	if err := cmp.Or(t.checkKey(t.KeySchema), t.Settings.set(&in.settingsInput), t.Settings.tag(in.Tags)); err != nil {
+	if err := cmp.Or(t.checkKey(t.KeySchema), t.Settings.set(r.Call, &in.settingsInput), t.Settings.tag(in.Tags)); err != nil {
 		return nil, err
 	}
 	t.GlobalSecondaryIndexes = nil
@@ -120,7 +120,7 @@ func (r *request) updateTable(in *updateTableInput) (*changeOutput, error) {
 		if in.DeletionProtectionEnabled != nil {
 			t.DeletionProtectionEnabled = *in.DeletionProtectionEnabled
 		}
-		return t, t.Settings.set(&in.settingsInput)
+		return t, t.Settings.set(r.Call, &in.settingsInput)
 	})
 }
 

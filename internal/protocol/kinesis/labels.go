@@ -189,6 +189,9 @@ func (r *request) putPolicy(in *putPolicyInput) (*nothing, error) {
 	if err := checkPolicy(in.Policy); err != nil {
 		return nil, err
 	}
+	if err := r.Tolerate("kinesis", aws.NoPolicies, errArgument.Say("Policy is not supported.")); err != nil {
+		return nil, err
+	}
 	return r.set(func(n *attributes) { n.labelsOf(r.consumer).Policy = in.Policy })
 }
 

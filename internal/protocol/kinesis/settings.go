@@ -206,6 +206,9 @@ func (r *request) startEncryption(in *encryptionInput) (*nothing, error) {
 	if string(in.Type) != kms {
 		return nil, errArgument.Say("The EncryptionType must be KMS.")
 	}
+	if err := r.Tolerate("kinesis", aws.NoEncryption, errArgument.Say("Encryption is not supported.")); err != nil {
+		return nil, err
+	}
 	return r.set(func(n *attributes) { n.KeyID = string(in.KeyID) })
 }
 

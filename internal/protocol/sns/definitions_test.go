@@ -70,7 +70,7 @@ func TestSubscriptions(t *testing.T) {
 	c.queue("q.fifo")
 	for part, parameters := range map[string][]string{
 		"already exists":         subscribing(topic, "q", "RawMessageDelivery=false"),
-		"there is no queue":      subscribing(topic, "missing"),
+		"1 to 255 bytes":         subscribing(topic, strings.Repeat("q", 256)),
 		"FIFO SQS Queues can no": subscribing(topic, "q.fifo"),
 		"FilterPolicy":           subscribing(topic, "q", `FilterPolicy={"a":[{"unknown":1}]}`),
 		"only to SQS queues":     {topic, "Protocol=email", "Endpoint=ann@example.com"},
@@ -91,11 +91,13 @@ func TestSubscriptions(t *testing.T) {
 	}
 
 	c.subscribe(topic, "q")
+	c.ok("Subscribe", subscribing(c.topic("raises-the-level"), "missing")...)
 	c.await(func(done func(error)) {
 		c.broker.DeleteQueue(metadata.Deleter{}, c.broker.Queue("", "q"), false, false, func(_ int64, err error) { done(err) })
 	})
-	c.want("<Subscriptions></Subscriptions>", "ListSubscriptionsByTopic", topic)
+	c.want(strings.TrimPrefix(s, "SubscriptionArn="), "ListSubscriptionsByTopic", topic)
 	c.subscribe(topic, "q")
+	c.want(entry("SubscriptionsConfirmed", "1"), "GetTopicAttributes", topic)
 	c.ok("DeleteTopic", topic)
 	c.ok("DeleteTopic", topic)
 	c.want("<Subscriptions></Subscriptions>", "ListSubscriptionsByTopic", c.topic("t"))
@@ -250,7 +252,7 @@ func TestOnlyAStoredChangeRaisesTheFeatureLevel(t *testing.T) {
 	topic, resource := c.topic("t"), "ResourceArn="+topicPrefix+"t"
 	s := c.subscribe(topic, "q", raw)
 	long := `{"a":["` + strings.Repeat("x", route.MaxTableLen-20) + `"]}`
-	c.want("there is no queue", "Subscribe", subscribing(topic, "missing")...)
+	c.want("FIFO SQS Queues can no", "Subscribe", subscribing(topic, "missing.fifo")...)
 	c.want("SQS does not serve", "Subscribe", subscribing(topic, "stream")...)
 	c.want("already exists", "Subscribe", subscribing(topic, "q", "RawMessageDelivery=false")...)
 	c.want("longer than 65536 bytes", "Subscribe", subscribing(topic, "other", "FilterPolicy="+long)...)

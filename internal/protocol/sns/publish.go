@@ -21,7 +21,7 @@ func (r *request) publish(in *publishInput) (*publishOutput, error) {
 		return nil, err
 	}
 	n, err := r.notification(&in.message)
-	if err != nil {
+	if err = cmp.Or(err, r.tolerateSubject(&in.message)); err != nil {
 		return nil, err
 	}
 	r.Broker.AwaitAccepting(r.Context)
@@ -46,7 +46,7 @@ func (r *request) notification(m *message) (*queues.Notification, error) {
 			Body: m.Message, Attributes: make([]sqsmessage.Attribute, len(m.Attributes)),
 			Group: m.GroupID, Deduplication: m.DeduplicationID, Trace: sqsmessage.TraceHeader(r.TraceID), Sender: r.Caller.Name,
 		},
-		Subject: m.Subject, Region: r.Region, Client: r.Call,
+		Subject: string(m.Subject), Region: r.Region, Client: r.Call,
 	}
 	for i, a := range m.Attributes {
 		if n.Attributes[i] = (sqsmessage.Attribute{Name: a.Name, Type: a.Value.DataType, Value: a.Value.StringValue}); sqsmessage.IsBinary(a.Value.DataType) {
@@ -98,7 +98,7 @@ func (r *request) publishBatch(in *publishBatchInput) (*publishBatchOutput, erro
 	for i := range entries {
 		e := &entries[i]
 		e.message, e.err = r.notification(&in.Entries[i].message)
-		if err := e.message.CheckIDs(r.topic.Exchange); err != nil {
+		if err := cmp.Or(e.message.CheckIDs(r.topic.Exchange), r.tolerateEntry(&in.Entries[i].message, e.message.Attributes)); err != nil {
 			return nil, err
 		}
 		if total += e.message.Size(); r.topic.FIFO {

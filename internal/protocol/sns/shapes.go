@@ -129,7 +129,7 @@ type messageAttribute struct {
 
 type message struct {
 	Message         aws.Text           `aws:"Message"`
-	Subject         string             `aws:"Subject"`
+	Subject         aws.Text           `aws:"Subject"`
 	Structure       string             `aws:"MessageStructure"`
 	Attributes      []messageAttribute `aws:"MessageAttributes,MessageAttributes.entry,map"`
 	DeduplicationID aws.Text           `aws:"MessageDeduplicationId"`

@@ -2,7 +2,6 @@ package sns
 
 import (
 	"cmp"
-	"errors"
 	"net/url"
 	"slices"
 	"strings"
@@ -32,13 +31,19 @@ func (r *request) subscribe(in *subscribeInput) (*onSubscription, error) {
 	if err := r.mayChangeSubscription(queue); err != nil {
 		return nil, err
 	}
+	if !strings.HasPrefix(in.Endpoint, "arn:") {
+		if err := r.tolerate("Amazon refuses a queue's URL as the endpoint; give its ARN", invalid("SQS endpoint ARN")); err != nil {
+			return nil, err
+		}
+	}
+	attributes := mapOf(in.Attributes)
+	if err := r.tolerateRedrive(queue, attributes[route.RedrivePolicy]); err != nil {
+		return nil, err
+	}
 	s, err := broker.AwaitValue(func(done func(*metadata.Subscription, error)) {
-		r.Broker.Metadata.Subscribe(r.Call, r.topic, queue, mapOf(in.Attributes), done)
+		r.Broker.Metadata.SubscribeEndpoint(metadata.ClientFor(r.Caller, r.Call), r.topic, queue, attributes, done)
 	})
-	switch {
-	case errors.Is(err, broker.ErrUnknownQueue):
-		return nil, invalid("Endpoint: there is no queue %.300q; create it before subscribing it", queue)
-	case err != nil:
+	if err != nil {
 		return nil, err
 	}
 	return &onSubscription{r.describe(s).SubscriptionARN}, nil
@@ -83,8 +88,12 @@ func (r *request) setSubscriptionAttributes(in *setSubscriptionAttributesInput) 
 	if err := r.mayChangeSubscription(r.subscription.Queue); err != nil {
 		return nil, err
 	}
+	changed := map[string]string{in.Name: in.Value}
+	if err := r.tolerateRedrive(r.subscription.Queue, changed[route.RedrivePolicy]); err != nil {
+		return nil, err
+	}
 	return new(none), broker.Await(func(done func(error)) {
-		r.Broker.Metadata.AlterSubscription(r.Call, r.subscription, map[string]string{in.Name: in.Value}, done)
+		r.Broker.Metadata.AlterSubscription(metadata.ClientFor(r.Caller, r.Call), r.subscription, changed, done)
 	})
 }
 

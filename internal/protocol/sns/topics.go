@@ -36,7 +36,7 @@ func (r *request) createTopic(in *createTopicInput) (*onTopic, error) {
 		return nil, invalid("DataProtectionPolicy: it is not supported")
 	}
 	spec := &metadata.SNSTopicSpec{Tenant: tenant, Name: in.Name, Region: r.Region, Attributes: mapOf(in.Attributes), Tags: tagsOf(in.Tags)}
-	err := spec.Check() // an invalid request must not create the tenant
+	err := cmp.Or(spec.Check(), r.tolerateTopic(spec.Attributes)) // an invalid request must not create the tenant
 	if err == nil && !m.Tenant(tenant) {
 		_, err = broker.AwaitValue(func(done func(bool, error)) { m.CreateTenant(r.Call, tenant, metadata.TenantInfo{}, done) })
 	}
@@ -103,6 +103,9 @@ func (r *request) getTopicAttributes(*onTopic) (*attributesOutput, error) {
 }
 
 func (r *request) alterTopic(c *metadata.SNSTopicChange) (*none, error) {
+	if err := r.tolerateTopic(c.Attributes); err != nil {
+		return nil, err
+	}
 	return new(none), broker.Await(func(done func(error)) { r.Broker.Metadata.AlterSNSTopic(r.Call, r.topic, c, done) })
 }
 

@@ -54,7 +54,7 @@ type Queue interface {
 	// passed or ctx is done, and may then return none.
 	Receive(ctx context.Context, spec *Receive) ([]queues.Delivery, error)
 	// Accept deletes messages that were received. If the boolean is true, it refuses expired
-	// leases. The errors are broker.ErrSettled, ErrLeaseOver and ErrLeaseLost.
+	// and superseded leases. The errors are broker.ErrSettled, ErrLeaseOver and ErrLeaseLost.
 	Accept(leases []queues.LeaseID, strict bool) []error
 	// Extend sets new deadlines for leases, in order, and returns the outcome of each when all
 	// are durable: broker.ErrTooLong if a message would be invisible for longer than Amazon

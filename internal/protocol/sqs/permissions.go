@@ -97,6 +97,9 @@ func (r *request) addPermission(in *addPermissionInput) (*none, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := r.tolerateProtections([]queueAttribute{{policy, string(raw)}}); err != nil {
+		return nil, err
+	}
 	return new(none), r.queue.Change(r.Call, func(c *Config) error {
 		d, err := c.document(resource)
 		if err != nil {

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/polylog-mq/polylog/internal/broker/sqsmessage"
+	"github.com/polylog-mq/polylog/internal/protocol/aws"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
@@ -226,6 +227,37 @@ func (c *Config) chooseEncryption(all []queueAttribute) error {
 		c.Attributes[managedKey] = "false"
 	}
 	return nil
+}
+
+// tolerateProtections handles the attributes that promise a protection which the server lacks.
+func (r *request) tolerateProtections(all []queueAttribute) error {
+	for _, a := range all {
+		problem := aws.NoEncryption
+		switch {
+		case a.Name == policy && a.Value != "":
+			problem = aws.NoPolicies
+		case a.Name == masterKey && a.Value != "", a.Name == managedKey && strings.EqualFold(a.Value, "true"):
+		default:
+			continue
+		}
+		if err := r.Tolerate("sqs", problem, errAttributeValue.Say("Invalid value for the parameter %s.", a.Name)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// shownConfig returns a queue's Config as the caller sees it. A strict server does not claim Amazon's default
+// encryption.
+func (r *request) shownConfig(q Queue) *Config {
+	c := q.Config()
+	if r.Strict() {
+		if c = c.Clone(); c.Attributes == nil {
+			c.Attributes = map[string]string{}
+		}
+		c.Attributes[managedKey] = "false"
+	}
+	return c
 }
 
 // RedrivePolicy dead-letters messages that are received too often.

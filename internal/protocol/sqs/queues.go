@@ -18,12 +18,15 @@ func (r *request) createQueue(in *createQueueInput) (*queueURLOutput, error) {
 	if err := r.allowed(access.Create, name); err != nil {
 		return nil, err
 	}
+	if err := r.tolerateProtections(in.Attributes); err != nil {
+		return nil, err
+	}
 	out := &queueURLOutput{r.urlOf(name)}
 	if q := r.engine.Queue(r.tenant, name); q != nil {
 		if q.IsTopic() {
 			return nil, nameOfLog(name)
 		}
-		return out, q.Config().matches(in.Attributes)
+		return out, r.shownConfig(q).matches(in.Attributes)
 	}
 	c, err := r.newConfig(in)
 	if err != nil {
@@ -34,7 +37,7 @@ func (r *request) createQueue(in *createQueueInput) (*queueURLOutput, error) {
 	}
 	q, created, err := r.engine.Create(r.Call, r.tenant, name, c)
 	if err == nil && !created {
-		err = q.Config().matches(in.Attributes)
+		err = r.shownConfig(q).matches(in.Attributes)
 	}
 	return out, err
 }
@@ -146,6 +149,9 @@ func (r *request) list(token string, limit *int64, wanted func(Queue) bool) (url
 }
 
 func (r *request) setQueueAttributes(in *setQueueAttributesInput) (*none, error) {
+	if err := r.tolerateProtections(in.Attributes); err != nil {
+		return nil, err
+	}
 	return new(none), r.queue.Change(r.Call, func(c *Config) error {
 		if err := c.set(in.Attributes, false); err != nil {
 			return err
@@ -165,7 +171,7 @@ func (r *request) getQueueAttributes(in *getQueueAttributesInput) (*getQueueAttr
 			return nil, errAttributeName.Say("Unknown Attribute %s.", name)
 		}
 	}
-	c, counts := r.queue.Config(), Counts{}
+	c, counts := r.shownConfig(r.queue), Counts{}
 	if all || slices.ContainsFunc(in.Names, func(n string) bool { return strings.HasPrefix(n, "Approximate") }) {
 		var err error
 		if counts, err = r.queue.Counts(); err != nil {

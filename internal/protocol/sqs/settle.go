@@ -33,7 +33,8 @@ func (r *request) deleteMessage(in *deleteMessageInput) (*none, error) {
 }
 
 // deletion maps the result of deleting a message to the client's error. An already deleted
-// message is not an error. Nor is a handle from an earlier receive, except in a FIFO queue.
+// message is not an error. In a standard queue a handle from an earlier receive deletes too, so
+// ErrLeaseLost means that the message is being dead-lettered or that an AMQP consumer holds it.
 func (r *request) deletion(handle string, err error) error {
 	switch {
 	case errors.Is(err, broker.ErrSettled):

@@ -4,6 +4,7 @@ package config
 type AWS struct {
 	Endpoint
 	SQSPauses  bool
+	Strict     bool
 	SecretsKey string
 }
 
@@ -25,6 +26,10 @@ func (*AWS) settings() []setting {
 		{
 			"aws.sqs-pauses", "refuse to purge a queue, or to create one under the name of a deleted one, for 60 seconds after the purge or deletion, as Amazon does",
 			func(c *Config) any { return &c.AWS.SQSPauses }, nil,
+		},
+		{
+			"aws.strict", "refuse the requests that Amazon refuses, and those for encryption, resource policies or point-in-time recovery, which have no effect; otherwise they are accepted with a warning",
+			func(c *Config) any { return &c.AWS.Strict }, nil,
 		},
 		{
 			"aws.secrets-key", "file with the key that encrypts the secrets of access keys, 64 hexadecimal digits, the same for all nodes; empty: secrets.key in data.dir, created if missing",

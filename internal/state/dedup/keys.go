@@ -36,6 +36,8 @@ type Keys struct {
 	// Forget.
 	forgotten map[record.PartitionID]uint64
 	later     record.LogTime // the earliest time of the next tick; see Table.later
+	// lastClaim is the highest number of a claim.
+	lastClaim int64
 
 	pages *page.Set[uint64] // by number of the block
 	cut   uint32
@@ -138,6 +140,9 @@ func (t *Keys) link(place uint64, k *taken) {
 	if k.key == (Key{}) {
 		t.forgotten[k.partition] = place
 		return
+	}
+	if k.partition == claimPartition {
+		t.lastClaim = max(t.lastClaim, int64(k.base))
 	}
 	f := fingerprint(k.partition, k.key)
 	k.back = 0

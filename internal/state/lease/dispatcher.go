@@ -33,9 +33,10 @@ type Dispatcher struct {
 	unreported Change
 	pending    int64 // number of records in d.unreported and in unapplied changes
 	// d.granting holds the records whose timed lease is granted or claimed by an unapplied
-	// change. d.grants counts those grants, and d.grantingBytes is their total body size.
-	// d.forgetting holds the records whose timed lease is being removed.
-	granting, forgetting  map[record.Offset]struct{}
+	// change, each with the new lease's counter. d.grants counts those grants, and d.grantingBytes
+	// is their total body size. d.forgetting holds the records whose timed lease is being removed.
+	granting              map[record.Offset]uint64
+	forgetting            map[record.Offset]struct{}
 	grants, grantingBytes int64
 
 	groups groups
@@ -79,7 +80,7 @@ type level struct {
 func NewDispatcher(set *Set, term record.Term) *Dispatcher {
 	d := &Dispatcher{
 		set: set, term: term, ahead: minWindow, unreported: Change{Partition: set.id}, pendingLevels: map[record.Offset]uint8{},
-		granting: map[record.Offset]struct{}{}, forgetting: map[record.Offset]struct{}{}, groups: newGroups(),
+		granting: map[record.Offset]uint64{}, forgetting: map[record.Offset]struct{}{}, groups: newGroups(),
 		discarding: map[record.Offset]struct{}{}, txns: transactions{admitted: math.MaxInt64, stable: math.MaxInt64},
 	}
 	d.Configure()

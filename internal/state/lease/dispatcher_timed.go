@@ -32,7 +32,7 @@ func (d *Dispatcher) GrantTimed(w Want, f Found, owner string, ms int64) Grant {
 	})
 	d.pending++
 	d.grants++
-	d.granting[f.Offset] = struct{}{}
+	d.granting[f.Offset] = g.Lease.Counter
 	d.grantingBytes += int64(f.Size)
 	d.groupAcquire(f.Group, f.Offset)
 	return g
@@ -103,6 +103,35 @@ func (d *Dispatcher) SettleTimedLease(id ID, v Outcome, strict bool) SettleResul
 	return o
 }
 
+// AcceptLater accepts the timed lease that has superseded id, even if it has expired or is still being
+// granted, and reports whether there is one. It has no effect if an earlier change ends that lease.
+func (d *Dispatcher) AcceptLater(id ID) bool {
+	later := id
+	_, forgetting := d.forgetting[id.Offset]
+	if counter, ok := d.granting[id.Offset]; ok {
+		later.Term, later.Counter = d.term, counter
+	} else if l := d.set.TimedLease(id.Offset); l != nil && !forgetting {
+		later = l.ID
+	}
+	if id.Compare(later) >= 0 {
+		return false
+	}
+	d.unreported.TimedLeases = append(d.unreported.TimedLeases, TimedLeaseChange{
+		What: Settle, Offset: id.Offset, Term: later.Term, Counter: later.Counter, Outcome: Accept,
+	})
+	return true
+}
+
+// AcceptUnleased settles a record as acknowledged if it is ready and not leased, and reports whether it was.
+func (d *Dispatcher) AcceptUnleased(f Found) bool {
+	if !d.unleasedTest()(f.Offset) {
+		return false
+	}
+	d.discarding[f.Offset] = struct{}{}
+	d.settleRange(Range{f.Offset, f.Offset}, f.Size)
+	return true
+}
+
 // ExtendTimedLease makes a timed lease expire ms milliseconds after the change is applied. If
 // ms is negative, the lease lasts until it is claimed. If ms is 0, the record is requeued,
 // which counts as a return.
@@ -126,7 +155,7 @@ func (d *Dispatcher) Claim(l *TimedLease, c TimedLeaseChange) (Grant, bool) {
 	}
 	c.What, c.Offset, c.Term, c.Counter, c.New = Claim, l.Offset, l.Term, l.Counter, d.leases.number()
 	d.unreported.TimedLeases = append(d.unreported.TimedLeases, c)
-	d.granting[l.Offset] = struct{}{}
+	d.granting[l.Offset] = c.New
 	g := Grant{Lease: ID{d.set.id, l.Offset, d.term, c.New}, Redelivered: true, Attempts: d.set.Attempts(l.Offset)}
 	switch {
 	case c.Attempts >= 0:

@@ -117,13 +117,23 @@ func (s *State) alterBinding(cmd *AlterBinding) error {
 	case !bytes.Equal(old.Arguments, cmd.Was):
 		return ErrStale
 	}
-	b := &Binding{Number: old.Number, Source: old.Source, Dest: old.Dest, Key: old.Key, Arguments: cmd.Arguments}
+	b := &Binding{
+		Number: old.Number, Source: old.Source, Dest: old.Dest, Key: old.Key, Arguments: cmd.Arguments,
+		Queue: old.Queue, Author: old.Author, HasAuthor: old.HasAuthor,
+	}
 	if err := b.interpret(s.exchanges[b.Source].Kind); err != nil {
 		return err
 	}
+	s.replaceBinding(old, b)
+	return nil
+}
+
+// replaceBinding replaces a binding by one with the same number, unless that equals another binding. It returns
+// the binding that now stands for the old one.
+func (s *State) replaceBinding(old, b *Binding) *Binding {
 	s.removeBinding(old)
 	if s.byKey[b.key()] == nil {
 		s.addBinding(b)
 	}
-	return nil
+	return s.byKey[b.key()]
 }

@@ -17,7 +17,7 @@ type Result struct {
 	Created bool
 	// Exchange is the exchange of a DeclareExchange.
 	Exchange *Exchange
-	// Binding is the new or existing binding of a Subscribe.
+	// Binding is the new or existing binding of a Subscribe or PutSubscription.
 	Binding *Binding
 	// Incarnation is the new incarnation of a StartNode.
 	Incarnation uint64
@@ -52,6 +52,8 @@ func (s *State) Apply(cmd Command, topics Topics) (Result, error) {
 		return Result{}, s.alterExchange(cmd)
 	case *Subscribe:
 		return s.subscribe(&cmd.Ends, topics)
+	case *PutSubscription:
+		return s.putSubscription(cmd, topics)
 	case *AlterBinding:
 		return Result{}, s.alterBinding(cmd)
 	case *DeleteBinding:
@@ -355,6 +357,11 @@ func (s *State) bind(e *Ends, topics Topics) (Result, error) {
 	if s.byKey[b.key()] != nil {
 		return Result{}, nil
 	}
+	return s.createBinding(b)
+}
+
+// createBinding gives a new binding its number, and adds it.
+func (s *State) createBinding(b *Binding) (Result, error) {
 	if err := s.roomForBinding(); err != nil {
 		return Result{}, err
 	}

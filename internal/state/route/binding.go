@@ -33,6 +33,14 @@ type Binding struct {
 	// Arguments are those of the bind, byte for byte. Read only.
 	Arguments Table
 
+	// Queue is set instead of Dest if an SNS subscription goes by its queue's name: it is older than the queue, or
+	// has outlived one. The broker resolves the name when it routes a message.
+	Queue string
+	// Author is the user who last made or changed an SNS subscription, or "" for an administrator or a client
+	// without a login. HasAuthor is false if that was not recorded.
+	Author    string
+	HasAuthor bool
+
 	// Filter and Wrapped are derived from the arguments of an SNS subscription. The queue receives
 	// only the messages that match Filter, unless that is nil, and in SNS's envelope if Wrapped is
 	// set.
@@ -47,13 +55,14 @@ type Binding struct {
 func (b *Binding) Compare(o *Binding) int { return cmp.Compare(b.Number, o.Number) }
 
 func (b *Binding) key() bindingKey {
-	return bindingKey{b.Source, b.Dest, b.Key, string(b.Arguments)}
+	return bindingKey{b.Source, b.Dest, b.Queue, b.Key, string(b.Arguments)}
 }
 
 // bindingKey is a binding's identity.
 type bindingKey struct {
 	source    ID
 	dest      Dest
+	queue     string
 	key       string
 	arguments string
 }

@@ -10,8 +10,8 @@ import (
 
 // Command is a command of the metadata group: *PutTenant, *DeleteTenant,
 // *DeclareExchange, *DeleteExchange, *Bind, *Unbind, *StartNode, *EndSession,
-// *PutPolicy, *DeletePolicy, or one of those in alter.go. Names are resolved where a command is applied, so
-// that a client may declare and bind without waiting in between.
+// *PutPolicy, *DeletePolicy, *PutSubscription, or one of those in alter.go. Names are resolved where
+// a command is applied, so that a client may declare and bind without waiting in between.
 type Command interface {
 	// AppendTo appends the logged form, to be read by DecodeCommand.
 	AppendTo(dst []byte) []byte
@@ -120,6 +120,8 @@ const (
 	kindAlterBinding      = 13
 	kindDeleteBinding     = 14
 	kindPutAuthoredPolicy = 15
+	// This needs feature level 3.
+	kindPutSubscription = 16
 )
 
 // The flags of an exchange.
@@ -270,6 +272,8 @@ func DecodeCommand(b []byte) (Command, error) {
 		cmd = &AlterExchange{ID(r.Uvarint(math.MaxUint64)), readTable(&r), readTable(&r)}
 	case kindSubscribe:
 		cmd = &Subscribe{readEnds(&r)}
+	case kindPutSubscription:
+		cmd = &PutSubscription{readEnds(&r), readText(&r), r.Bool(), r.Uvarint(math.MaxUint64), readTable(&r)}
 	case kindAlterBinding:
 		cmd = &AlterBinding{r.Uvarint(math.MaxUint64), readTable(&r), readTable(&r)}
 	case kindDeleteBinding:

@@ -14,7 +14,7 @@ func compareText(a, b string) int { return strings.Compare(a, b) }
 type Found struct {
 	// Dests are the topics that the message goes to, each once.
 	Dests []Dest
-	// Subscriptions are the bindings passed that have a filter policy or wrapped delivery. The
+	// Subscriptions are the bindings passed that have a filter policy, wrapped delivery or a Queue. The
 	// caller evaluates them; their topics are in Dests only if another binding leads there too.
 	Subscriptions []*Binding
 	// FIFO is an SNS FIFO topic that the message passed through, or nil.

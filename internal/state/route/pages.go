@@ -30,6 +30,9 @@ const (
 	pagePolicy   = 'p' // a policy, by operator flag, tenant and name
 )
 
+// subscriptionsVersion is the version of a page of bindings that has a Queue or an Author. It needs feature level 3.
+const subscriptionsVersion = 2
+
 var rootPage = pageKey{kind: pageRoot}
 
 func bindingPage(number uint64) pageKey {
@@ -98,6 +101,9 @@ func (s *State) EncodePages(emit func(key, value []byte), more func() bool) bool
 }
 
 func (s *State) encodePage(dst []byte, k pageKey) ([]byte, bool) {
+	if k.kind == pageBindings {
+		return s.encodeBindings(dst, k.number)
+	}
 	dst = append(dst, pageVersion)
 	switch k.kind {
 	case pageTenant:
@@ -119,14 +125,6 @@ func (s *State) encodePage(dst []byte, k pageKey) ([]byte, bool) {
 			return dst, false
 		}
 		return p.appendTo(dst), true
-	case pageBindings:
-		start := len(dst)
-		for n := k.number * bindingsPerPage; n < (k.number+1)*bindingsPerPage; n++ {
-			if b := s.bindings[n]; b != nil {
-				dst = b.encode(dst)
-			}
-		}
-		return dst, len(dst) > start
 	}
 	dst = codec.AppendUvarint(dst, s.lastExchange)
 	dst = codec.AppendUvarint(dst, s.lastBinding)
@@ -164,8 +162,9 @@ func (s *State) RestorePage(key, value []byte) error {
 		return err
 	}
 	r := codec.NewReader(value)
-	if v := r.Byte(); v != pageVersion {
-		r.Fail("a page of version %d", v)
+	version := r.Byte()
+	if version != pageVersion && (version != subscriptionsVersion || k.kind != pageBindings) {
+		r.Fail("a page of version %d", version)
 	}
 	switch k.kind {
 	case pageRoot:
@@ -175,7 +174,7 @@ func (s *State) RestorePage(key, value []byte) error {
 	case pageExchange:
 		s.restoreExchange(ID(k.number), &r)
 	case pageBindings:
-		s.restoreBindings(k, &r)
+		s.restoreBindings(k, version, &r)
 	case pagePolicy:
 		s.restorePolicy(k, &r)
 	}
@@ -239,12 +238,15 @@ func (s *State) restorePolicy(k pageKey, r *codec.Reader) {
 	s.policies[key] = p
 }
 
-func (s *State) restoreBindings(k pageKey, r *codec.Reader) {
+func (s *State) restoreBindings(k pageKey, version byte, r *codec.Reader) {
 	for r.Len() > 0 {
 		b := &Binding{
 			Number: r.Uvarint(math.MaxUint64), Source: ID(r.Uvarint(math.MaxUint64)),
 			Dest: Dest{record.TopicID(r.Uvarint(math.MaxUint64)), ID(r.Uvarint(math.MaxUint64))},
 			Key:  r.String(MaxKeyLen), Arguments: readTable(r),
+		}
+		if version == subscriptionsVersion {
+			b.Queue, b.HasAuthor, b.Author = readText(r), r.Bool(), readText(r)
 		}
 		if r.Err() != nil {
 			return
@@ -312,7 +314,8 @@ func (s *State) restoreAll(bindings []*Binding) error {
 		switch {
 		case x == nil || b.Number > s.lastBinding || s.byKey[b.key()] != nil:
 			return fmt.Errorf("%w: binding %d from exchange %d", codec.ErrMalformed, b.Number, b.Source)
-		case (b.Dest.Topic == 0) == (b.Dest.Exchange == 0), b.Dest.Exchange != 0 && s.exchanges[b.Dest.Exchange] == nil:
+		case b.Queue != "" && (b.Dest != Dest{} || x.Kind != Fanout), b.Queue == "" && (b.Dest.Topic == 0) == (b.Dest.Exchange == 0),
+			b.Dest.Exchange != 0 && s.exchanges[b.Dest.Exchange] == nil:
 			return fmt.Errorf("%w: binding %d leads to %v", codec.ErrMalformed, b.Number, b.Dest)
 		}
 		if err := b.interpret(x.Kind); err != nil {

@@ -12,14 +12,15 @@ import (
 // docs/format.
 
 // SaveBindings encodes the bindings to a topic for RestoreBindings, the oldest first, up to maxSavedBytes. It returns
-// nil if there are none.
-func (s *State) SaveBindings(id record.TopicID) []byte {
+// nil if there are none. With keepsSubscriptions it omits those that KeepSubscriptions keeps.
+func (s *State) SaveBindings(id record.TopicID, keepsSubscriptions bool) []byte {
 	var list []byte
 	var omitted uint
 	to := s.to[Dest{Topic: id}]
 	for b := range to.All() {
 		switch x := s.exchanges[b.Source]; {
 		case x == nil: // replicas differ in whether Sweep has removed this binding
+		case keepsSubscriptions && s.outlivesQueue(b):
 		case len(list) >= maxSavedBytes:
 			omitted++
 		default:

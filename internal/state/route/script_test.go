@@ -122,6 +122,9 @@ func (w *world) run(c *script.Command) string {
 		return ""
 	case "gone":
 		key := c.Str("tenant", "") + "/" + c.Args[0]
+		if c.Str("keep", "") != "" {
+			w.s.KeepSubscriptions(w.topics[key], c.Args[0])
+		}
 		w.s.TopicGone(w.topics[key])
 		delete(w.topics, key)
 		return ""
@@ -144,6 +147,8 @@ func (w *world) run(c *script.Command) string {
 		return w.apply(&Unbind{w.ends(c)})
 	case "subscribe":
 		return w.apply(&Subscribe{w.ends(c)})
+	case "put-subscription":
+		return w.apply(w.putSubscription(c))
 	case "alter-exchange", "alter-binding", "delete-binding":
 		return w.apply(w.alteration(c))
 	case "start":
@@ -156,14 +161,7 @@ func (w *world) run(c *script.Command) string {
 	case "delete-policy":
 		return w.apply(&DeletePolicy{c.Str("tenant", ""), c.Args[0], c.Str("of", "") == "operator"})
 	case "policies":
-		user, operator := w.s.QueuePolicies(c.Str("tenant", ""), c.Args[0], &Queue{Arguments: fieldsOf(w.t, c.Body)})
-		name := func(p *Policy) string {
-			if p == nil {
-				return "none"
-			}
-			return strings.TrimSuffix(p.Name+" by "+p.Author, " by ")
-		}
-		return name(user) + ", of the operator " + name(operator)
+		return w.policiesOf(c)
 	case "logged":
 		return hex.EncodeToString(w.logged)
 	case "page":
@@ -181,6 +179,25 @@ func (w *world) run(c *script.Command) string {
 	}
 	w.t.Fatalf("line %d: no command %q", c.Line, c.Name)
 	return ""
+}
+
+func (w *world) policiesOf(c *script.Command) string {
+	user, operator := w.s.QueuePolicies(c.Str("tenant", ""), c.Args[0], &Queue{Arguments: fieldsOf(w.t, c.Body)})
+	name := func(p *Policy) string {
+		if p == nil {
+			return "none"
+		}
+		return strings.TrimSuffix(p.Name+" by "+p.Author, " by ")
+	}
+	return name(user) + ", of the operator " + name(operator)
+}
+
+func (w *world) putSubscription(c *script.Command) Command {
+	cmd := &PutSubscription{Ends: w.ends(c), Author: c.Str("author", ""), ByName: c.Str("by", "") == "name", Number: uint64(c.Int("replace", 0))}
+	if b := w.s.Binding(cmd.Number); b != nil && c.Str("was", "") == "" {
+		cmd.Was = b.Arguments
+	}
+	return cmd
 }
 
 // alteration returns the command that changes the object with the given number. It expects the
@@ -276,6 +293,9 @@ func (w *world) show(tenant string) string {
 	}
 	for _, b := range w.s.Bindings(tenant) {
 		fmt.Fprintf(&out, "%d %s -> %s %q", b.Number, w.s.exchanges[b.Source].Name, w.name(b.Dest), b.Key)
+		if b.Queue != "" || b.HasAuthor {
+			fmt.Fprintf(&out, " name=%q author=%q,%t", b.Queue, b.Author, b.HasAuthor)
+		}
 		if len(b.Arguments) > 0 {
 			fmt.Fprintf(&out, " %x", []byte(b.Arguments))
 		}

@@ -30,6 +30,7 @@ const (
 	RawMessageDelivery = "RawMessageDelivery"
 	FilterPolicy       = "FilterPolicy"
 	FilterPolicyScope  = "FilterPolicyScope"
+	RedrivePolicy      = "RedrivePolicy"
 )
 
 // The values of FIFOThroughputScope and FilterPolicyScope, each default first.
@@ -90,7 +91,7 @@ func (t Table) WithSNSAttributes(all map[string]string) (with Table) {
 func FindSubscription(candidates iter.Seq[*Binding], want *Binding) (found *Binding) {
 	for b := range candidates {
 		switch {
-		case b.Source != want.Source || b.Dest != want.Dest || b.Key != want.Key:
+		case b.Source != want.Source || b.Dest != want.Dest || b.Queue != want.Queue || b.Key != want.Key:
 		case bytes.Equal(b.Arguments, want.Arguments):
 			return b
 		case found != nil || b.Arguments.SNSAttributes() == nil && want.Arguments.SNSAttributes() == nil:
@@ -133,7 +134,7 @@ func CompileFilter(policy, scope string) (*filterpolicy.Policy, error) {
 // interpretSubscription reads the SNS attributes of a fanout exchange's binding. Without
 // RawMessageDelivery a binding is raw, as AMQP's clients expect.
 func (b *Binding) interpretSubscription() {
-	if b.Dest.Topic == 0 {
+	if b.Dest.Exchange != 0 {
 		return
 	}
 	b.Wrapped = strings.EqualFold(b.Arguments.SNSAttribute(RawMessageDelivery), "false")
@@ -142,5 +143,5 @@ func (b *Binding) interpretSubscription() {
 	}
 }
 
-// selective reports whether the binding does not deliver every message as it is.
-func (b *Binding) selective() bool { return b.Filter != nil || b.Wrapped }
+// selective reports whether the binding does not simply deliver every message to Dest.
+func (b *Binding) selective() bool { return b.Filter != nil || b.Wrapped || b.Queue != "" }

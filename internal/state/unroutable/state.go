@@ -16,14 +16,17 @@ type Outcome uint8
 
 // The outcomes.
 const (
-	Dropped  Outcome = iota // it matched no binding, and the publisher was not told
-	Returned                // it was mandatory, and went back to the publisher
-	Filtered                // the filter policies of all subscriptions have rejected it
-	Outcomes = iota
+	Dropped     Outcome = iota // it matched no binding, and the publisher was not told
+	Returned                   // it was mandatory, and went back to the publisher
+	Filtered                   // the filter policies of all subscriptions have rejected it
+	Undelivered                // it matched an SNS subscription without a queue; other queues may have it
+	Outcomes    = iota
 )
 
 // String returns the outcome's name in metrics.
-func (o Outcome) String() string { return [Outcomes]string{"dropped", "returned", "filtered"}[o] }
+func (o Outcome) String() string {
+	return [Outcomes]string{"dropped", "returned", "filtered", "undelivered"}[o]
+}
 
 // Exchange identifies an exchange by its id, which is never reused. A default exchange has no id,
 // and borrows that of another predeclared exchange of its tenant.

@@ -115,8 +115,8 @@ func TestReceiveForATime(t *testing.T) {
 	first := l.leases["m0"]
 	want(t, "again", *l.receive(q, 10, 1000, nil), "m0*1")
 	l.leases["first"] = first
-	want(t, "the first owner", l.settle(q, queues.Accept, "first", "m1"), "first: the lease has another owner. m1: the record is settled. ")
-	want(t, "the second owner", l.settle(q, queues.Accept, "m0"), "")
+	want(t, "the first owner", l.settle(q, queues.Accept, "first", "m1"), "m1: the record is settled. ")
+	want(t, "the second owner", l.settle(q, queues.Accept, "m0"), "m0: the record is settled. ")
 	n.Advance(6 * time.Second)
 	want(t, "extended", counts(q), "ready 0 unacked 1")
 	want(t, "longer than it may last", l.extend(q, 15_000, "m3"), "m3: the lease would exceed its maximum duration. ")

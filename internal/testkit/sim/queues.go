@@ -99,6 +99,8 @@ type message struct {
 	owner      *ownership  // its latest delivery
 	accepting  bool        // a worker has asked to settle it
 	accepted   bool        // the settle was confirmed
+	// acceptedLate counts the receives that had begun when a lease that may have been superseded settled it.
+	acceptedLate int
 	// acceptedAt and rejectedAt are the terms in which the outcome was committed. A stale
 	// leader of an older term may still deliver the message.
 	acceptedAt, rejectedAt record.Term
@@ -211,6 +213,8 @@ func (h *queueHistory) deliveredTo(who string, d *queues.Delivery, receive int, 
 		h.w.fail("%s is given message %d, which was cancelled", who, id)
 	case m.accepted && d.Lease.Term >= m.acceptedAt:
 		h.w.fail("%s is given message %d again, which is settled", who, id)
+	case m.acceptedLate > 0 && receive > m.acceptedLate:
+		h.w.fail("%s is given message %d again, which an expired lease has settled", who, id)
 	case m.rejected && d.Lease.Term >= m.rejectedAt:
 		h.w.fail("%s is given message %d again, which is rejected", who, id)
 	// A stale leader may deliver a message as new that its successor has already delivered as

@@ -370,6 +370,10 @@ func (h *queueHistory) confirmed(v queues.Outcome, some []*ownership, asked time
 		term := max(o.lease.Term, h.w.leadingTerm(m.queue)) // a later leader may have adopted the lease
 		switch v {
 		case queues.Accept:
+			if o.receive > 0 && !m.queue.settings.Grouped && h.w.logged() >= o.until {
+				m.acceptedLate = h.receives // a later lease may be on its way, or may have had its own outcome
+				continue
+			}
 			m.accepted, m.acceptedAt = true, max(m.acceptedAt, term)
 		case queues.Reject:
 			m.rejected, m.rejectedAt = true, max(m.rejectedAt, term)

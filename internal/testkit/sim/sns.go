@@ -13,6 +13,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/broker/sqsmessage"
 	"github.com/polylog-mq/polylog/internal/record"
+	memberstate "github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
@@ -35,7 +36,9 @@ type notifier struct {
 	published, changes int
 	tags               []string
 	subscribed         bool
-	ending, ended      bool
+	// answer is the first result for the latest message that a node has returned, and previous that of the one before.
+	answer, previous queues.Notified
+	ending, ended    bool
 }
 
 // snsRequest is a request that is carried out at a node whose definitions are up to date. t is nil
@@ -139,12 +142,37 @@ func (n *notifier) publish() {
 		Body: fmt.Append(nil, n.published), Group: []byte("g"),
 		Attributes: []sqsmessage.Attribute{{Name: "rest", Type: "Number", Value: fmt.Append(nil, n.published%2)}},
 	}}
-	n.insist(func(b *broker.Broker, t *metadata.SNSTopic, done func(error)) {
-		b.Queues.Notify(t.Exchange, m, func(_ queues.Notified, err error) { done(err) })
-	}, func() {
+	number := n.published
+	request := func(b *broker.Broker, t *metadata.SNSTopic, done func(error)) {
+		claims := b.FeatureLevel() >= memberstate.Level3
+		b.Queues.Notify(t.Exchange, m, func(result queues.Notified, err error) {
+			if err == nil && claims && number == n.published {
+				n.answered(result)
+			}
+			done(err)
+		})
+	}
+	next := func() {
 		n.published++
+		n.previous, n.answer = n.answer, queues.Notified{}
 		n.w.after(around(n.w.clients, 50*time.Millisecond), n.publish)
-	})
+	}
+	if number%4 == 0 {
+		n.insist(request, func() { n.insist(request, next) })
+		return
+	}
+	n.insist(request, next)
+}
+
+// answered checks that all nodes give a message the same id and sequence number, and that the numbers grow.
+func (n *notifier) answered(result queues.Notified) {
+	result.Queues = 0
+	if n.answer == (queues.Notified{}) {
+		n.answer = result
+	}
+	if result != n.answer || result.SequenceNumber <= n.previous.SequenceNumber {
+		n.w.fail("message %d of the SNS topic gets %v and %v, after %v", n.published, n.answer, result, n.previous)
+	}
 }
 
 func (n *notifier) change() {

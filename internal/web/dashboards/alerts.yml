@@ -165,12 +165,12 @@ groups:
       - alert: PolylogUnroutableMessages
         expr: >-
           max by (job, vhost, exchange) (
-          increase(polylog_exchange_unroutable_messages_total{outcome="dropped"}[10m]) > 0
-          or polylog_exchange_unroutable_messages_total{outcome="dropped"} > 0
+          increase(polylog_exchange_unroutable_messages_total{outcome=~"dropped|undelivered"}[10m]) > 0
+          or polylog_exchange_unroutable_messages_total{outcome=~"dropped|undelivered"} > 0
           unless last_over_time(polylog_exchange_unroutable_messages_total[1d] offset 10m))
         labels: {severity: warning}
         annotations:
-          summary: "The exchange '{{ $labels.exchange }}' drops messages that match no binding."
+          summary: "The exchange '{{ $labels.exchange }}' drops messages that match no binding, or whose queue is missing."
           description: Run 'polylog exchange describe', which shows the last routing key. Add a binding or an alternate exchange.
       - alert: PolylogQueueBehind
         expr: max by (job, vhost, queue) (polylog_queue_oldest_message_age_seconds unless polylog_queue_dead_letters) > 900

@@ -1,6 +1,7 @@
 package frozen
 
 import (
+	"github.com/polylog-mq/polylog/internal/broker/sqsmessage"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
@@ -44,6 +45,12 @@ func (p *Protections) subscribes(id record.TopicID) bool {
 		bindings := routes.BindingsFrom(from.ID)
 		for b := range bindings.All() {
 			ids[b.Dest.Topic] = true
+			_, letters, _ := sqsmessage.ParseRedriveTarget(b.Arguments.SNSAttribute(route.RedrivePolicy))
+			for _, name := range [...]string{b.Queue, letters} {
+				if t := p.o.Node.Topics.ByName("", name); t != nil {
+					ids[t.ID] = true
+				}
+			}
 			visit(routes.ExchangeByID(b.Dest.Exchange))
 		}
 	}

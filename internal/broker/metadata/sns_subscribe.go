@@ -1,0 +1,136 @@
+package metadata
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"strings"
+
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/state/member"
+	"github.com/polylog-mq/polylog/internal/state/route"
+)
+
+// This file chooses the command that stores an SNS subscription, whichever entry point asks for it.
+
+// subscribing is a request for a subscription that may already exist.
+type subscribing struct {
+	wanted route.PutSubscription
+	// mayWait makes the subscription go by name if its queue does not exist.
+	mayWait bool
+	// throughSNS applies SNS's rules: the queue must suit SQS, and any of its bindings counts as the subscription.
+	// A second one with another key would deliver what the first filters out.
+	throughSNS bool
+	// session is the caller's, as in Bind.
+	session uint64
+	// repeats returns nil if the request may stand for an existing binding.
+	repeats func(*route.Binding) error
+}
+
+// errNeedsLevel3 makes subscribe raise the feature level and start again.
+var errNeedsLevel3 = errors.New("the subscription needs feature level 3")
+
+// authorOf returns the user for whom a client acts, or "".
+func authorOf(client shard.Client) string {
+	if c, ok := client.(UserClient); ok {
+		return c.Principal().Name
+	}
+	return ""
+}
+
+// subscribe checks a subscription, and creates it unless it exists. done gets the existing or the new binding.
+func (x *Metadata) subscribe(client shard.Client, r *subscribing, done func(*route.Binding, error)) {
+	var existing *route.Binding
+	again := func(err error) {
+		if err != nil {
+			done(nil, err)
+			return
+		}
+		x.subscribe(client, r, done)
+	}
+	x.proposeBuilt(client, nil, func() (cmd route.Command, err error) {
+		cmd, existing, err = x.subscribeCommand(client, r)
+		return cmd, wrapLimitError(err)
+	}, func(result routeResult, err error) {
+		switch b := cmp.Or(result.Binding, existing); {
+		case errors.Is(err, errNeedsLevel3):
+			x.node.RequireLevel(member.Level3, again)
+		case errors.Is(err, route.ErrStale), errors.Is(err, route.ErrUnknownBinding):
+			again(nil)
+		case err != nil:
+			done(nil, err)
+		default:
+			done(b, r.repeats(b)) // a concurrent request may have created it
+		}
+	})
+}
+
+// subscribeCommand returns the command for a request, or nil, and the binding that the request repeats. Only the
+// group's loop calls it.
+func (x *Metadata) subscribeCommand(client shard.Client, r *subscribing) (route.Command, *route.Binding, error) {
+	m, c := x.machine, r.wanted
+	to := m.catalog.Lookup(c.Tenant, c.Destination)
+	c.ByName = c.ByName || r.mayWait && to == nil
+	if err := x.checkSubscription(&c, nil, r.session); err != nil {
+		return nil, nil, err
+	}
+	candidates := m.subscriptionsOf(&c.Ends)
+	old := route.FindSubscriptionOf(candidates, c.Key, c.Arguments)
+	if r.throughSNS {
+		if to != nil {
+			if err := CheckEndpoint(to.Name, definitionOf(to), len(to.Partitions)); err != nil {
+				return nil, nil, err
+			}
+		} else if strings.HasSuffix(c.Destination, ".fifo") && !strings.HasSuffix(c.Source, ".fifo") {
+			return nil, nil, ErrFIFOQueue
+		}
+		if len(candidates) > 0 {
+			old = candidates[0]
+		}
+	}
+	switch {
+	case old != nil:
+		return x.takeOver(client, old, &c), old, r.repeats(old)
+	case x.node.FeatureLevel() >= member.Level3:
+		return &c, nil, nil
+	case c.ByName:
+		return nil, nil, errNeedsLevel3
+	}
+	_, err := m.routes.CheckSubscribe(&c.Ends, m)
+	return &route.Subscribe{Ends: c.Ends}, nil, err
+}
+
+// takeOver returns the command for a request that repeats a subscription, or nil. The caller, whose rights have just
+// been checked, becomes the author of one that has none or goes by name.
+func (x *Metadata) takeOver(client shard.Client, old *route.Binding, c *route.PutSubscription) route.Command {
+	c.Key, c.Arguments, c.ByName = old.Key, old.Arguments, c.ByName && old.Queue != ""
+	isPlainBinding := old.Arguments.SNSAttributes() == nil
+	if isPlainBinding || old.HasAuthor && old.Queue == "" || x.CopyRefusal(client, &route.Unbind{Ends: c.Ends}) != nil {
+		return nil
+	}
+	return x.replacement(old, c)
+}
+
+// replacement returns the command that replaces a binding by c, or nil if that would change nothing. Below feature
+// level 3, only the arguments can change.
+func (x *Metadata) replacement(old *route.Binding, c *route.PutSubscription) route.Command {
+	sameArguments, hasAuthors := bytes.Equal(old.Arguments, c.Arguments), x.node.FeatureLevel() >= member.Level3
+	switch {
+	case sameArguments && (!hasAuthors || old.HasAuthor && old.Author == c.Author && c.ByName == (old.Queue != "")):
+		return nil
+	case !hasAuthors:
+		return &route.AlterBinding{Number: old.Number, Was: old.Arguments, Arguments: c.Arguments}
+	}
+	c.Number, c.Was = old.Number, old.Arguments
+	return c
+}
+
+// subscriptionsOf returns the bindings between an exchange and a queue, which need not exist. Only the group's loop
+// calls it.
+func (m *machine) subscriptionsOf(e *route.Ends) []*route.Binding {
+	source := m.routes.Snapshot().Exchange(e.Tenant, e.Source)
+	if source == nil {
+		return nil
+	}
+	return m.routes.SubscriptionsOf(source.ID, m.TopicID(e.Tenant, e.Destination), e.Destination)
+}

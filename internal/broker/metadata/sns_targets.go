@@ -1,0 +1,96 @@
+package metadata
+
+import (
+	"fmt"
+
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/broker/sqsmessage"
+	"github.com/polylog-mq/polylog/internal/state/access"
+	"github.com/polylog-mq/polylog/internal/state/member"
+	"github.com/polylog-mq/polylog/internal/state/route"
+	"github.com/polylog-mq/polylog/internal/state/topic"
+)
+
+// This file says where the messages of an SNS subscription go if it names its queue (ADR 79). The creator of a
+// queue of that name has not asked for them, so the subscription's author must be allowed to write to it.
+
+// keepsSubscriptions reports whether the SNS subscriptions of a topic outlive it. Those of temporary queues do not.
+// It is a part of Apply, so its answer for a given state must never change.
+func (m *machine) keepsSubscriptions(t *topic.Topic) bool {
+	if t == nil || m.members.Snapshot().FeatureLevel() < member.Level3 {
+		return false
+	}
+	q := definitionOf(t)
+	return q.Durable && !q.AutoDelete && !q.IsStream()
+}
+
+// SubscriptionTarget implements queues.Definitions.
+func (h Hooks) SubscriptionTarget(source *route.Exchange, b *route.Binding) *shard.Topic {
+	t, _ := h.meta.namedTarget(source, b, b.Queue)
+	if t == nil {
+		t, _ = h.meta.deadLetterTarget(source, b)
+	}
+	return t
+}
+
+// SubscriptionProblem says why a subscription's queue receives nothing, or returns "". lost is set unless the
+// messages go to its dead-letter queue. It takes no lock.
+func (x *Metadata) SubscriptionProblem(s *Subscription) (problem string, lost bool) {
+	if s.binding.Queue == "" {
+		return "", false
+	}
+	if _, problem = x.namedTarget(s.Topic.Exchange, s.binding, s.Queue); problem == "" {
+		return "", false
+	}
+	letters, why := x.deadLetterTarget(s.Topic.Exchange, s.binding)
+	if letters != nil {
+		return fmt.Sprintf("the queue %s, so its messages go to '%s'", problem, letters.Name), false
+	}
+	return fmt.Sprintf("the queue %s and the dead-letter queue %s, so its messages are dropped", problem, why), true
+}
+
+// DeadLetterQueue returns the queue that a subscription's RedrivePolicy names in its own tenant, or "".
+func DeadLetterQueue(tenant string, arguments route.Table) string {
+	of, queue, ok := sqsmessage.ParseRedriveTarget(arguments.SNSAttribute(route.RedrivePolicy))
+	if !ok || shard.TenantKey(of) != shard.TenantKey(tenant) {
+		return ""
+	}
+	return queue
+}
+
+// deadLetterTarget is namedTarget for a subscription's dead-letter queue.
+func (x *Metadata) deadLetterTarget(source *Exchange, b *route.Binding) (_ *shard.Topic, problem string) {
+	name := DeadLetterQueue(source.Tenant, b.Arguments)
+	switch {
+	case name == "":
+		return nil, "is not set"
+	case !b.HasAuthor: // nobody's right to write to it has ever been checked
+		return nil, "was set by an earlier release (subscribe again to confirm it)"
+	}
+	return x.namedTarget(source, b, name)
+}
+
+// namedTarget returns the queue of a name if a subscription may deliver to it, and otherwise what is wrong with it.
+func (x *Metadata) namedTarget(source *Exchange, b *route.Binding, name string) (_ *shard.Topic, problem string) {
+	t, author := x.node.Topics.ByName(source.Tenant, name), AuthorPrincipal(b.Author)
+	author.Tenant = source.Tenant
+	switch {
+	case t == nil:
+		return nil, "does not exist"
+	case CheckEndpoint(name, t.Definition, len(t.Partitions)) != nil || x.frozen.RestrictsLink(source.Tenant, name):
+		return nil, "is not one that SQS serves"
+	case !source.FIFO && isFIFOQueue(t):
+		return nil, "is a FIFO queue"
+	case b.Author != "" && x.AuthorizeUser(author, access.Produce, queueResource(source.Tenant, name)) != nil:
+		return nil, fmt.Sprintf("may not be written by the subscriber '%s'", b.Author)
+	}
+	return t, ""
+}
+
+func isFIFOQueue(t *shard.Topic) bool {
+	if t.Definition == nil {
+		return false
+	}
+	s, err := shard.DeclaredSettings(t.Definition)
+	return err == nil && s.Grouped
+}
