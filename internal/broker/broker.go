@@ -177,8 +177,12 @@ func (b *Broker) Nodes() []Node {
 	if !members.Founded() {
 		return b.opts.Nodes
 	}
+	return b.cachedNodes(members).nodes
+}
+
+func (b *Broker) cachedNodes(members *member.Snapshot) *nodeCache {
 	if seen := b.nodes.Load(); seen != nil && seen.members == members {
-		return seen.nodes
+		return seen
 	}
 	seen := &nodeCache{members: members}
 	for _, m := range members.Nodes() {
@@ -189,10 +193,12 @@ func (b *Broker) Nodes() []Node {
 		if m.ID == b.opts.Node && len(b.opts.Nodes) == 1 { // if none is configured, the address that the client connected to is used
 			n.Addresses = b.opts.Nodes[0].Addresses
 		}
-		seen.nodes = append(seen.nodes, n)
+		if seen.nodes = append(seen.nodes, n); m.ID != b.opts.Node {
+			seen.others = append(seen.others, m.ID)
+		}
 	}
 	b.nodes.Store(seen)
-	return seen.nodes
+	return seen
 }
 
 // DataNodes is Nodes without the gateways.
@@ -204,6 +210,7 @@ func (b *Broker) DataNodes() []Node {
 type nodeCache struct {
 	members *member.Snapshot
 	nodes   []Node
+	others  []record.NodeID // all but this node
 }
 
 // Shards returns the ids of the data shards, in order.

@@ -1,9 +1,17 @@
 package broker
 
 import (
+	"cmp"
+	"errors"
+	"fmt"
+	"math"
+
 	"github.com/polylog-mq/polylog/internal/broker/pubsub"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/lib/codec"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/access"
+	"github.com/polylog-mq/polylog/internal/state/item"
 	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
@@ -19,5 +27,61 @@ func (b *Broker) openPubSub() {
 			n := b.Metadata.Members().Node(id)
 			return n != nil && n.Retired
 		},
+		Others: func() []record.NodeID { return b.cachedNodes(b.Metadata.Members()).others },
+		Marks:  channelMarks{b},
+	})
+}
+
+// channelMarks implements pubsub.Marks with an item for each pair of nodes (docs/format/pubsub.md).
+type channelMarks struct{ b *Broker }
+
+func markKey(from, to record.NodeID) item.Key {
+	return item.Key{Table: "channel marks", Name: fmt.Sprintf("%d %d", uint64(from), uint64(to))}
+}
+
+// decodeMark returns the position in an item, which may be nil.
+func decodeMark(i *item.Item) (pubsub.Position, error) {
+	if i == nil {
+		return pubsub.Position{}, nil
+	}
+	r := codec.NewReader(i.Value)
+	p := pubsub.Position{Incarnation: r.Uvarint(math.MaxUint64), Sequence: r.Uvarint(math.MaxUint64)}
+	if err := r.Close(); err != nil {
+		return p, fmt.Errorf("decoding the mark of a node's channels: %w", err)
+	}
+	return p, nil
+}
+
+// Complete implements pubsub.Marks. Nodes write marks at any level, since those are ordinary items, but only level 3
+// shows that no node runs an earlier release.
+func (m channelMarks) Complete() bool { return m.b.FeatureLevel() >= member.Level3 }
+
+// Read implements pubsub.Marks.
+func (m channelMarks) Read(from record.NodeID, done func(pubsub.Position, error)) {
+	m.b.Items.FreshItem(markKey(from, m.b.NodeID()), true, func(i *item.Item, failure error) {
+		p, err := decodeMark(i)
+		done(p, cmp.Or(failure, err))
+	})
+}
+
+// Raise implements pubsub.Marks.
+func (m channelMarks) Raise(to record.NodeID, p pubsub.Position, done func(error)) {
+	put := &item.Put{Key: markKey(m.b.NodeID(), to), Value: codec.AppendUvarint(codec.AppendUvarint(nil, p.Incarnation), p.Sequence)}
+	m.b.Items.FreshItem(put.Key, true, func(was *item.Item, failure error) {
+		old, err := decodeMark(was)
+		if err = cmp.Or(failure, err); err != nil || !old.Before(p) {
+			done(err)
+			return
+		}
+		if was != nil {
+			put.Was = was.Version
+		}
+		m.b.Items.ForceItem(shard.NoClient, put, true, func(_ *item.Item, err error) {
+			if errors.Is(err, item.ErrChanged) {
+				m.Raise(to, p, done)
+				return
+			}
+			done(err)
+		})
 	})
 }

@@ -65,6 +65,13 @@ func (x *Items) Item(k item.Key, spread bool) (*item.Item, error) {
 	return q.found, err
 }
 
+// FreshItem is Item without blocking, and sees every acknowledged write. done runs on any goroutine, and must not
+// block. Errors: those of shard.Node.Query.
+func (x *Items) FreshItem(k item.Key, spread bool, done func(*item.Item, error)) {
+	q := &itemQuery{items: x, key: k}
+	x.node.Query(x.home(k, spread), q, shard.Fresh, func(err error) { done(q.found, err) })
+}
+
 func (c *component) get(k item.Key, now record.LogTime) *item.Item {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
@@ -194,6 +201,12 @@ func (c *component) Apply(e *replica.Entry, _ shard.Kind, payload []byte, _ int,
 	}
 	if item.IsClaim(payload) {
 		return c.applyClaim(e.Now, payload, local)
+	}
+	if item.IsAddition(payload) {
+		return c.applyAddition(e.Now, payload, local)
+	}
+	if item.IsEndHold(payload) {
+		return c.applyEndHold(e.Now, payload)
 	}
 	cmd, err := item.DecodePut(payload)
 	if err != nil {

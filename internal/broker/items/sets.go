@@ -28,7 +28,13 @@ var ErrNameTooLong = fmt.Errorf("a sorted set's key may have %d bytes, and a mem
 // Errors: ErrNameTooLong, and those of item.State.ApplySet, shard.Node.RequireLevel and PutItem. Other clients'
 // writes cause none of them. After item.ErrChanged the set has become a mirror's copy: read it again, and retry.
 func (x *Items) RunOnSet(client shard.Client, k item.Key, was *item.Item, operations []item.Operation, maxResult int64, done func([]item.Result, error)) {
-	c := &item.SetCommand{Key: k, MaxResult: min(max(maxResult, 0), item.MaxResultBytes), Operations: operations}
+	x.RunWithHold(client, 0, k, was, operations, maxResult, done)
+}
+
+// RunWithHold is RunOnSet, but the removed members return to the set unless EndHold follows. hold is as in
+// item.SetCommand, and must be 0 unless CanHold is true.
+func (x *Items) RunWithHold(client shard.Client, hold uint64, k item.Key, was *item.Item, operations []item.Operation, maxResult int64, done func([]item.Result, error)) {
+	c := &item.SetCommand{Key: k, MaxResult: min(max(maxResult, 0), item.MaxResultBytes), Operations: operations, Hold: hold}
 	if !slices.ContainsFunc(operations, func(op item.Operation) bool { return op.Kind.Writes() }) {
 		x.readSet(c, done)
 		return
@@ -73,21 +79,26 @@ func (x *Items) writeSet(client shard.Client, c *item.SetCommand, done func([]it
 			results, _ := r.([]item.Result)
 			done(results, err)
 		}
+		x.submitAtLevel(setsLevel, &proposal{client: client, home: home, key: c.Key, command: c.AppendTo(nil), began: began, done: finish}, err)
+	})
+}
+
+// submitAtLevel submits a proposal once the feature level allows it, unless it is refused. The level comes last, so
+// that a refused write does not prevent a downgrade.
+func (x *Items) submitAtLevel(level uint32, p *proposal, refusal error) {
+	if refusal != nil {
+		p.done(nil, refusal)
+		return
+	}
+	x.node.RequireLevel(level, func(err error) {
+		if err == nil && x.node.Abandoned(p.client, p.began) {
+			err = shard.UnavailableError(false)
+		}
 		if err != nil {
-			finish(nil, err)
+			p.done(nil, err)
 			return
 		}
-		// The level comes last, so that a refused write does not prevent a downgrade.
-		x.node.RequireLevel(setsLevel, func(err error) {
-			if err == nil && x.node.Abandoned(client, began) {
-				err = shard.UnavailableError(false)
-			}
-			if err != nil {
-				finish(nil, err)
-				return
-			}
-			x.submit(&proposal{client: client, home: home, key: c.Key, command: c.AppendTo(nil), began: began, done: finish})
-		})
+		x.submit(p)
 	})
 }
 

@@ -73,6 +73,9 @@ type Options struct {
 	PeersReady, Alone func() bool
 	// IsRetired reports whether a node has been removed permanently.
 	IsRetired func(record.NodeID) bool
+	// Others returns the cluster's other nodes, without the retired ones. The result is read only.
+	Others func() []record.NodeID
+	Marks  Marks
 }
 
 // Hub is one node's part of publish and subscribe. It is safe for concurrent use.
@@ -104,6 +107,8 @@ type Hub struct {
 	disconnected map[record.NodeID]*losses
 	// sinceStart holds what a node has missed that connects for the first time.
 	sinceStart losses
+	// markings holds the mark for each node that is written, or being written, since the node was last connected.
+	markings map[record.NodeID]*marking
 	// active is set once a client or a peer has used the hub. Until then it sends nothing.
 	active   bool
 	sequence uint64 // of the latest batch, to any peer
@@ -149,6 +154,7 @@ func New(o Options) *Hub {
 	}
 	h := &Hub{o: o, disconnected: map[record.NodeID]*losses{}, entries: map[key]*entry{}, shares: map[user]*share{}}
 	h.started, h.incarnations = o.Clock.Mono(), map[record.NodeID]*incarnation{}
+	h.markings = map[record.NodeID]*marking{}
 	h.memory = o.Budget.Open("messages of channels between nodes", nil, func() {}) // never stalls: it reports no transfers
 	h.inbox.init(h.memory.Answers.NewReservation())
 	return h
@@ -196,28 +202,35 @@ func checkName(kind Kind, name string) error {
 	return nil
 }
 
-// Publish queues a message for its subscribers, and returns the number of matching subscriptions
-// on all connected nodes. The caller has checked the permission to produce. m is not retained.
-func (h *Hub) Publish(m *Message) (subscriptions int, err error) {
+// Receipt is the outcome of Publish.
+type Receipt struct {
+	// Subscriptions counts the matching subscriptions on all connected nodes.
+	Subscriptions int
+	// Unconfirmed says that Confirm must succeed before the publisher is told of success.
+	Unconfirmed bool
+}
+
+// Publish queues a message for its subscribers. The caller has checked the permission to produce. m is not retained.
+func (h *Hub) Publish(m *Message) (receipt Receipt, err error) {
 	if err := checkName(m.Kind, m.Channel); err != nil {
-		return 0, err
+		return receipt, err
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if err := h.admit(); err != nil {
-		return 0, err
+		return receipt, err
 	}
 	h.stats.Published++
 	h.match(m.key(), func(e *entry) {
 		h.deliver(e, m)
-		subscriptions += e.subscribers()
+		receipt.Subscriptions += e.subscribers()
 		for _, r := range e.remote {
 			r.peer.wanted = true
 		}
 	})
 	for _, p := range h.peers {
 		if p.wanted || !p.known {
-			p.wanted = false
+			p.wanted, receipt.Unconfirmed = false, true
 			h.forward(p, m)
 		}
 	}
@@ -225,7 +238,8 @@ func (h *Hub) Publish(m *Message) (subscriptions int, err error) {
 	for _, lost := range h.disconnected {
 		lost.add(m.key(), NodeDisconnected)
 	}
-	return subscriptions, nil
+	receipt.Unconfirmed = receipt.Unconfirmed || h.unmarked() != 0
+	return receipt, nil
 }
 
 // match calls visit with the entry of a channel, and with those of the patterns that match it.

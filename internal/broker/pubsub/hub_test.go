@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -26,6 +27,10 @@ type network struct {
 	// sent counts the bytes for each node. frozen is a node that receives nothing.
 	sent   map[record.NodeID]int
 	frozen record.NodeID
+	// marks holds the marks by sender and receiver. With level3 the hubs rely on them, and markErr fails their use.
+	marks   map[[2]record.NodeID]Position
+	level3  bool
+	markErr error
 }
 
 type packet struct {
@@ -48,6 +53,7 @@ const testBudget = 32 << 20
 
 func newNetwork(t *testing.T, nodes record.NodeID) *network {
 	n := &network{t: t, clock: clock.NewVirtual(time.Unix(0, 0)), hubs: map[record.NodeID]*Hub{}, level2: true, sent: map[record.NodeID]int{}}
+	n.marks = map[[2]record.NodeID]Position{}
 	log := slog.New(slog.DiscardHandler)
 	for id := record.NodeID(1); id <= nodes; id++ {
 		h := New(Options{
@@ -56,6 +62,10 @@ func newNetwork(t *testing.T, nodes record.NodeID) *network {
 			AccessVersion: func() uint64 { return 0 }, IsCurrent: func(access.Principal) bool { return true },
 			PeersReady: func() bool { return n.level2 }, Alone: func() bool { return nodes == 1 },
 			IsRetired: func(record.NodeID) bool { return false },
+			Others: func() []record.NodeID {
+				return slices.DeleteFunc(slices.Sorted(maps.Keys(n.hubs)), func(other record.NodeID) bool { return other == id })
+			},
+			Marks: port{n, id},
 		})
 		t.Cleanup(h.Close)
 		h.Connect(port{n, id}, 1)
@@ -109,11 +119,11 @@ func (n *network) subscribe(node record.NodeID, tenant string, kind Kind, name s
 
 func (n *network) publish(node record.NodeID, channel, payload string) int {
 	n.t.Helper()
-	count, err := n.hubs[node].Publish(&Message{Channel: channel, Payload: []byte(payload)})
+	receipt, err := n.hubs[node].Publish(&Message{Channel: channel, Payload: []byte(payload)})
 	if err != nil {
 		n.t.Fatal(err)
 	}
-	return count
+	return receipt.Subscriptions
 }
 
 func (n *network) synced(node record.NodeID) bool {
@@ -408,7 +418,7 @@ func TestWireFormat(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 	for _, batch := range []string{"\x00", "\x07\x01", "\x01\x01\x00\x00\x00", "\x02\x03\x00\x00\x01", "\x01\x00\x00\x01a\x05x"} {
-		if n.hubs[2].applyBatch(1, nil, []byte(batch)) == nil {
+		if n.hubs[2].applyBatch(1, nil, 1, []byte(batch)) == nil {
 			t.Errorf("%q is accepted", batch)
 		}
 	}

@@ -116,7 +116,7 @@ func (h *Hub) handle(x received) {
 		p = nil
 	}
 	if h.active = true; x.body[0] == msgBatch {
-		if err := h.applyBatch(x.from, p, x.body[headerSize:]); err != nil {
+		if err := h.applyBatch(x.from, p, sequenceOf(x.body), x.body[headerSize:]); err != nil {
 			h.o.Logger.Warn("cannot decode a message from another node", "node", uint64(x.from), "error", err)
 			return
 		}
@@ -137,7 +137,7 @@ func (h *Hub) handle(x received) {
 
 // applyBatch carries out the operations of a batch. p is nil unless the batch arrived on its
 // sender's present connection.
-func (h *Hub) applyBatch(from record.NodeID, p *peer, batch []byte) error {
+func (h *Hub) applyBatch(from record.NodeID, p *peer, sequence uint64, batch []byte) error {
 	var m Message
 	for r := codec.NewReader(batch); r.Len() > 0; {
 		x := readOperation(&r)
@@ -168,7 +168,9 @@ func (h *Hub) applyBatch(from record.NodeID, p *peer, batch []byte) error {
 		case x.op == opTable:
 			h.forgetTable(p)
 			p.known = true
-			h.incarnationOf(from).endAbsence()
+			last := h.incarnationOf(from)
+			last.reported = Position{last.number, sequence}
+			last.endAbsence()
 		case x.op == opCount:
 			h.setRemote(h.entry(x.key), p, x.count)
 		}

@@ -11,7 +11,7 @@ import (
 
 // A node's losses are in its memory, so it cannot report them after it has stopped. It therefore sends opLeave once
 // it has nothing left to deliver or report. An incarnation that ends without opLeave may have lost messages of any
-// channel, and the other nodes drop their subscribers.
+// channel, and the other nodes drop their subscribers unless its mark shows that it has not (confirm.go).
 //
 // A node that starts later has missed that opLeave, so its peers tell it when the incarnation stopped. A subscriber
 // that is younger than the stop has missed nothing.
@@ -21,6 +21,8 @@ type incarnation struct {
 	number uint64 // 0 for none
 	// running is set from the incarnation's opHello until its opLeave.
 	running bool
+	// reported is the node's latest batch with a table. That batch has reported all earlier losses.
+	reported Position
 	// absence runs from the loss of the connection until the node's table arrives on a new one.
 	absence clock.Timer
 	// stopped is the node's latest incarnation that is known to have sent opLeave to any node, 0 for none. It has
@@ -44,7 +46,11 @@ func (h *Hub) handleHello(node record.NodeID, number, previous uint64, uptime ti
 		if previous != 0 && previous == last.stopped {
 			ended = min(ended, last.stoppedAt)
 		}
-		h.dropSubscribedBy(ended, NodeRestarted, node)
+		h.checkMark(node, func(missed bool) {
+			if missed {
+				h.dropSubscribedBy(ended, NodeRestarted, node)
+			}
+		})
 	}
 	last.number, last.running = number, true
 }
@@ -67,7 +73,8 @@ func (h *Hub) appendStops(batch []byte, to record.NodeID) []byte {
 	return batch
 }
 
-// startAbsence drops all subscribers unless a node has left, or reconnects within absenceTimeout.
+// startAbsence checks a disconnected node's mark every absenceTimeout, unless the node has left. It drops all
+// subscribers once they may have missed a message.
 func (h *Hub) startAbsence(node record.NodeID) {
 	last := h.incarnationOf(node)
 	if last.absence != nil || !h.maySend() {
@@ -80,9 +87,20 @@ func (h *Hub) startAbsence(node record.NodeID) {
 		if last.absence != timer {
 			return
 		}
-		if last.absence = nil; last.running || last.number == 0 {
-			h.dropSubscribedBy(h.o.Clock.Mono(), NodeAbsent, node)
+		if !last.running && last.number != 0 {
+			last.absence = nil
+			return
 		}
+		h.checkMark(node, func(missed bool) {
+			if last.absence != timer { // the node is back, and reports its losses
+				return
+			}
+			if last.absence = nil; missed {
+				h.dropSubscribedBy(h.o.Clock.Mono(), NodeAbsent, node)
+			} else if !h.o.IsRetired(node) {
+				h.startAbsence(node)
+			}
+		})
 	})
 	last.absence = timer
 }

@@ -32,6 +32,12 @@ func (n *network) play(steps string) {
 		switch h := n.hubs[1]; step {
 		case "publish":
 			n.publish(1, "a", "x")
+		case "confirm":
+			if err := n.confirm(1); err != nil {
+				n.t.Fatal(err)
+			}
+		case "outage":
+			n.markErr = replica.ErrNotLeader
 		case "leave":
 			now := make(chan struct{})
 			close(now)

@@ -39,10 +39,10 @@ const (
 
 	// probeInterval is how often a peer that owes an acknowledgement is asked again.
 	probeInterval = 250 * time.Millisecond
-	// syncTimeout bounds Sync. The transport gives a silent peer up much sooner.
+	// syncTimeout bounds Sync and Confirm. The transport gives a silent peer up much sooner.
 	syncTimeout = 10 * time.Second
 	// leaveTimeout bounds Leave, so that a frozen peer leaves a stopping node time for its last checkpoint.
 	leaveTimeout = 300 * time.Millisecond
-	// absenceTimeout is how long a disconnected node has to reconnect and report its losses.
+	// absenceTimeout is how long a disconnected node has to reconnect and report its losses, before its mark is read.
 	absenceTimeout = 10 * time.Second
 )

@@ -37,8 +37,12 @@ type peer struct {
 	// confirmed is the Hub.version up to which the peer knows this node's subscriptions.
 	confirmed uint64
 
-	backlog  [][]byte // batches of messages that are not sent yet
-	inFlight []sentBatch
+	// Messages are numbered by Stats.Published. queued is the latest one for the peer. The peer has acknowledged all
+	// of its messages up to received, or the reports of their loss.
+	queued, received int64
+
+	backlog  []batch // of messages, not sent yet
+	inFlight []batch
 	// Invariant: memory.Size() = backlogBytes + inFlightBytes.
 	backlogBytes, inFlightBytes int
 	memory                      budget.Reservation
@@ -46,11 +50,12 @@ type peer struct {
 	progressed bool
 }
 
-// sentBatch is an unacknowledged batch.
-type sentBatch struct {
-	sequence uint64
+// batch is a peer message with operations, until it is acknowledged.
+type batch struct {
+	sequence uint64 // 0 until it is sent
 	body     []byte
 	version  uint64 // the Hub.version that a control batch brings the peer to, otherwise 0
+	covers   int64  // the peer.received that the batch brings the peer to, or 0
 }
 
 // Connect sets the transport. It must be called before Linked. incarnation is positive, and rises by 1 with
@@ -88,8 +93,9 @@ func (h *Hub) Linked(node record.NodeID, up bool) {
 		return
 	}
 	if p == nil {
-		p = &peer{id: node, changed: map[key]struct{}{}, memory: h.memory.Answers.NewReservation()}
+		p = &peer{id: node, changed: map[key]struct{}{}, memory: h.memory.Answers.NewReservation(), queued: h.stats.Published}
 		h.peers = append(h.peers, p)
+		delete(h.markings, node)
 		if lost := h.disconnected[node]; lost != nil {
 			p.lost = *lost
 			delete(h.disconnected, node)
@@ -115,8 +121,8 @@ func (h *Hub) peer(node record.NodeID) *peer {
 }
 
 func (h *Hub) removePeer(p *peer) {
-	for _, batch := range p.backlog {
-		p.lost.addBatch(batch)
+	for _, b := range p.backlog {
+		p.lost.addBatch(b.body)
 	}
 	h.disconnected[p.id] = new(p.lost)
 	h.forgetTable(p)
@@ -141,20 +147,24 @@ func (h *Hub) countChanged(k key) {
 // forward queues a message for a peer. If there is no room, the peer is told instead.
 func (h *Hub) forward(p *peer, m *Message) {
 	defer h.flush(p)
+	p.queued = h.stats.Published
 	size := headerSize + len(m.Tenant) + len(m.Channel) + len(m.Payload)
 	limit := min(maxBacklog, h.o.Budget.Limit()/backlogDivisor)
 	if p.backlogBytes > 0 && int64(p.backlogBytes+size) > limit || !p.memory.Overdraw(p.memory.Size()+size) {
 		p.lost.add(m.key(), NodeSlow)
+		if n := len(p.backlog); n > 0 {
+			p.backlog[n-1].covers = p.queued // the report overtakes that batch
+		}
 		return
 	}
-	if n := len(p.backlog); n == 0 || len(p.backlog[n-1])+size > batchBytes {
-		p.backlog = append(p.backlog, newPeerMessage(msgBatch, size))
+	if n := len(p.backlog); n == 0 || len(p.backlog[n-1].body)+size > batchBytes {
+		p.backlog = append(p.backlog, batch{body: newPeerMessage(msgBatch, size)})
 		p.backlogBytes += headerSize
 	}
-	batch := &p.backlog[len(p.backlog)-1]
-	before := len(*batch)
-	*batch = appendMessage(*batch, m)
-	p.backlogBytes += len(*batch) - before
+	b := &p.backlog[len(p.backlog)-1]
+	before := len(b.body)
+	b.body, b.covers = appendMessage(b.body, m), p.queued
+	p.backlogBytes += len(b.body) - before
 	p.memory.Resize(p.backlogBytes + p.inFlightBytes)
 }
 
@@ -179,22 +189,26 @@ func (h *Hub) flush(p *peer) {
 	}
 	for h.maySend() && len(p.inFlight) < windowBatches && p.inFlightBytes < windowBytes {
 		if p.needsControl() {
-			if !h.send(p, h.controlBatch(p), h.version) {
+			control := batch{body: h.controlBatch(p), version: h.version}
+			if len(p.backlog) == 0 {
+				control.covers = p.queued
+			}
+			if !h.send(p, control) {
 				break
 			}
 			p.askTable, p.sendTable, p.lost = false, false, losses{}
 			clear(p.changed)
 			continue
 		}
-		if len(p.backlog) == 0 || !h.send(p, p.backlog[0], 0) {
+		if len(p.backlog) == 0 || !h.send(p, p.backlog[0]) {
 			break
 		}
-		p.backlogBytes -= len(p.backlog[0])
-		p.backlog[0], p.backlog = nil, p.backlog[1:]
+		p.backlogBytes -= len(p.backlog[0].body)
+		p.backlog[0], p.backlog = batch{}, p.backlog[1:]
 	}
 	if h.leaving {
 		if !p.leaveSent && p.drained() {
-			p.leaveSent = h.send(p, append(newPeerMessage(msgBatch, 1), opLeave), 0)
+			p.leaveSent = h.send(p, batch{body: append(newPeerMessage(msgBatch, 1), opLeave)})
 		}
 		h.acknowledged.Notify()
 	}
@@ -232,13 +246,14 @@ func (h *Hub) controlBatch(p *peer) []byte {
 }
 
 // send numbers a batch and reports whether the transport has taken it.
-func (h *Hub) send(p *peer, batch []byte, version uint64) bool {
+func (h *Hub) send(p *peer, b batch) bool {
 	h.sequence++
-	if setSequence(batch, h.sequence); !h.links.Work(p.id, 0, stream, batch) {
+	b.sequence = h.sequence
+	if setSequence(b.body, b.sequence); !h.links.Work(p.id, 0, stream, b.body) {
 		return false
 	}
-	p.inFlight = append(p.inFlight, sentBatch{h.sequence, batch, version})
-	p.inFlightBytes += len(batch)
+	p.inFlight = append(p.inFlight, b)
+	p.inFlightBytes += len(b.body)
 	return true
 }
 
@@ -251,7 +266,7 @@ func (h *Hub) probe() {
 	h.probing = nil
 	for _, p := range h.peers {
 		if len(p.inFlight) > 0 && !p.progressed {
-			h.send(p, newPeerMessage(msgBatch, 0), 0)
+			h.send(p, batch{body: newPeerMessage(msgBatch, 0)})
 		}
 		p.progressed = false
 		h.flush(p)
@@ -260,13 +275,13 @@ func (h *Hub) probe() {
 
 // handleAck frees the window up to a batch.
 func (h *Hub) handleAck(p *peer, sequence uint64) {
-	n := 1 + slices.IndexFunc(p.inFlight, func(b sentBatch) bool { return b.sequence == sequence })
-	confirmed := p.confirmed
+	n := 1 + slices.IndexFunc(p.inFlight, func(b batch) bool { return b.sequence == sequence })
+	confirmed, received := p.confirmed, p.received
 	for _, b := range p.inFlight[:n] {
 		p.inFlightBytes -= len(b.body)
-		p.confirmed, p.progressed = max(p.confirmed, b.version), true
+		p.confirmed, p.received, p.progressed = max(p.confirmed, b.version), max(p.received, b.covers), true
 	}
-	if p.inFlight = slices.Delete(p.inFlight, 0, n); p.confirmed != confirmed {
+	if p.inFlight = slices.Delete(p.inFlight, 0, n); p.confirmed != confirmed || p.received != received {
 		h.acknowledged.Notify()
 	}
 }
@@ -285,10 +300,18 @@ func (h *Hub) Sync(cancel <-chan struct{}) error {
 
 // awaitPeers blocks until done is true of every peer. It returns false after the timeout, or if cancel is closed first.
 func (h *Hub) awaitPeers(timeout time.Duration, cancel <-chan struct{}, done func(*peer) bool) bool {
+	return h.await(timeout, cancel, func() bool { return h.allPeers(done) })
+}
+
+// await is awaitPeers for any condition, which is called with h.mu held.
+func (h *Hub) await(timeout time.Duration, cancel <-chan struct{}, done func() bool) bool {
 	var expired chan struct{}
 	for {
 		changed := h.acknowledged.Watch()
-		if h.allPeers(done) {
+		h.mu.Lock()
+		isDone := done()
+		h.mu.Unlock()
+		if isDone {
 			return true
 		}
 		if expired == nil {
@@ -306,7 +329,5 @@ func (h *Hub) awaitPeers(timeout time.Duration, cancel <-chan struct{}, done fun
 }
 
 func (h *Hub) allPeers(done func(*peer) bool) bool {
-	h.mu.Lock()
-	defer h.mu.Unlock()
 	return !h.maySend() || !slices.ContainsFunc(h.peers, func(p *peer) bool { return !done(p) })
 }

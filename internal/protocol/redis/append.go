@@ -124,6 +124,7 @@ func (s *session) proposeBatch(a *adding) {
 	limit := &a.Conditions.Trim.Limit // LIMIT applies to each XADD, so multiply it by the batch's entries
 	*limit = min(*limit, math.MaxInt64/maxBatchCount) * int64(a.builder.Count())
 	if b := s.bundle(a.part); b != nil {
+		s.multi.noteAppend(b)
 		b.Append(a.part, &a.Append)
 		return
 	}
@@ -155,6 +156,7 @@ func (s *session) settle() {
 	s.wait(s.help)
 	s.endWrite()
 	s.retryDeleted()
+	s.confirmMessages()
 	s.complete()
 	for i, a := range s.flying {
 		s.noteOutcome(a.Err)

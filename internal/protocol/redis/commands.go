@@ -150,24 +150,35 @@ var genericCommands = []command{
 	{name: "unlink", arity: -2, run: del, keys: allKeys, needs: access.Delete, flags: write | fast, group: "generic", since: "4.0.0", summary: "Deletes keys, as DEL does."},
 }
 
+const stringGroup = "string"
+
 var stringCommands = []command{
+	{name: "decr", arity: 2, run: decr, keys: oneKey, needs: access.Produce, flags: write | fast, group: stringGroup, since: "1.0.0", summary: "Subtracts 1 from a counter."},
+	{name: "decrby", arity: 3, run: decrby, keys: oneKey, needs: access.Produce, flags: write | fast, group: stringGroup, since: "1.0.0", summary: "Subtracts an integer from a counter."},
 	{name: "eval", arity: -3, run: eval, keys: keys{of: keysOfScript}, needs: access.Produce, flags: write | movable, group: "scripting", since: "2.6.0", summary: "Runs a script that is known: those of redis-py's Lock."},
 	{name: "evalsha", arity: -3, run: evalsha, keys: keys{of: keysOfScript}, needs: access.Produce, flags: write | movable, group: "scripting", since: "2.6.0", summary: "Is EVAL by a script's hash."},
 	{name: "expire", arity: -3, run: expire, keys: oneKey, needs: access.Produce, flags: write | fast | prompt | overriding, group: "generic", since: "1.0.0", summary: "Has a key deleted after so many seconds."},
 	{name: "expireat", arity: -3, run: expireAt, keys: oneKey, needs: access.Produce, flags: write | fast | prompt | overriding, group: "generic", since: "1.2.0", summary: "Has a key deleted at a Unix time in seconds."},
 	{name: "expiretime", arity: 2, run: expireTime, keys: oneKey, needs: access.Describe, flags: readonly | fast, group: "generic", since: "7.0.0", summary: "Returns the Unix time in seconds at which a key expires."},
-	{name: "get", arity: 2, run: get, keys: oneKey, needs: access.Consume, flags: readonly | fast, group: "string", since: "1.0.0", summary: "Returns a value."},
+	{name: "get", arity: 2, run: get, keys: oneKey, needs: access.Consume, flags: readonly | fast, group: stringGroup, since: "1.0.0", summary: "Returns a value."},
+	{name: "incr", arity: 2, run: incr, keys: oneKey, needs: access.Produce, flags: write | fast, group: stringGroup, since: "1.0.0", summary: "Adds 1 to a counter."},
+	{name: "incrby", arity: 3, run: incrby, keys: oneKey, needs: access.Produce, flags: write | fast, group: stringGroup, since: "1.0.0", summary: "Adds an integer to a counter."},
+	{name: "incrbyfloat", arity: 3, run: incrbyfloat, keys: oneKey, needs: access.Produce, flags: write | fast, group: stringGroup, since: "2.6.0", summary: "Adds a floating-point number to a counter."},
+	{name: "mget", arity: -2, run: mget, keys: allKeys, needs: access.Consume, flags: readonly | fast, group: stringGroup, since: "1.0.0", summary: "Returns the values of several keys."},
 	{name: "persist", arity: 2, run: persist, keys: oneKey, needs: access.Produce, flags: write | fast | prompt | overriding, group: "generic", since: "2.2.0", summary: "Removes a key's time to live."},
 	{name: "pexpire", arity: -3, run: pexpire, keys: oneKey, needs: access.Produce, flags: write | fast | prompt | overriding, group: "generic", since: "2.6.0", summary: "Is EXPIRE in milliseconds."},
 	{name: "pexpireat", arity: -3, run: pexpireAt, keys: oneKey, needs: access.Produce, flags: write | fast | prompt | overriding, group: "generic", since: "2.6.0", summary: "Is EXPIREAT in milliseconds."},
 	{name: "pexpiretime", arity: 2, run: pexpireTime, keys: oneKey, needs: access.Describe, flags: readonly | fast, group: "generic", since: "7.0.0", summary: "Is EXPIRETIME in milliseconds."},
+	{name: "psetex", arity: 4, run: setex, keys: oneKey, needs: access.Produce, flags: write, group: stringGroup, since: "2.6.0", summary: "Is SETEX in milliseconds."},
 	{name: "pttl", arity: 2, run: pttl, keys: oneKey, needs: access.Describe, flags: readonly | fast, group: "generic", since: "2.6.0", summary: "Is TTL in milliseconds."},
 	{name: "script", arity: -2, group: "scripting", since: "2.6.0", summary: "Asks about scripts.", subs: []command{
 		{name: "exists", arity: -3, run: scriptExists, flags: prompt, group: "scripting", since: "2.6.0", summary: "Tells which scripts are known."},
 		{name: "flush", arity: -2, run: scriptFlush, flags: prompt, group: "scripting", since: "2.6.0", summary: "Does nothing: what is known stays."},
 		{name: "load", arity: 3, run: scriptLoad, flags: prompt, group: "scripting", since: "2.6.0", summary: "Returns the hash of a script that is known."},
 	}},
-	{name: "set", arity: -3, run: set, keys: oneKey, needs: access.Produce, flags: write, group: "string", since: "1.0.0", summary: "Sets a value, perhaps for some time, perhaps only if there is none."},
+	{name: "set", arity: -3, run: set, keys: oneKey, needs: access.Produce, flags: write, group: stringGroup, since: "1.0.0", summary: "Sets a value, perhaps for some time, perhaps only if there is none."},
+	{name: "setex", arity: 4, run: setex, keys: oneKey, needs: access.Produce, flags: write, group: stringGroup, since: "2.0.0", summary: "Sets a value and its time to live in seconds."},
+	{name: "setnx", arity: 3, run: setnx, keys: oneKey, needs: access.Produce, flags: write | fast, group: stringGroup, since: "1.0.0", summary: "Sets a value if the key is free."},
 	{name: "ttl", arity: 2, run: ttl, keys: oneKey, needs: access.Describe, flags: readonly | fast, group: "generic", since: "1.0.0", summary: "Returns a key's time to live in seconds."},
 }
 

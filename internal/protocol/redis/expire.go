@@ -67,7 +67,7 @@ func (s *session) setExpiry(key []byte, at record.LogTime, when redisstream.Cond
 	case is == isSortedSet && !s.alsoMay(access.Delete, key):
 	case is.isValue(), is == nothing:
 		n := int64(0)
-		if !s.failed(s.change(key, func(was *item.Item) (*item.Put, bool) {
+		if !s.failed(s.change(key, keepsValue, func(was *item.Item) (*item.Put, bool) {
 			if n = 0; was == nil || !when.Holds(was.Ends, at) {
 				return nil, false
 			}

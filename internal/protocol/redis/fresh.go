@@ -3,6 +3,7 @@ package redis
 import (
 	"cmp"
 	"errors"
+	"slices"
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/redisgroups"
@@ -123,6 +124,9 @@ func (s *session) refresh(c *command, args [][]byte) error {
 	if c.has(keyspace) {
 		return s.refreshAll()
 	}
+	if c.name == "mget" {
+		return s.refreshValues(args[1:])
+	}
 	for _, key := range c.keysOf(args) {
 		st, is, err := s.find(key)
 		if err != nil {
@@ -158,6 +162,20 @@ func (s *session) refreshKey(key []byte) error {
 		return s.barrier(st.part.Shard())
 	}
 	return s.barrier(s.server.opts.Broker.Items.ItemShard(s.itemKey(key), true))
+}
+
+// refreshValues brings this node up to date for strings and sorted sets, with one barrier for each of their shards.
+func (s *session) refreshValues(keys [][]byte) error {
+	var refreshed []record.ShardID
+	for _, key := range keys {
+		if id := s.server.opts.Broker.Items.ItemShard(s.itemKey(key), true); !slices.Contains(refreshed, id) {
+			if err := s.barrier(id); err != nil {
+				return err
+			}
+			refreshed = append(refreshed, id)
+		}
+	}
+	return nil
 }
 
 // refreshAll runs a read barrier on all shards concurrently.

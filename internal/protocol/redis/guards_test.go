@@ -60,6 +60,7 @@ func TestSecondPermissions(t *testing.T) {
 	t.Cleanup(end)
 	for line, needs := range map[string]access.Action{
 		"XACKDEL s g IDS 1 1": access.Consume, "SET v 1 GET": access.Consume, "EXPIRE s 100": access.Delete,
+		"INCR v": access.Consume, "DECRBY v 0": access.Consume, "INCRBYFLOAT v 0": access.Consume,
 	} {
 		address, _ := serveOver(t, b, forbid{needs, access.Topic})
 		c := dial(t, address)

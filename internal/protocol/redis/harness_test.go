@@ -30,11 +30,12 @@ func openBroker(tb testing.TB, fs vfs.FS, adjust ...func(*broker.Options)) (b *b
 	if err != nil {
 		tb.Fatal(err)
 	}
-	host := replica.New(replica.Options{Node: 1, Store: st, Fatal: func(err error) { tb.Error(err) }})
-	o := broker.Options{Store: st, Host: host, Shards: 3, AutoCreate: true, Policy: access.Policy{Insecure: true}}
+	o := broker.Options{Store: st, Shards: 3, AutoCreate: true, Policy: access.Policy{Insecure: true}}
 	for _, f := range adjust {
 		f(&o)
 	}
+	host := replica.New(replica.Options{Node: 1, Store: st, Clock: o.Clock, Fatal: func(err error) { tb.Error(err) }})
+	o.Host = host
 	ready := brokertest.ForceTrash(tb, &o)
 	if b, err = broker.Open(o); err != nil {
 		tb.Fatal(err)

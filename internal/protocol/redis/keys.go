@@ -19,7 +19,7 @@ func del(s *session, args [][]byte) {
 		case is == nothing:
 			continue
 		case is.isValue():
-			deleted, err := s.delValue(key)
+			deleted, err := s.deleteOrHold(key, is)
 			if s.failed(err) {
 				return
 			}

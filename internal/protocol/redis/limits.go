@@ -83,6 +83,10 @@ const (
 	// many bytes in all.
 	maxQueued      = 1 << 16
 	maxQueuedBytes = 64 << 20
+	// A transaction of up to maxSnapshotCommands reads is run up to snapshotAttempts times, until no other client has
+	// changed its keys meanwhile.
+	maxSnapshotCommands = 16
+	snapshotAttempts    = 4
 
 	// maxUnsentPushes is the most bytes of messages that wait for one subscriber, as is Redis'
 	// default client-output-buffer-limit. The limit is also at most the memory budget divided by

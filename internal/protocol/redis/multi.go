@@ -31,6 +31,21 @@ type transaction struct {
 	watched []watched
 	// bundles gather the writes of a running transaction, one for each shard.
 	bundles []*shard.Bundle
+	// appended holds the shards whose bundles add entries.
+	appended []record.ShardID
+	// keepsBundles is set once the bundles hold more than acknowledgements and deletions of entries. overtaken is set
+	// once a later addition has run before them; see overtakes.
+	keepsBundles, overtaken bool
+
+	// holding is set while the running command's removals need a hold. hold is the number of the transaction's holds,
+	// and held has their keys. See multi_holds.go.
+	holding bool
+	hold    uint64
+	held    map[string]bool
+
+	// guard is the watched key that the running command must find unchanged, and conflict is set if it has not.
+	guard    *watched
+	conflict bool
 }
 
 // queued is a command that waits for EXEC.
@@ -180,6 +195,11 @@ func execCommand(s *session, _ [][]byte) {
 		defer release()
 		s.multi.admitted = true
 	}
+	if len(t.watched) == 0 && readsValues(t.queue) {
+		s.runSnapshot(t.queue)
+		return
+	}
+	s.multi.guard = t.firstGuard()
 	s.runTransaction(t.queue)
 }
 
@@ -191,21 +211,30 @@ func (s *session) abortTransaction(refused string) {
 
 // runTransaction runs the commands of a transaction, and writes the reply of EXEC.
 func (s *session) runTransaction(queue []queued) {
+	t, mark, lastAddition := &s.multi, len(s.B), s.lastAddition(queue)
 	s.Array(len(queue))
-	s.multi.running, s.multi.started = true, s.server.opts.Clock.Mono()
-	for len(queue) > 0 {
-		if n := setCommandsAt(queue); n > 0 {
-			s.runSetCommands(queue[:n])
-			queue = queue[n:]
+	t.running, t.started = true, s.server.opts.Clock.Mono()
+	for at, n := 0, 0; at < len(queue); at += n {
+		n = max(setCommandsAt(queue[at:]), 1)
+		if t.holding = at+n <= lastAddition; queue[at].command.onSet != nil {
+			s.runSetCommands(queue[at : at+n])
 		} else {
-			s.run(queue[0].command, queue[0].args)
-			queue = queue[1:]
+			s.run(queue[at].command, queue[at].args)
+		}
+		if t.guard = nil; t.conflict { // nothing was written, and lockWatchers has left no gaps before mark
+			s.B = s.B[:mark]
+			s.NullArray()
+			break
+		}
+		if c := queue[at].command; len(t.bundles) > 0 && !c.removesEntries() && !c.isForValues() {
+			t.keepsBundles = true
 		}
 		if !s.reserveAtOnce(0) {
 			_ = s.memory.Await(s.cost(0)) // the transaction runs to its end even if the client has gone
 		}
 	}
 	s.commit()
+	s.endHolds()
 	s.multi = transaction{}
 }
 
@@ -244,25 +273,30 @@ func (s *session) bundle(p *shard.Partition) *shard.Bundle {
 }
 
 // commit submits all pending writes. In a transaction, shards commit in the order of their
-// first write, so that an XADD followed by an XACK on another shard never loses the XADD while
-// keeping the XACK.
+// first write, but those with an XADD before the others, so that a failure never loses the XADD
+// while keeping an XACK on another shard.
 func (s *session) commit() {
 	s.sendAll()
 	var err error
 	if s.abandoned {
 		err = broker.ErrAbandoned
 	}
-	for i, b := range s.multi.bundles {
+	t := &s.multi
+	if t.overtaken && t.halted {
+		err = errSkipped
+	}
+	slices.SortStableFunc(t.bundles, func(a, b *shard.Bundle) int { return t.commitRank(a) - t.commitRank(b) })
+	for i, b := range t.bundles {
 		switch {
 		case err != nil:
 			b.Abandon(err)
-		case i == len(s.multi.bundles)-1:
+		case i == len(t.bundles)-1:
 			b.Commit(func(error) {})
 		default:
 			err = s.await(b.Commit)
 		}
 	}
-	s.multi.bundles = nil
+	t.bundles, t.appended, t.keepsBundles, t.overtaken = nil, nil, false, false
 }
 
 // lockWatchers takes a lock that excludes all other transactions with WATCH, so that two of

@@ -129,10 +129,14 @@ func (s *session) checkEntry(st *stream, fields [][]byte) error {
 	return cmp.Or(settings.CheckSize(len(batch)), st.part.CheckWrite(batch), st.part.CheckSchemas(batch, shard.CurrentSchemas))
 }
 
-// noteFailure halts a running transaction after an error, which may be nil. As in Redis, it continues after a command
-// that does not fit its key's type or ids.
+// misfits are the errors of a command that does not fit its key's type, value or ids.
+var misfits = []error{
+	item.ErrWrongType, item.ErrNotInteger, item.ErrOverflow, item.ErrNotFloat, item.ErrNotFinite, broker.ErrIDOrder, broker.ErrNoMoreIDs,
+}
+
+// noteFailure halts a running transaction after an error, which may be nil. As in Redis, it continues after misfits.
 func (t *transaction) noteFailure(err error) {
-	if t.running && err != nil && !errors.Is(err, item.ErrWrongType) && !errors.Is(err, broker.ErrIDOrder) && !errors.Is(err, broker.ErrNoMoreIDs) {
+	if t.running && err != nil && !slices.ContainsFunc(misfits, func(misfit error) bool { return errors.Is(err, misfit) }) {
 		t.halt()
 	}
 }

@@ -4,10 +4,12 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/pubsub"
+	"github.com/polylog-mq/polylog/internal/protocol/redis/resp"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
@@ -67,10 +69,43 @@ func (s *session) subscribedMode() bool {
 func publish(kind pubsub.Kind) func(*session, [][]byte) {
 	return func(s *session, args [][]byte) {
 		m := pubsub.Message{Tenant: s.tenant, Kind: kind, Channel: string(args[1]), Payload: args[2]}
-		if n, err := s.server.opts.Broker.PubSub.Publish(&m); !s.failed(err) {
-			s.Int(int64(n))
+		switch r, err := s.server.opts.Broker.PubSub.Publish(&m); {
+		case s.failed(err):
+		case r.Unconfirmed:
+			s.published.unconfirmed = true
+			s.leave(&s.published, r.Subscriptions)
+		default:
+			s.Int(int64(r.Subscriptions))
 		}
 	}
+}
+
+// published is the state of a pipeline's messages for other nodes, whose replies wait for one confirmation.
+type published struct {
+	unconfirmed bool
+	err         error // of the latest confirmation
+}
+
+// fill implements filler for a message with n subscriptions.
+func (p *published) fill(w *resp.Writer, n int) {
+	if p.err != nil {
+		w.Error("ERR it is not known whether all subscribers have received this: " + strings.ReplaceAll(p.err.Error(), "\n", " "))
+		return
+	}
+	w.Int(int64(n))
+}
+
+// confirmMessages waits until this node could crash without an unnoticed loss of the pipeline's messages.
+func (s *session) confirmMessages() {
+	if s.published.unconfirmed {
+		s.published = published{err: s.server.opts.Broker.PubSub.Confirm(s.aborted)}
+	}
+}
+
+// onlyMessages reports whether the pipeline waits for its messages and for nothing else. The last gap shows that,
+// because PUBLISH waits for all other gaps.
+func (s *session) onlyMessages() bool {
+	return len(s.gaps) > 0 && s.gaps[len(s.gaps)-1].by == filler(&s.published)
 }
 
 func toStrings(args [][]byte) []string {

@@ -23,7 +23,7 @@ var scripts = map[string]func(s *session, keys, args [][]byte){
 
 const (
 	errNoScript  = "NOSCRIPT No matching script. Please use EVAL."
-	errNoScripts = "ERR there is no Lua here: only the scripts of redis-py's Lock are known"
+	errNoScripts = "ERR Polylog has no Lua, and knows only the scripts of redis-py's Lock" + seeManual
 )
 
 // whileHeld applies fn to the lock keys[0] if its token is args[0], and replies whether the
@@ -34,7 +34,7 @@ func (s *session) whileHeld(keys, args [][]byte, fn func(was *item.Item) (*item.
 		return
 	}
 	held, isSet := int64(0), false
-	err := s.change(keys[0], func(was *item.Item) (*item.Put, bool) {
+	err := s.change(keys[0], readsValue, func(was *item.Item) (*item.Put, bool) {
 		if held, isSet = 0, was.IsSet(); was == nil || isSet || !bytes.Equal(was.Value, args[0]) {
 			return nil, false
 		}

@@ -44,6 +44,7 @@ type session struct {
 	pushes *pushes
 	// confirmed is set by a command whose reply is a push, which CLIENT REPLY does not suppress.
 	confirmed bool
+	published published
 
 	// popped identifies the member that the latest pop has returned; see markPutBack.
 	popped uint64
@@ -186,7 +187,7 @@ func (s *session) dispatch(args [][]byte) {
 
 // run runs a command that has passed validation.
 func (s *session) run(c *command, args [][]byte) {
-	if !c.has(prompt) && (!c.has(blocking) || !s.onlyAcks()) {
+	if s.waitsForWrites(c) {
 		s.settle()
 	}
 	s.track(c)
@@ -206,6 +207,17 @@ func (s *session) run(c *command, args [][]byte) {
 		}
 		c.run(s, args)
 	}
+}
+
+// waitsForWrites reports whether a command that is about to run must wait for the earlier writes of its pipeline.
+func (s *session) waitsForWrites(c *command) bool {
+	switch {
+	case s.overtakes(c), c.has(prompt):
+		return false
+	case c.has(blocking):
+		return !s.onlyAcks()
+	}
+	return c.onChannels != access.Produce || !s.onlyMessages()
 }
 
 // refuse returns why a command is not run, "" if it is.

@@ -12,8 +12,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/item"
 )
 
-// This file implements string keys, for the few values that tools keep beside their streams,
-// such as locks.
+// This file implements string keys, for the values that tools keep beside their streams, such as
+// locks and the results of jobs.
 
 // itemTable is the item table that holds string keys. Each key is assigned to a shard
 // individually.
@@ -45,13 +45,27 @@ func (s *session) readValue(key []byte) (i *item.Item, ok bool) {
 
 func (s *session) now() int64 { return s.server.opts.Clock.Now().UnixMilli() }
 
+// valueUse says what an update does with the old value of a string.
+type valueUse uint8
+
+const (
+	readsValue valueUse = iota
+	keepsValue
+	ignoresValue
+)
+
 // change updates a key by compare-and-swap, retrying on conflict. fn computes the update from
-// the current value, or returns false to leave it unchanged. Errors come from the broker.
-func (s *session) change(key []byte, fn func(was *item.Item) (*item.Put, bool)) error {
-	for {
+// the current item, or returns false to leave it unchanged. Its last call has the item that was
+// in fact replaced. Errors come from the broker.
+func (s *session) change(key []byte, use valueUse, fn func(was *item.Item) (*item.Put, bool)) error {
+	store := s.server.opts.Broker.Items
+	for conflicts := 0; ; conflicts++ {
 		was, err := s.value(key)
 		if err != nil {
 			return err
+		}
+		if s.multi.conflicts(key, was) {
+			return item.ErrChanged
 		}
 		c, ok := fn(was)
 		if !ok {
@@ -63,14 +77,29 @@ func (s *session) change(key []byte, fn func(was *item.Item) (*item.Put, bool)) 
 		if c.Key = s.itemKey(key); was != nil {
 			c.Was = was.Version
 		}
-		err = s.awaitValue(key, was == nil, func(done func(error)) {
-			s.server.opts.Broker.Items.PutItem(s.client(), c, true, func(_ *item.Item, err error) { done(err) })
-		})
+		if conflicts > 0 && use != readsValue && was != nil && !was.IsSet() && was.Mirror == 0 && s.multi.guard == nil && store.CanOverwrite() {
+			c.Overwrite = &item.Overwrite{Ends: was.Ends, KeepValue: use == keepsValue}
+		}
+		result, err := s.awaitItem(key, was, func(done func(*item.Item, error)) { store.PutItem(s.client(), c, true, done) })
+		if err == nil && c.Overwrite != nil {
+			fn(result)
+		}
 		if !errors.Is(err, item.ErrChanged) {
 			s.multi.noteFailure(err)
 			return err
 		}
 	}
+}
+
+// awaitItem is awaitValue for a write that returns an item. was is the key's item, or nil.
+func (s *session) awaitItem(key []byte, was *item.Item, write func(done func(*item.Item, error))) (result *item.Item, err error) {
+	err = s.awaitValue(key, was == nil, func(done func(error)) {
+		write(func(i *item.Item, err error) {
+			result = i
+			done(err)
+		})
+	})
+	return result, err
 }
 
 func get(s *session, args [][]byte) {
@@ -82,6 +111,35 @@ func get(s *session, args [][]byte) {
 		s.Error(errWrongType)
 	default:
 		s.Bulk(i.Value)
+	}
+}
+
+// mget replies with a null for each key that holds no string.
+func mget(s *session, args [][]byte) {
+	found, size := make([]*item.Item, len(args)-1), 0
+	for n, key := range args[1:] {
+		i, err := s.value(key)
+		if s.failed(err) {
+			return
+		}
+		if i == nil || i.IsSet() {
+			continue
+		}
+		if found[n], size = i, size+len(i.Value)+entryOverhead; len(s.B)+size > s.maxReply() {
+			s.Error("ERR the reply would be too large: ask for fewer keys")
+			return
+		}
+		if s.failed(s.reserveReply(size)) {
+			return
+		}
+	}
+	s.Array(len(found))
+	for _, i := range found {
+		if i == nil {
+			s.Null()
+		} else {
+			s.Bulk(i.Value)
+		}
 	}
 }
 
@@ -139,38 +197,11 @@ func endOf(now, n int64, at, inSeconds bool) (ms int64, ok bool) {
 
 func set(s *session, args [][]byte) {
 	var x setting
-	if refused := x.parse(s, args[3:]); refused != "" {
-		s.Error(refused)
+	if s.refused(x.parse(s, args[3:])) {
 		return
 	}
-	if len(args[2]) > item.MaxValue || len(args[1]) > item.MaxNameLen {
-		s.Error("ERR string exceeds maximum allowed size")
-		s.multi.halt()
-		return
-	}
-	if x.get && !s.alsoMay(access.Consume, args[1]) {
-		return
-	}
-	if _, ok := s.readValue(args[1]); !ok { // a stream is not overwritten
-		return
-	}
-	var was *item.Item
-	written, refused := false, ""
-	err := s.change(args[1], func(i *item.Item) (*item.Put, bool) {
-		was, written = i, !(x.fresh && i != nil || x.there && i == nil)
-		if refused = s.replacementRefusal(args[1], i, x.get, written); refused != "" {
-			return nil, false
-		}
-		c := &item.Put{Value: bytes.Clone(args[2]), Ends: record.LogTime(x.ends)}
-		if x.keep && i != nil {
-			c.Ends = i.Ends
-		}
-		return c, written
-	})
-	switch {
-	case err != nil:
-		s.Error(errorText(err))
-	case s.refused(refused):
+	switch was, written, ok := s.setString(args[1], args[2], x); {
+	case !ok:
 	case x.get && was == nil, !x.get && !written:
 		s.Null()
 	case x.get:
@@ -178,6 +209,67 @@ func set(s *session, args [][]byte) {
 	default:
 		s.ok()
 	}
+}
+
+// setex implements SETEX and PSETEX.
+func setex(s *session, args [][]byte) {
+	n, ok := resp.Int(args[2])
+	if !ok {
+		s.Error(errInteger)
+		return
+	}
+	ends, ok := endOf(s.now(), n, false, is(args[0], "setex"))
+	if !ok {
+		s.Error("ERR invalid expire time in '" + fold(args[0]) + "' command")
+		return
+	}
+	if _, _, ok := s.setString(args[1], args[3], setting{ends: ends}); ok {
+		s.ok()
+	}
+}
+
+func setnx(s *session, args [][]byte) {
+	switch _, written, ok := s.setString(args[1], args[2], setting{fresh: true}); {
+	case !ok:
+	case written:
+		s.Int(1)
+	default:
+		s.Int(0)
+	}
+}
+
+// fits reports whether a string is within the limits. If not, it writes the error reply.
+func (s *session) fits(key, value []byte) bool {
+	if len(value) > item.MaxValue || len(key) > item.MaxNameLen {
+		s.Error("ERR string exceeds maximum allowed size")
+		s.multi.halt()
+		return false
+	}
+	return true
+}
+
+// setString writes a string if the options allow it, and returns what the key held before. On failure it writes the
+// error reply and ok is false.
+func (s *session) setString(key, value []byte, x setting) (was *item.Item, written, ok bool) {
+	if !s.fits(key, value) || x.get && !s.alsoMay(access.Consume, key) {
+		return nil, false, false
+	}
+	if _, ok := s.readValue(key); !ok { // a stream is not overwritten
+		return nil, false, false
+	}
+	refused := ""
+	err := s.change(key, ignoresValue, func(i *item.Item) (*item.Put, bool) {
+		was, written = i, !(x.fresh && i != nil || x.there && i == nil)
+		if refused = s.replacementRefusal(key, i, x.get, written); refused != "" {
+			return nil, false
+		}
+		c := &item.Put{Value: bytes.Clone(value), Ends: record.LogTime(x.ends)}
+		if x.keep && i != nil {
+			c.Ends = i.Ends
+		}
+		return c, written
+	})
+	return was, written, !s.failed(err) && !s.refused(refused)
 }
 
 // replacementRefusal returns why SET may not read or overwrite a key's value, "" if it may.
@@ -193,7 +285,7 @@ func (s *session) replacementRefusal(key []byte, was *item.Item, reads, writes b
 
 // delValue deletes the value of a key, and reports whether there was one.
 func (s *session) delValue(key []byte) (deleted bool, err error) {
-	err = s.change(key, func(was *item.Item) (*item.Put, bool) {
+	err = s.change(key, ignoresValue, func(was *item.Item) (*item.Put, bool) {
 		deleted = was != nil
 		return &item.Put{Delete: true}, deleted
 	})

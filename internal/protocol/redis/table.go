@@ -78,6 +78,9 @@ func (t *table) unknown(args [][]byte) string {
 	}
 	var text strings.Builder
 	text.WriteString("ERR unknown command '" + cut(args[0]) + "'")
+	if missing := missingFeature(fold(args[0])); missing != "" {
+		return text.String() + ": Polylog has no " + missing + seeManual
+	}
 	if len(args) > 1 {
 		text.WriteString(", with args beginning with: ")
 	}

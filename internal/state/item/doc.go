@@ -7,6 +7,9 @@
 //
 // An item may also be a sorted set (ADR 64). A SetCommand changes single members, and is evaluated
 // when it is applied, so concurrent commands never conflict. Each member has a page of its own.
+// The members that it removes may go into a hold, from which they return unless the caller ends it.
+//
+// An Addition adds to the number in an item, and is also evaluated when it is applied (ADR 80).
 //
 // A Claim keeps a key free while a stream of the same name is created (ADR 65).
 package item

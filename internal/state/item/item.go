@@ -196,6 +196,18 @@ type Put struct {
 	Mirror uint64
 	// KeepMembers keeps a sorted set, so that only its expiry time changes. Was must name a set.
 	KeepMembers bool
+	// Overwrite, unless it is nil, is the condition in place of Was. It needs feature level 3, and excludes Mirror and
+	// KeepMembers.
+	Overwrite *Overwrite
+}
+
+// Overwrite lets a Put apply to a client's string whatever its value is, so that the Put cannot starve on a busy
+// counter. The result of such a Put is the item that it has replaced.
+type Overwrite struct {
+	// Ends is the expiry time that the string must have.
+	Ends record.LogTime
+	// KeepValue changes only the expiry time.
+	KeepValue bool
 }
 
 // ReplacesCopy reports whether the command applies only to an item that a mirror has written.
@@ -204,6 +216,8 @@ func (c *Put) ReplacesCopy() bool { return c.Was&copyVersion != 0 }
 // AppendTo appends the logged form (docs/format/item.md).
 func (c *Put) AppendTo(dst []byte) []byte {
 	switch {
+	case c.Overwrite != nil:
+		dst = codec.AppendBool(codec.AppendVarint(append(dst, kindOverwrite), int64(c.Overwrite.Ends)), c.Overwrite.KeepValue)
 	case c.KeepMembers:
 		dst = codec.AppendUvarint(append(dst, kindKeep), c.Mirror)
 	case c.Mirror == 0:
@@ -223,6 +237,11 @@ const (
 	kindKeep  = 3
 	kindSet   = 4
 	kindClaim = 5
+
+	kindHeldSet   = 6
+	kindEndHold   = 7
+	kindAddition  = 8
+	kindOverwrite = 9
 )
 
 // DecodePut decodes a command written by AppendTo. It does not retain b.
@@ -235,6 +254,8 @@ func DecodePut(b []byte) (*Put, error) {
 		c.Mirror = readMirror(&r)
 	case kindKeep:
 		c.Mirror, c.KeepMembers = r.Uvarint(math.MaxUint64), true
+	case kindOverwrite:
+		c.Overwrite = &Overwrite{Ends: record.LogTime(r.Varint(0, math.MaxInt64)), KeepValue: r.Bool()}
 	default:
 		r.Fail("a command of kind %d", kind)
 	}
@@ -263,9 +284,12 @@ func readKey(r *codec.Reader) Key {
 	return Key{r.String(MaxNameLen), r.String(MaxNameLen), r.String(MaxNameLen)}
 }
 
-// Apply applies a command and returns the resulting item, or nil if it was deleted. Errors:
+// Apply applies a command and returns the resulting item, or nil if it was deleted; but see Overwrite. Errors:
 // ErrChanged, ErrClaimed, ErrTooMany.
 func (s *State) Apply(now record.LogTime, c *Put) (*Item, error) {
+	if c.Overwrite != nil {
+		return s.overwrite(now, c)
+	}
 	e := s.find(c.Key)
 	was := uint64(0)
 	if e != nil && e.Live(now) {
@@ -290,6 +314,20 @@ func (s *State) Apply(now record.LogTime, c *Put) (*Item, error) {
 	}
 	s.add(&entry{Item: next, key: c.Key})
 	return next, nil
+}
+
+// overwrite is Apply for a Put with Overwrite.
+func (s *State) overwrite(now record.LogTime, c *Put) (*Item, error) {
+	old := s.Get(c.Key)
+	if !old.Live(now) || old.IsSet() || old.Mirror != 0 || old.Ends != c.Overwrite.Ends {
+		return nil, ErrChanged
+	}
+	put := &Put{Key: c.Key, Was: old.Version, Delete: c.Delete, Ends: c.Ends, Value: c.Value}
+	if c.Overwrite.KeepValue {
+		put.Value = old.Value
+	}
+	_, err := s.Apply(now, put)
+	return old, err
 }
 
 // nextVersion assigns a version to an item that is about to be written, by a mirror's job or by a client (0).
@@ -356,13 +394,13 @@ func (s *State) NextDeadline() (record.LogTime, bool) {
 	return s.due.First().Ends, true
 }
 
-// Tick deletes a bounded number of expired items.
+// Tick deletes a bounded number of expired items, and returns the members of expired holds to their sets.
 func (s *State) Tick(now record.LogTime) {
 	for range endsPerTick {
 		if s.due.Len() == 0 || s.due.First().Ends > now {
 			return
 		}
-		s.remove(s.due.First())
+		s.expire(now, s.due.First())
 	}
 }
 

@@ -35,20 +35,38 @@ type stored struct {
 	digest Digest
 }
 
-type scoreOrder struct{ *stored }
+// The elements of both trees repeat the start of their sort key. Following the pointer for each comparison would miss
+// the processor's cache once a set has outgrown it, and so make a large set disproportionately slow.
+
+type scoreOrder struct {
+	score float64
+	*stored
+}
+
+func inScoreOrder(e *stored) scoreOrder { return scoreOrder{e.Score, e} }
 
 // Compare implements immutable.Ordered.
 func (a scoreOrder) Compare(b scoreOrder) int {
-	if a.Score != b.Score {
-		return cmp.Compare(a.Score, b.Score)
+	if a.score != b.score {
+		return cmp.Compare(a.score, b.score)
 	}
 	return cmp.Compare(a.Name, b.Name)
 }
 
-type digestOrder struct{ *stored }
+type digestOrder struct {
+	cursor int64
+	*stored
+}
+
+func inDigestOrder(e *stored) digestOrder { return digestOrder{e.digest.cursor(), e} }
 
 // Compare implements immutable.Ordered.
-func (a digestOrder) Compare(b digestOrder) int { return bytes.Compare(a.digest[:], b.digest[:]) }
+func (a digestOrder) Compare(b digestOrder) int {
+	if a.cursor != b.cursor {
+		return cmp.Compare(a.cursor, b.cursor)
+	}
+	return bytes.Compare(a.digest[:], b.digest[:])
+}
 
 // Members is the content of a sorted set at one moment. It never changes, so any goroutine may read it.
 // The zero value is empty.
@@ -73,7 +91,7 @@ func (m *Members) len() int64 { return int64(m.byScore.Len()) }
 
 // find returns the member with a digest, or nil.
 func (m *Members) find(d Digest) *stored {
-	if e, ok := m.byDigest.Seek(digestOrder{&stored{digest: d}}); ok && e.digest == d {
+	if e, ok := m.byDigest.Seek(inDigestOrder(&stored{digest: d})); ok && e.cursor == d.cursor() && e.digest == d {
 		return e.stored
 	}
 	return nil
@@ -100,7 +118,7 @@ func (m Members) without(removed []*stored) Members {
 func inBothOrders(list []*stored) (scores []scoreOrder, digests []digestOrder, size int64) {
 	scores, digests = make([]scoreOrder, len(list)), make([]digestOrder, len(list))
 	for i, e := range list {
-		scores[i], digests[i] = scoreOrder{e}, digestOrder{e}
+		scores[i], digests[i] = inScoreOrder(e), inDigestOrder(e)
 		size += e.Size()
 	}
 	return scores, digests, size
@@ -142,7 +160,7 @@ func (m *Members) countBelow(by By, b *Bound, withEqual bool) int64 {
 		var order int
 		switch e := m.byScore.At(i); {
 		case by == ByScore:
-			order = cmp.Compare(e.Score, b.Score)
+			order = cmp.Compare(e.score, b.Score)
 		case b.Rank != 0:
 			order = cmp.Compare(0, b.Rank)
 		default:
@@ -170,7 +188,7 @@ func (m *Members) scan(cursor, count int64) (list []*stored, next int64) {
 	if m.bytes <= smallSetBytes {
 		return m.slice(0, m.len()), 0
 	}
-	first := sort.Search(m.byDigest.Len(), func(i int) bool { return m.byDigest.At(i).digest.cursor() >= cursor })
+	first := sort.Search(m.byDigest.Len(), func(i int) bool { return m.byDigest.At(i).cursor >= cursor })
 	for e := range m.byDigest.From(first) {
 		if n := len(list); n > 0 && int64(n) >= count && e.digest.cursor() != list[n-1].digest.cursor() {
 			return list, e.digest.cursor()

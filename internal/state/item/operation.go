@@ -133,6 +133,7 @@ func Creates(operations []Operation) bool {
 type draft struct {
 	Members
 	changed []Digest
+	removed []*stored
 	room    int64 // for further results, in bytes
 	copied  bool  // a mirror is writing, whose source may hold members that were put back
 	emptied bool  // an operation has left the set without members
@@ -197,7 +198,7 @@ func (d *draft) run(op *Operation) (r Result) {
 		}
 	case Rank:
 		if found := d.named(op.Members); len(found) > 0 {
-			r = Result{int64(d.byScore.Rank(scoreOrder{found[0]})), []Member{{Score: found[0].Score}}}
+			r = Result{int64(d.byScore.Rank(inScoreOrder(found[0]))), []Member{{Score: found[0].Score}}}
 			if op.Range.Reverse {
 				r.N = d.len() - 1 - r.N
 			}
@@ -232,7 +233,7 @@ func (d *draft) remove(list []*stored) int64 {
 	for _, e := range list {
 		d.changed = append(d.changed, e.digest)
 	}
-	d.Members = d.without(list)
+	d.Members, d.removed = d.without(list), append(d.removed, list...)
 	return int64(len(list))
 }
 

@@ -47,6 +47,9 @@ type SetCommand struct {
 	// MaxResult bounds the sum of Member.Size over the results. It is at most MaxResultBytes.
 	MaxResult  int64
 	Operations []Operation
+	// Hold, unless it is 0, names a hold that receives the removed members; see EndHold. The caller chooses it, and
+	// shares it with no other caller. It needs feature level 3.
+	Hold uint64
 }
 
 // Members returns, in constant time, the content of a sorted set, which may have expired. It is empty if the
@@ -58,10 +61,12 @@ func (s *State) Members(k Key) Members {
 	return Members{}
 }
 
-// EachSet calls visit for each sorted set, in all tenants and in no order, including expired sets.
+// EachSet calls visit for each sorted set, in all tenants and in no order, including expired sets but no holds.
 func (s *State) EachSet(visit func(Key, *Item)) {
 	for k := range s.sets {
-		visit(k, s.Get(k))
+		if _, isHold := k.heldSet(); !isHold {
+			visit(k, s.Get(k))
+		}
 	}
 }
 
@@ -85,28 +90,39 @@ func (s *State) ApplySet(now record.LogTime, c *SetCommand) ([]Result, error) {
 	switch {
 	case err != nil || len(d.changed) == 0:
 		return results, err
+	case c.Hold != 0 && s.count >= MaxItems-1: // the set and the hold may both be new
+		return nil, ErrTooMany
 	case d.len() == 0:
-		s.remove(old)
-		return results, nil
 	case !live && s.isClaimed(now, c.Key, c.Mirror):
 		return nil, ErrClaimed
 	case old == nil && s.count == MaxItems:
 		return nil, ErrTooMany
-	case !live:
+	}
+	if c.Hold != 0 {
+		s.hold(now, c, &d, next.Ends)
+	}
+	if !live || d.len() == 0 {
 		s.remove(old)
-	case d.emptied && !d.copied: // the key was deleted in between, with its expiry time
+	} else if d.emptied && !d.copied { // the key was deleted in between, with its expiry time
 		next.Version, next.Ends = 0, 0
 	}
-	for _, digest := range d.changed {
-		s.memberPages.Touch(memberKey{c.Key, digest})
+	if d.len() > 0 {
+		s.storeSet(c.Key, next, &d)
 	}
-	next.Set = SetInfo{Revision: s.nextVersion(c.Key, 0), Len: d.len(), Bytes: d.bytes}
-	if next.Version == 0 {
-		next.Version = s.nextVersion(c.Key, c.Mirror)
-	}
-	s.add(&entry{Item: &next, key: c.Key})
-	s.sets[c.Key] = new(d.Members)
 	return results, nil
+}
+
+// storeSet stores an item with the members of a draft, which is not empty. If next has no version, it gets one.
+func (s *State) storeSet(k Key, next Item, d *draft) {
+	for _, digest := range d.changed {
+		s.memberPages.Touch(memberKey{k, digest})
+	}
+	next.Set = SetInfo{Revision: s.nextVersion(k, 0), Len: d.len(), Bytes: d.bytes}
+	if next.Version == 0 {
+		next.Version = s.nextVersion(k, next.Mirror)
+	}
+	s.add(&entry{Item: &next, key: k})
+	s.sets[k] = new(d.Members)
 }
 
 // dropMembers deletes the members of an item, if it has any.

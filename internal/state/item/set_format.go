@@ -10,11 +10,16 @@ import (
 // This file has the commands and pages of sorted sets (docs/format/item.md).
 
 // IsSetCommand reports whether a logged command is a SetCommand.
-func IsSetCommand(b []byte) bool { return len(b) > 0 && b[0] == kindSet }
+func IsSetCommand(b []byte) bool { return len(b) > 0 && (b[0] == kindSet || b[0] == kindHeldSet) }
 
 // AppendTo appends the logged form.
 func (c *SetCommand) AppendTo(dst []byte) []byte {
-	dst = appendKey(append(dst, kindSet), c.Key)
+	if c.Hold == 0 {
+		dst = append(dst, kindSet)
+	} else {
+		dst = codec.AppendUvarint(append(dst, kindHeldSet), c.Hold)
+	}
+	dst = appendKey(dst, c.Key)
 	dst = codec.AppendUvarint(codec.AppendUvarint(dst, c.Mirror), c.Promoted)
 	return AppendOperations(codec.AppendVarint(dst, c.MaxResult), c.Operations)
 }
@@ -22,10 +27,13 @@ func (c *SetCommand) AppendTo(dst []byte) []byte {
 // DecodeSetCommand decodes a command written by AppendTo. It does not retain b.
 func DecodeSetCommand(b []byte) (*SetCommand, error) {
 	r := codec.NewReader(b)
-	if kind := r.Byte(); kind != kindSet {
+	c := new(SetCommand)
+	if kind := r.Byte(); kind == kindHeldSet {
+		c.Hold = r.Uvarint(math.MaxUint64)
+	} else if kind != kindSet {
 		r.Fail("a command of kind %d", kind)
 	}
-	c := &SetCommand{Key: readKey(&r), Mirror: r.Uvarint(math.MaxUint64), Promoted: r.Uvarint(math.MaxUint64)}
+	c.Key, c.Mirror, c.Promoted = readKey(&r), r.Uvarint(math.MaxUint64), r.Uvarint(math.MaxUint64)
 	c.MaxResult, c.Operations = r.Varint(0, MaxResultBytes), ReadOperations(&r)
 	if err := r.Close(); err != nil {
 		return nil, fmt.Errorf("decoding a command about a sorted set: %w", err)

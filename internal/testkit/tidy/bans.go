@@ -148,7 +148,7 @@ var bans = []ban{
 // to clocks, goroutines, sockets, files or random sources (ARCHITECTURE.md, "Pure state").
 var pureStd = []string{
 	"bytes", "cmp", "container/heap", "crypto/hmac", "crypto/md5", "crypto/pbkdf2", "crypto/sha256", "crypto/sha512", "crypto/subtle",
-	"encoding/binary", "encoding/hex", "encoding/json", "errors", "fmt", "hash", "hash/crc32", "iter", "maps", "math", "math/bits", "regexp", "slices",
+	"encoding/binary", "encoding/hex", "encoding/json", "errors", "fmt", "hash", "hash/crc32", "iter", "maps", "math", "math/big", "math/bits", "regexp", "slices",
 	"sort", "strconv", "strings", "unicode/utf8",
 }
 
