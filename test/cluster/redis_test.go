@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 )
@@ -23,8 +24,10 @@ func TestRedisAtEveryNode(t *testing.T) {
 	t.Run("reads are fresh", func(t *testing.T) { freshReads(t, clients) })
 	t.Run("a group delivers once", func(t *testing.T) { sharedGroup(t, clients) })
 	t.Run("WATCH loses no update", func(t *testing.T) { watchedCounter(t, clients) })
+	t.Run("counters lose no increment", func(t *testing.T) { sharedCounter(t, clients) })
 	t.Run("channels reach every node", func(t *testing.T) { channelsAcrossNodes(t, clients) })
 	t.Run("transactions are not counted", func(t *testing.T) { transactionsAndTrims(t, clients, servers[1].Kafka()) })
+	t.Run("a crash spares other nodes' subscribers", func(t *testing.T) { crashSparesSubscribers(t, servers[3], servers[1]) })
 }
 
 // freshReads sends each command to a different node than the previous command, and checks that
@@ -103,6 +106,37 @@ func sharedGroup(t *testing.T, clients []*redis.Client) {
 	pending, err := clients[1].XPending(ctx, "{a}in", "g").Result()
 	if moved := clients[2].XLen(ctx, "{a}out").Val(); err != nil || pending.Count != 0 || moved != entries {
 		t.Errorf("%d of %d were moved; pending: %+v, %v", moved, entries, pending, err)
+	}
+}
+
+// sharedCounter has clients at all nodes increment one key, with and without a transaction. Each gets other numbers.
+func sharedCounter(t *testing.T, clients []*redis.Client) {
+	const each = 20
+	ctx := t.Context()
+	if err := clients[0].SetEx(ctx, "hits", 0, time.Hour).Err(); err != nil {
+		t.Fatal(err)
+	}
+	var all sync.WaitGroup
+	var seen sync.Map
+	for i, c := range slices.Repeat(clients, 2) {
+		all.Go(func() {
+			for range each {
+				p := c.Pipeline()
+				if i%2 == 0 {
+					p = c.TxPipeline()
+				}
+				n := p.Incr(ctx, "hits")
+				_, err := p.Exec(ctx)
+				if _, twice := seen.Swap(n.Val(), i); twice || err != nil {
+					t.Errorf("%v, repeated: %t", n, twice)
+				}
+			}
+		})
+	}
+	all.Wait()
+	got, ttl := clients[1].MGet(ctx, "hits", "none"), clients[2].TTL(ctx, "hits")
+	if fmt.Sprint(got.Val()) != fmt.Sprintf("[%d <nil>]", 2*each*len(clients)) || ttl.Val() <= 0 {
+		t.Errorf("%v, %v", got, ttl)
 	}
 }
 

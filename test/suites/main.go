@@ -45,6 +45,7 @@ func all() []suite {
 		sarama(), kafkago(), java(), javashare(), streams(), python(), kafkajs(), confluentjs(), exporter(), secured(),
 		serializers(), registrygo(), registryjs(), ksqljs(), ksqlpy(), jetblack(), connectpy(),
 		goredis(), miniredis(), watermillredis(), redispy(), taskiqredis(), socketio(), faststreamredis(), jedis(), messenger(),
+		celeryredis(), arq(),
 		amqp091(), rabbithole(), pyamqp(), kombu(), rabbitpy(), rabbitjs(), nestjs(), spring(),
 		moto(), motosns(), kombusqs(), motokinesis(), kinesisjs(), kcl(), kcl1(), sigv4(),
 		opentofu(), springsns(), watermillsns(), celerysns(),

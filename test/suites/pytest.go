@@ -60,15 +60,18 @@ func (e *env) pytest(client, path string, skipped []string) (results, error) {
 	})
 }
 
-// pythonSource installs the given packages and pytest in a virtual environment. It returns that
-// environment's Python, and the folder with the client's source package, including its tests.
+// pythonSource installs the given packages in a virtual environment, and pytestPackages unless pytest is among them.
+// It returns that environment's Python, and the folder with the client's source package, including its tests.
 func (e *env) pythonSource(client string, packages ...string) (python, source string, err error) {
 	venv := filepath.Join(e.cache, "pytest-"+e.suite)
 	python = filepath.Join(venv, "bin", "python")
+	if !slices.ContainsFunc(packages, func(p string) bool { return strings.HasPrefix(p, "pytest==") }) {
+		packages = slices.Concat(packages, pytestPackages)
+	}
 	err = once(venv+".done", func() error {
 		for _, args := range [][]string{
 			{"python3", "-m", "venv", venv},
-			slices.Concat([]string{python, "-m", "pip", "install", "-q"}, packages, pytestPackages),
+			slices.Concat([]string{python, "-m", "pip", "install", "-q"}, packages),
 			{python, "-m", "pip", "download", "-q", "--no-deps", "--no-binary", ":all:", "-d", venv, client},
 		} {
 			if err := e.command(e.dir, args[0], args[1:]...).Run(); err != nil {

@@ -160,14 +160,15 @@ func taskiqredis() suite {
 	}
 }
 
-// pythonWith returns the interpreter of the suite's virtual environment, which has the client.
-func (e *env) pythonWith(client string) (string, error) {
+// pythonWith returns the interpreter of the suite's virtual environment, which has the packages.
+func (e *env) pythonWith(packages ...string) (string, error) {
 	venv := filepath.Join(e.cache, e.suite)
 	python := filepath.Join(venv, "bin", "python")
 	if err := once(venv+".done", func() error {
-		return errors.Join(e.command(e.dir, "python3", "-m", "venv", venv).Run(), e.command(e.dir, python, "-m", "pip", "install", "-q", client).Run())
+		install := append([]string{"-m", "pip", "install", "-q"}, packages...)
+		return errors.Join(e.command(e.dir, "python3", "-m", "venv", venv).Run(), e.command(e.dir, python, install...).Run())
 	}); err != nil {
-		return "", fmt.Errorf("install %s: %w", client, err)
+		return "", fmt.Errorf("install %s: %w", strings.Join(packages, " and "), err)
 	}
 	return python, nil
 }
