@@ -44,6 +44,7 @@ func comeAndGo(w *world) {
 	n.run("stream create %s --type kinesis --shards 1", stream)
 	w.await(func() error { return errors.Join(n.abandonExclusiveQueue(), n.useRedisGroup()) })
 	n.run("stream delete %s", stream)
+	n.run("sns unsubscribe notices %s", queue)
 	n.run("queue delete %s", queue)
 }
 
