@@ -49,10 +49,11 @@ func (x *Metadata) view(t *topic.Topic, name string) *shard.Topic {
 
 // unpublishTopic makes a deleted topic invisible.
 func (x *Metadata) unpublishTopic(t *topic.Topic) {
-	if t.Trash != nil { // first, so that the topic is never missing from both places
+	if t.Trash != nil {
 		x.node.ShowInTrash(x.viewOf(t))
+	} else {
+		x.node.Topics.Hide(t.UUID)
 	}
-	x.node.Topics.Hide(t.UUID)
 	x.deleted.add(t, x.node.Clock.Mono())
 	x.node.Routes.Change()
 	if t.Trash == nil {

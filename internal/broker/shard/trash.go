@@ -57,20 +57,26 @@ type trash struct {
 	byID map[record.TopicID]*Topic
 }
 
-// ShowInTrash adds a hidden topic to the trash. Its partitions keep their handles, so that transaction markers find
+// ShowInTrash moves a topic to the trash. Its partitions keep their handles, so that transaction markers find
 // them. It runs on the metadata group's loop.
+//
+// The order matters to concurrent readers: the topic is never missing from both places, and a caller that finds
+// a partition deleted no longer finds the topic's name.
 func (n *Node) ShowInTrash(t *Topic) {
 	for i, p := range t.Partitions {
 		if p.number < 0 {
 			p.number = int32(i)
 		}
-		p.topic.Store(t)
-		p.noteTrashCount(t.Settings.TrashCount)
 	}
 	x := &n.Topics.trash
 	x.mu.Lock()
-	defer x.mu.Unlock()
 	x.byID[t.ID] = t
+	x.mu.Unlock()
+	n.Topics.Hide(t.UUID)
+	for _, p := range t.Partitions {
+		p.topic.Store(t)
+		p.noteTrashCount(t.Settings.TrashCount)
+	}
 }
 
 // LeaveTrash removes a topic from the trash, if it is there. count is the topic's count now. It runs on the metadata

@@ -111,9 +111,8 @@ func followerOf(first *node) *node {
 		health, _ := status.Health()
 		return health == "ok" && len(status.Nodes) == 3
 	})
-	if err := last.Members().DrainNode(t.Context(), last.Broker().NodeID()); err != nil {
-		t.Fatal(err)
-	}
+	// On a busy machine the other nodes can miss the deadline for confirming a majority.
+	last.eventually("the node is drained", func() bool { return last.Members().DrainNode(t.Context(), last.Broker().NodeID()) == nil })
 	return last
 }
 
