@@ -112,7 +112,6 @@ func (s *Store) install(done []*finished, replaced []chainKey, old map[*file]boo
 		added[k] = nil // replace the old spans even if the chain has no live records left
 	}
 	for _, d := range done {
-		s.files.add(d.file)
 		for i := range d.spans {
 			in := &d.spans[i]
 			k := chainKey{s.partitions.make(in.Partition), in.Priority}
@@ -121,6 +120,11 @@ func (s *Store) install(done []*finished, replaced []chainKey, old map[*file]boo
 	}
 	for k, spans := range added {
 		k.p.replace(k.level, spans, old)
+	}
+	// A rewrite plans without s.cutting. If it saw a file before all its spans are attached, it would take
+	// the file for mostly dead, copy only the attached spans, and then drop the others with the file.
+	for _, d := range done {
+		s.files.add(d.file)
 	}
 }
 
