@@ -119,7 +119,7 @@ func writeRestored(w io.Writer, r *apitypes.Restored, dryRun bool) error {
 		}
 	}
 	if dryRun && len(r.Failed) > 0 {
-		lines = append(lines, "--resume does that")
+		lines = append(lines, "--resume resumes the queries and connectors")
 	}
 	_, err := fmt.Fprintln(w, strings.Join(lines, "\n  "))
 	return err

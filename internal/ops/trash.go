@@ -82,7 +82,8 @@ func (o *Operator) Restore(ctx context.Context, t *shard.Topic, how apitypes.Res
 		return apitypes.Restored{}, err
 	}
 	name, spec := cmp.Or(how.As, t.Name), metadata.RestoreSpec{Name: how.As, Replace: how.Replace, DryRun: how.DryRun}
-	if taken := o.broker.Metadata.TopicOf(t.Tenant, name); taken != nil && how.Replace {
+	taken := o.broker.Metadata.TopicOf(t.Tenant, name)
+	if taken != nil && how.Replace {
 		if err := o.checkUnread(ctx, taken); err != nil {
 			return apitypes.Restored{}, err
 		}
@@ -101,12 +102,45 @@ func (o *Operator) Restore(ctx context.Context, t *shard.Topic, how apitypes.Res
 		Warnings: overdue(t, time.Now()),
 	}
 	if r.Replaced != 0 {
-		out.Warnings = append(out.Warnings, "Kafka consumers without a group keep their offsets in the replaced object, and skip or repeat records: restart them")
+		out.Warnings = append(out.Warnings, o.replacementWarnings(ctx, taken)...)
 	}
 	if name == t.Name { // queries and connectors name their topics
 		o.resumeAfterRestore(ctx, t, how, &out)
 	}
 	return out, nil
+}
+
+// replacementWarnings says what it means that an object loses its name to a restored one. The object is nil if it was
+// created during the restore.
+func (o *Operator) replacementWarnings(ctx context.Context, t *shard.Topic) (warnings []string) {
+	if held, known := o.retained(ctx, t); held > 0 || !known {
+		amount := "its messages"
+		if known {
+			amount = fmt.Sprintf("its messages (up to %d)", held)
+		}
+		warnings = append(warnings, "the replaced object takes "+amount+" with it, which no consumer gets and which are erased with it: "+
+			"to keep them, restore it under another name")
+	}
+	if t == nil || objectType(t) != apitypes.TypeQueue {
+		warnings = append(warnings, "restart its Kafka clients: consumers without a group would skip or repeat records, and idempotent producers can fail")
+	}
+	return warnings
+}
+
+// retained returns the number of offsets in all partitions of a topic, which may be nil.
+func (o *Operator) retained(ctx context.Context, t *shard.Topic) (offsets int64, known bool) {
+	if t == nil {
+		return 0, false
+	}
+	views, err := FindSilent(ctx, o.broker).Views(ctx, o.broker, t.Partitions)
+	for _, p := range t.Partitions {
+		v := views[p]
+		if err != nil || v == nil {
+			return 0, false
+		}
+		offsets += int64(v.High - v.Start)
+	}
+	return offsets, true
 }
 
 // checkUnread fails while a consumer group has members that read a topic. They hold their offsets in memory, and would

@@ -21,11 +21,11 @@ type Filter func(*record.Record) bool
 //	header.name:text  the header contains text; without text, the header exists
 //	$.path=value      a JSON path has the value; also != > < >= <= and ~ (contains)
 //
-// Quotes group words into one term: "two words". Text also matches where JSON has escaped it.
+// Quotes group words into one term: "two words". Text also matches with its quotes, and where JSON has escaped it.
 func ParseFilter(text string) (Filter, error) {
 	var all []Filter
-	for _, word := range words(text) {
-		f, err := parseWord(word)
+	for _, t := range terms(text) {
+		f, err := t.filter()
 		if err != nil {
 			return nil, err
 		}
@@ -41,29 +41,33 @@ func ParseFilter(text string) (Filter, error) {
 	}, nil
 }
 
-// words splits text at the spaces outside quotes, and removes the quotes.
-func words(text string) (all []string) {
-	var word strings.Builder
-	quoted, any := false, false
-	for _, c := range text + " " {
-		switch {
-		case c == '"':
-			quoted, any = !quoted, true
-		case c == ' ' && !quoted:
-			if any {
-				all = append(all, word.String())
-			}
-			word.Reset()
-			any = false
-		default:
-			word.WriteRune(c)
-			any = true
+// term is a part of a search, without its quotes and as it was typed.
+type term struct{ word, typed string }
+
+// terms splits text at the spaces outside quotes. An unclosed quote extends to the end.
+func terms(text string) (all []term) {
+	start, quoted := 0, false
+	for i := range len(text) + 1 {
+		if i < len(text) && (quoted || text[i] != ' ') {
+			quoted = quoted != (text[i] == '"')
+			continue
 		}
-	}
-	if quoted { // an unclosed quote extends to the end
-		all = append(all, strings.TrimSuffix(word.String(), " "))
+		if typed := text[start:i]; typed != "" {
+			all = append(all, term{strings.ReplaceAll(typed, `"`, ""), typed})
+		}
+		start = i + 1
 	}
 	return all
+}
+
+// filter also takes the quotes literally, since they may be those of a piece of JSON.
+func (t term) filter() (Filter, error) {
+	f, err := parseWord(t.word)
+	if err != nil || t.word == t.typed || strings.HasPrefix(t.word, "$") {
+		return f, err
+	}
+	literal := containing(t.typed)
+	return func(r *record.Record) bool { return f(r) || literal(r) }, nil
 }
 
 func parseWord(word string) (Filter, error) {
@@ -86,7 +90,12 @@ func parseWord(word string) (Filter, error) {
 			return false
 		}, nil
 	}
-	text := newNeedle(word)
+	return containing(word), nil
+}
+
+// containing returns a filter for the records whose value, key or headers have a text.
+func containing(want string) Filter {
+	text := newNeedle(want)
 	return func(r *record.Record) bool {
 		if text.in(r.Value) || text.in(r.Key) {
 			return true
@@ -97,7 +106,7 @@ func parseWord(word string) (Filter, error) {
 			}
 		}
 		return false
-	}, nil
+	}
 }
 
 func routingKey(r *record.Record) []byte {

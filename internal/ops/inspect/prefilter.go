@@ -94,14 +94,14 @@ func (q *Query) anchor(bySQSID bool) (longest anchor) {
 		texts = append(texts, q.ID)
 	}
 	if _, isID := parseSQSID(q.Text); !isID || !bySQSID {
-		for _, word := range words(q.Text) {
+		for _, t := range terms(q.Text) { // an anchor has no quote, so both forms of a term have it
 			switch {
-			case strings.HasPrefix(word, "$"): // numbers are compared by value
-			case strings.HasPrefix(word, "key:"), strings.HasPrefix(word, "header."):
-				_, text, _ := strings.Cut(word, ":")
+			case strings.HasPrefix(t.word, "$"): // numbers are compared by value
+			case strings.HasPrefix(t.word, "key:"), strings.HasPrefix(t.word, "header."):
+				_, text, _ := strings.Cut(t.typed, ":")
 				texts = append(texts, text)
 			default:
-				texts = append(texts, word)
+				texts = append(texts, t.typed)
 			}
 		}
 	}

@@ -74,7 +74,7 @@ func TestQueryAnchor(t *testing.T) {
 	const id = "2f1c1c1e-0000-4000-8000-000000000000"
 	for q, want := range map[Query]string{
 		{Text: "Müller ab"}: "ller", {Text: "header.x-app:web"}: "web", {Text: "key:A-5"}: "a-5", {Text: "$.total=5"}: "",
-		{Key: "ann", Text: id}: "ann", {ID: id}: "", {ID: "order-7"}: "order-7",
+		{Key: "ann", Text: id}: "ann", {ID: id}: "", {ID: "order-7"}: "order-7", {Text: `"to":"anna"`}: "anna", {Text: `key:"a 5"`}: "a 5",
 	} {
 		if got := q.anchor(true); string(got) != want {
 			t.Errorf("%+v: %q, want %q", q, got, want)

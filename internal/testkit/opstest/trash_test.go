@@ -96,7 +96,7 @@ func trashWithATakenName(n *node) {
 	_, leave := n.joinAlone("of-the-new-one", "binned-twice", 0)
 	n.wantStatus(http.StatusConflict, "POST", "/v1/trash/"+n.onlyInTrash("binned-twice")+"/restore", `{"replace":true}`)
 	leave()
-	n.exits(0, "", "trash restore binned-twice --replace", "had the name is in the trash")
+	n.exits(0, "", "trash restore binned-twice --replace", "had the name is in the trash", "takes its messages (up to 1) with it", "idempotent producers")
 	n.cli("trash", "restore", "binned-twice", "--as", "binned-aside")
 	if got := n.cli("consume", "binned-twice", "--exit") + n.cli("consume", "binned-aside", "--exit"); got != "old\nnew\n" {
 		n.t.Errorf("the topics have %q", got)

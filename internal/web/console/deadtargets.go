@@ -32,7 +32,9 @@ type deadLetterTrack struct {
 	now   float32 // dead letters per minute
 	// reason and Last are the reason and time of the latest dead letter. First is the time of the
 	// first dead letter that followed ten minutes without any.
-	reason      deadLetterReason
+	reason deadLetterReason
+	// mixed says that the counted dead letters have different reasons.
+	mixed       bool
 	First, Last time.Time
 	Count       int64 // dead letters since the time First
 	// Why and Target are set only in the copy that recentDeadLetters returns for one user.
@@ -192,9 +194,10 @@ func (h *history) countDeadLetter(t *deadTarget, rec *record.Record) {
 		h.deaths[name] = d
 	}
 	if time.Since(d.Last) > quiet {
-		d.First, d.Count = died, 0
+		d.First, d.Count, d.reason, d.mixed = died, 0, reason, false
 		h.noteLocked(event{Text: name.Name + " dead-lettered a message", Bad: true, vhost: name.Vhost, queue: name.Name, reason: reason})
 	}
+	d.mixed = d.mixed || d.reason.summary != reason.summary
 	d.Last, d.reason = time.Now(), reason
 	d.fresh++
 	d.Count++
@@ -218,6 +221,9 @@ func (h *history) recentDeadLetters(q *request, name queueName) *deadLetterTrack
 		return nil
 	}
 	c.Why, c.Target = d.reason.textFor(q), "its dead-letter queue"
+	if c.mixed {
+		c.Why = "Several causes; the latest: " + c.Why
+	}
 	if q.mayLook(target.Name()) == nil {
 		c.Target = target.Name()
 	}
