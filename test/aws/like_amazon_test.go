@@ -225,7 +225,11 @@ func TestSubscriptionOutlivesItsQueue(t *testing.T) {
 	a.publish(topic, "two")
 	a.gets("early", "two")
 	a.gets("letters", "two")
-	cli(t, s, "", "check", "losses")
+	out, _, code = s.CLI("", "check", "losses")
+	if has(t, out, "has dropped 1 (while a subscription had no queue)"); code == 0 {
+		t.Error("the check forgets the loss once the queue exists")
+	}
+	has(t, cli(t, s, "", "queue", "delete", "early", "--dry-run"), "the subscription to news stays")
 
 	file := filepath.Join(t.TempDir(), "definitions.json")
 	exported, _, _ := s.CLI("", "definitions", "export")

@@ -37,11 +37,12 @@ type unroutableCounts struct {
 type unsentCounts struct {
 	messages [unroutable.Outcomes]int64
 	key      []byte
-	time     int64
+	// time and undeliveredAt are in ms since the Unix epoch.
+	time, undeliveredAt int64
 }
 
 func (c *unsentCounts) counts() unroutable.Counts {
-	return unroutable.Counts{Messages: c.messages, Key: string(c.key), Time: c.time}
+	return unroutable.Counts{Messages: c.messages, Key: string(c.key), Time: c.time, UndeliveredAt: c.undeliveredAt}
 }
 
 // unroutableID returns the identity of an exchange in the counts, and whether the exchange exists.
@@ -75,6 +76,9 @@ func (x *Metadata) CountUnroutable(tenant, exchange string, key []byte, outcome 
 	}
 	c.messages[outcome]++
 	c.key, c.time = append(c.key[:0], key[:min(len(key), unroutable.MaxKey)]...), now
+	if outcome == unroutable.Undelivered {
+		c.undeliveredAt = now
+	}
 	u.own[outcome]++
 	x.scheduleUnroutable()
 }

@@ -57,6 +57,7 @@ var wireErrors = [...]error{
 	topic.ErrMirrored, topic.ErrPromoting, group.ErrMoved,
 
 	item.ErrWrongType, item.ErrResultTooLarge, item.ErrSetFull, item.ErrClaimed,
+	item.ErrNotInteger, item.ErrOverflow, item.ErrNotFloat, item.ErrNotFinite,
 }
 
 // peerError is an error that occurred on another node.

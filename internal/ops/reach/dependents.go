@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 )
 
@@ -21,8 +22,14 @@ var effects = map[string]string{
 
 // Dependents returns the routes that the deletion of a topic, queue or stream would break, by kind and name.
 func (g *Graph) Dependents(x Object) (all []apitypes.Dependent) {
+	t := g.broker.Metadata.TopicOf(x.Tenant, x.Name)
+	keepsSubscriptions := t != nil && t.Definition != nil && metadata.KeepsSubscriptions(g.broker.FeatureLevel(), t.Definition)
 	add := func(kind, name string) {
-		if effect := effects[kind]; effect != "" {
+		effect := effects[kind]
+		if kind == bySubscription && keepsSubscriptions {
+			effect = "stays, and drops or dead-letters its messages until the queue is back"
+		}
+		if effect != "" {
 			all = append(all, apitypes.Dependent{Kind: kind, Name: name, Effect: effect})
 		}
 	}

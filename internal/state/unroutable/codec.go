@@ -69,7 +69,7 @@ func appendCounts(dst []byte, c Counts) []byte {
 	for _, n := range c.Messages {
 		dst = codec.AppendVarint(dst, n)
 	}
-	return codec.AppendVarint(codec.AppendBytes(dst, c.Key), c.Time)
+	return codec.AppendVarint(codec.AppendVarint(codec.AppendBytes(dst, c.Key), c.Time), c.UndeliveredAt)
 }
 
 func readCounts(r *codec.Reader) (c Counts) {
@@ -77,6 +77,7 @@ func readCounts(r *codec.Reader) (c Counts) {
 		c.Messages[o] = r.Varint(0, math.MaxInt64)
 	}
 	c.Key, c.Time = string(r.Bytes(MaxKey)), r.Varint(math.MinInt64, math.MaxInt64)
+	c.UndeliveredAt = r.Varint(math.MinInt64, math.MaxInt64)
 	return c
 }
 

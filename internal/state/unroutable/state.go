@@ -41,6 +41,8 @@ type Counts struct {
 	// Key is the routing key of the latest one, and Time its time in ms since the Unix epoch.
 	Key  string
 	Time int64
+	// UndeliveredAt is the time of the latest one that was Undelivered, or 0.
+	UndeliveredAt int64
 }
 
 // Add adds other counts, which may be zero.
@@ -48,6 +50,7 @@ func (c *Counts) Add(other Counts) {
 	for o, n := range other.Messages {
 		c.Messages[o] += n
 	}
+	c.UndeliveredAt = max(c.UndeliveredAt, other.UndeliveredAt)
 	if other.Time != 0 && other.Time >= c.Time {
 		c.Key, c.Time = other.Key, other.Time
 	}
@@ -110,6 +113,7 @@ func (s *State) Apply(now record.LogTime, cmd *Add, exists func(id uint64) bool)
 			c := next.counts[x.Exchange]
 			c.Time, x.Time = min(c.Time, int64(now)), min(x.Time, int64(now))
 			c.Add(x.Counts)
+			c.UndeliveredAt = min(c.UndeliveredAt, int64(now))
 			next.counts[x.Exchange] = c
 		}
 	}
