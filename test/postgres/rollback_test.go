@@ -118,7 +118,7 @@ func TestSourceAfterASiteFailover(t *testing.T) {
 	site.cli("", "mirror create main --interval 200ms --from "+w.server.HTTP())
 	site.awaitEvents("shop.public.t", 1)
 	harness.Eventually(t, func() error {
-		if status := request("GET", site.server.HTTP()+"/v1/mirrors/main", nil); !strings.Contains(status, `"kind":"source"`) {
+		if status := request("GET", site.server.HTTP()+"/v1/mirrors/main", nil); !strings.Contains(status, `"kind": "source"`) {
 			return fmt.Errorf("the mirror lacks the connector: %s", status)
 		}
 		return nil

@@ -20,10 +20,16 @@ func (s *sinkRun) Behind(input int) (behind bool) {
 	return behind
 }
 
-func (s *sinkRun) ReadAll(ctx context.Context) error {
+func (s *sinkRun) Warn(problem error) {
+	text := s.describe(problem)
+	s.task.service.opts.Logger.Warn("a connector's target may differ from its topics", "connector", s.task.job.Name, "error", text)
+	s.task.update(func(sh *shared) { sh.omission = text })
+}
+
+func (s *sinkRun) ReadAll(ctx context.Context) (bool, error) {
 	t, j := s.task, s.task.job
-	if t.spec.Reader != 0 || !t.id.KeepsEvidence || len(t.inputs) == len(t.service.inputsOf(j.Tenant, t.spec)) {
-		return nil
+	if hasAll := t.spec.Reader != 0 || len(t.inputs) == len(t.service.inputsOf(j.Tenant, t.spec)); hasAll || !t.id.KeepsEvidence {
+		return hasAll, nil
 	}
 	next := *t.spec // unlike a user's change, this one keeps an accepted rollback
 	next.Reader = j.Tasks[t.id.Task].Home
@@ -34,7 +40,7 @@ func (s *sinkRun) ReadAll(ctx context.Context) error {
 	if err == nil && (refusal == nil || errors.Is(refusal, jobstate.ErrStale)) { // the new revision closes the task
 		_, err = s.await(ctx, forever, func(*shared) bool { return false })
 	}
-	return plugin.Temporary(fmt.Errorf("giving all partitions to one task: %w", cmp.Or(err, refusal)))
+	return false, plugin.Temporary(fmt.Errorf("giving all partitions to one task: %w", cmp.Or(err, refusal)))
 }
 
 // renewEnd makes this node know all that a partition of another shard has committed. Its former reader may have

@@ -41,7 +41,7 @@ type position struct {
 	// rejection says why the latest record was rejected, at rejectedAt.
 	rejection  string
 	rejectedAt int64
-	// loss describes the latest offsets that were deleted before they were read, or else omitted fields, under this revision.
+	// loss describes the latest offsets that were deleted before they were read, or else another lasting warning, under this revision.
 	loss string
 	report
 }

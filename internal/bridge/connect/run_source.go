@@ -80,6 +80,9 @@ const howToSkip = "To skip such records, set errors.tolerance to all"
 func (r *run) tolerate(record string, cause error) error {
 	if !r.pipeline.tolerant {
 		// Not wrapped: the cause of a rejection may be marked as temporary.
+		if _, repairable := errors.AsType[plugin.RepairableError](cause); repairable {
+			return fmt.Errorf("%s: %s", record, cause.Error())
+		}
 		return fmt.Errorf("%s: %s. %s", record, cause.Error(), howToSkip)
 	}
 	r.noteRejection(record, cause)

@@ -189,7 +189,10 @@ func (s *spec) input(t *shard.Topic, p *shard.Partition) inputPartition {
 
 // describe returns the partition for a connector, without a position.
 func (p inputPartition) describe() plugin.Partition {
-	return plugin.Partition{Topic: p.topic.Name, TopicID: p.topic.UUID, Number: p.Number(), Mirrored: p.topic.Mirror.Phase != topic.NotMirrored}
+	return plugin.Partition{
+		Topic: p.topic.Name, TopicID: p.topic.UUID, Number: p.Number(), Count: int32(len(p.topic.Partitions)),
+		Mirrored: p.topic.Mirror.Phase != topic.NotMirrored,
+	}
 }
 
 // inputsOf returns the partitions that a connector reads now, in all shards.

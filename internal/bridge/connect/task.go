@@ -219,7 +219,7 @@ func (t *task) checkAccess() error {
 	if version == t.accessChecked {
 		return nil
 	}
-	if t.spec.Sink && !slices.EqualFunc(t.ownInputs(), t.inputs, func(p inputPartition, in *input) bool { return keyOf(p) == in.key }) {
+	if t.spec.Sink && !slices.EqualFunc(t.ownInputs(), t.inputs, t.isOpenAs) {
 		return job.ErrReopen
 	}
 	if t.service.queueOfTask(t.job, t.spec, t.id.Task) != t.queue {

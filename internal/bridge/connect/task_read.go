@@ -23,8 +23,8 @@ type reader struct {
 	inputs []*input
 	// opened is the position at Open. The connector's goroutine takes it over.
 	opened []inputPosition
-	// unordered is plugin.Class.Unordered.
-	unordered bool
+	// unordered and orders are those of plugin.Class.
+	unordered, orders bool
 	// first is the input that the next read begins with.
 	first int
 	// uncopied holds the durable offsets, and copied those that the group got at the monotonic time copiedAt.
@@ -70,10 +70,15 @@ func (t *task) ownInputs() []inputPartition {
 	return slices.DeleteFunc(t.service.inputsOf(t.job.Tenant, t.spec), func(p inputPartition) bool { return !p.isReadBy(own) })
 }
 
+// isOpenAs reports whether an input still describes a partition.
+func (t *task) isOpenAs(p inputPartition, in *input) bool {
+	return keyOf(p) == in.key && (!t.orders || len(p.topic.Partitions) == int(in.Count))
+}
+
 func (t *task) openInputs() error {
 	p, latest := t.position, strings.EqualFold(strings.TrimSpace(t.spec.Config[offsetResetName]), "latest")
 	if class := t.service.Class(t.spec.Config[className]); class != nil {
-		t.unordered = class.Unordered
+		t.unordered, t.orders = class.Unordered, class.Orders
 	}
 	own := t.ownInputs()
 	if err := t.openLogs(own); err != nil {

@@ -45,7 +45,8 @@ type columnHistory struct {
 	// files is 0, or Description.Files as of a time when the events had every column.
 	files uint32
 	// names has a hash of two bytes for each name that a column has had in events.
-	names string
+	names    string
+	initials initials
 }
 
 func nameHash(name string) string {
@@ -74,7 +75,13 @@ func (r *run) sawColumns(ctx context.Context, t *table, d *Description, today []
 		if err := r.noteHiddenValues(ctx, t, d, before, e.past); err != nil {
 			return err
 		}
+		for i := range d.Columns {
+			if d.Columns[i].Number > before.last() {
+				e.past.initials = e.past.initials.with(&d.Columns[i])
+			}
+		}
 	}
+	e.past.initials = e.past.initials.show(t, d, today)
 	// After a snapshot, the stream may still have changes from before a column was added.
 	now = now&^lastBits | columnSummary(max(now.last(), before.last()))
 	if e.changedBy = uint32(now); now.last() >= summarize(today, maxColumnNumber).last() {
@@ -122,10 +129,10 @@ func (r *run) showsOldRows(ctx context.Context, table uint32, c *column, from *C
 		v, err := c.mapping.Parse(text, new(data.Arena))
 		return err == nil && v.Equal(shown)
 	}
-	switch {
+	switch _, isConstant := pgvalue.Constant(from.Default); {
 	case from.HasInitial:
 		return isShown([]byte(from.Initial)), nil
-	case from.Computed || from.Default != "" && !pgvalue.IsConstant(from.Default):
+	case from.Computed || from.Default != "" && !isConstant:
 		return false, nil
 	case rewritten:
 		text, known, err := r.db.Oldest(ctx, table, c.name)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 
 	"github.com/cespare/xxhash/v2"
@@ -98,6 +99,11 @@ func (p *position) append(dst []byte) []byte {
 		for i := range p.tables {
 			dst = codec.AppendBytes(codec.AppendUvarint(dst, p.tables[i].past.files), p.tables[i].past.names)
 		}
+		if slices.ContainsFunc(p.tables, func(e tracked) bool { return e.past.initials != "" }) {
+			for i := range p.tables {
+				dst = codec.AppendBytes(dst, string(p.tables[i].past.initials))
+			}
+		}
 	}
 	return dst
 }
@@ -132,7 +138,12 @@ func readPosition(b []byte) (p position, err error) {
 	}
 	if p.history = readHistory(&r); r.Len() > 0 {
 		for i := range p.tables {
-			p.tables[i].past = columnHistory{small(), r.String(len(b))}
+			p.tables[i].past = columnHistory{files: small(), names: r.String(len(b))}
+		}
+	}
+	if r.Len() > 0 {
+		for i := range p.tables {
+			p.tables[i].past.initials = initials(r.String(len(b)))
 		}
 	}
 	if err := r.Close(); err != nil {

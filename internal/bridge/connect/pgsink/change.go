@@ -64,7 +64,7 @@ func (w *writer) changeOf(ctx context.Context, r *plugin.SinkRecord) (change, er
 	if err != nil {
 		return c, err
 	}
-	if c.layout, err = w.layoutOf(ctx, to, fields, c.action >= Delete); err != nil || c.layout == nil {
+	if c.layout, err = w.layoutOf(ctx, to, fields, &c); err != nil || c.layout == nil {
 		return c, err
 	}
 	return c, w.render(&c, fields)

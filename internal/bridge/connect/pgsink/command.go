@@ -1,6 +1,7 @@
 package pgsink
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -91,8 +92,8 @@ func (c command) guards(t *Table) bool {
 // that change the cascade's table. The queries see that table as it was before the command.
 func (c command) cascadeChecks(deletion int, g Cascade, children []int) (checks []string) {
 	check := func(rows, conditions string) {
-		checks = append(checks, fmt.Sprintf("SELECT %d, %s WHERE (SELECT count(*) FROM %s AS parent JOIN %s AS child ON %s%s) > 0",
-			deletion, postgres.Literal(g.From.sql()), partName(deletion), rows, g.Match, conditions))
+		checks = append(checks, fmt.Sprintf("SELECT %d, %s WHERE %s AND (SELECT count(*) FROM %s AS parent JOIN %s AS child ON %s%s) > 0",
+			deletion, postgres.Literal(g.From.sql()), cmp.Or(g.SharedIf, "true"), partName(deletion), rows, g.Match, conditions))
 	}
 	var unchanged strings.Builder
 	for _, i := range children {
@@ -120,5 +121,12 @@ func (c command) refusal(row [][]byte) error {
 	if c[i].Action != Delete {
 		return c[i].missingRow()
 	}
-	return fmt.Errorf("%w: %w: deleting it from %s would cascade to rows of %s", ErrRefused, errEarly, c[i].Table.Name.sql(), row[1])
+	err := fmt.Errorf("%w: %w: deleting it from %s would cascade to rows of %s", ErrRefused, errEarly, c[i].Table.Name.sql(), row[1])
+	switch g := c[i].Guards[slices.IndexFunc(c[i].Guards, func(g Cascade) bool { return g.From.sql() == string(row[1]) })]; {
+	case g.SharedIf == "":
+		return err
+	case !g.Shared: // the other sink has begun since
+		return ErrAltered
+	}
+	return fmt.Errorf("%w, which another sink in %s writes", err, postgres.OffsetsTable)
 }

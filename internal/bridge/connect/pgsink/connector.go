@@ -80,7 +80,7 @@ func Class(open func() Database) *plugin.Class {
 		Names: []string{"io.debezium.connector.jdbc.JdbcSinkConnector", confluentClass},
 		Title: "PostgreSQL sink",
 		Doc:   "Inserts, updates and deletes rows of tables, once for each record.",
-		Sink:  true, OmitsHeaders: true,
+		Sink:  true, OmitsHeaders: true, Orders: true,
 		Settings: table,
 		New: func(config *plugin.Config, host *plugin.Host) (plugin.Connector, error) {
 			return newConnector(config, host, open)
@@ -146,7 +146,7 @@ func newConnector(config *plugin.Config, host *plugin.Host, open func() Database
 	refuse(c.keyMode == "kafka" && len(c.keyFields) != len(positionColumns), "primary.key.fields", "must name the columns for the topic, the partition and the offset")
 	refuse(strings.Contains(c.expand("", "", ""), "${"), "table.name.format", "knows only ${topic}, ${source.schema} and ${source.table}")
 	if open == nil {
-		c.open = func() Database { return newPool(endpoint, host, c.schema, int(config.Int("tasks.max"))) }
+		c.open = func() Database { return newPool(endpoint, host, c.owner, c.schema, int(config.Int("tasks.max"))) }
 	}
 	return c, errors.Join(problems...)
 }

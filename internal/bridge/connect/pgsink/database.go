@@ -63,6 +63,10 @@ type Cascade struct {
 	OID  uint32
 	// Match is the SQL that joins the rows child and parent.
 	Match string
+	// SharedIf is the SQL that says whether another sink fills the table From, and Shared was its result. A guard
+	// applies only if SharedIf is true or empty.
+	SharedIf string
+	Shared   bool
 }
 
 // Column is a column of a table.
@@ -80,7 +84,7 @@ type NewColumn struct {
 	Name, Type string
 	// NotNull applies only to a new table: the rows of an old one have no value for the column.
 	NotNull bool
-	// Default is nil, or the text of the value that the rows of an old table get.
+	// Default is nil, or the text of the value that rows get whose records lack the column.
 	Default []byte
 }
 
@@ -96,6 +100,8 @@ type Offsets struct {
 type OffsetRow struct {
 	TopicID [16]byte
 	plugin.Position
+	// FirstCount is the number of partitions that the topic had when the sink first read it, or 0 if that is unknown.
+	FirstCount int32
 }
 
 // Move is a change of the position in the row that Partition.TopicID names.
@@ -118,6 +124,8 @@ const (
 	Delete
 	// Truncate removes all rows.
 	Truncate
+	// lock locks rows as Delete would. Only the pool uses it.
+	lock
 )
 
 // Statement is one action on rows with the same columns. Except for Insert, no two rows have the same key.

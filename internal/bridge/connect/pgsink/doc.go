@@ -15,7 +15,8 @@
 // Each transaction checks that its tables are still as they were described, and otherwise the batch is
 // translated again.
 //
-// Once a table has a foreign key, one task reads all partitions and merges them into the source's order (ADR 78):
+// Once a table has a foreign key, or a topic of captured rows has grown (growth.go), one task reads all partitions
+// and merges them into the source's order (ADR 78):
 //
 //	partitions ─► queues ─► batch in the source's order ─► last change of each key ─► one SQL command
 //	              (order.go)                               (plan.go)                  (command.go)

@@ -16,6 +16,8 @@ import (
 // badRecord is an error that concerns only one record, which errors.tolerance can give up.
 type badRecord struct{ error }
 
+func (e badRecord) Unwrap() error { return e.error }
+
 func (c *connector) expand(topic, schema, table string) string {
 	if !c.keepsDots {
 		topic = strings.ReplaceAll(topic, ".", "_")
@@ -111,7 +113,7 @@ type layout struct {
 	columns      []int
 	placeholders [][]data.Value
 	key          []int
-	// cascades has those of the table's that lead to tables which the connector fills.
+	// cascades has those of the table, without SharedIf if they lead to a table that this connector fills.
 	cascades []Cascade
 }
 
@@ -128,15 +130,16 @@ func (l *layout) fits(fields []field) bool {
 }
 
 // guards returns the cascades that a delete must not set off, because the rows that they would change have their
-// own events. Within one table, only change capture promises such events.
+// own events. Within one table, and for another sink's table, only change capture promises such events.
 func (l *layout) guards(captured bool) []Cascade {
-	return slices.DeleteFunc(slices.Clone(l.cascades), func(c Cascade) bool { return !captured && c.OID == l.table.OID })
+	return slices.DeleteFunc(slices.Clone(l.cascades), func(c Cascade) bool { return !captured && (c.OID == l.table.OID || c.SharedIf != "") })
 }
 
 // keepsParents reports whether a row that is deleted and written again is updated instead, so that the rows which refer
 // to it can stay. It is deleted if only a cascade would remove those.
 func (l *layout) keepsParents(captured bool) bool {
-	return l.table.Referenced && (!l.table.Cascading || len(l.guards(captured)) > 0)
+	applies := func(c Cascade) bool { return c.SharedIf == "" || c.Shared }
+	return l.table.Referenced && (!l.table.Cascading || slices.ContainsFunc(l.guards(captured), applies))
 }
 
 // fills reports whether one of the connector's topics seems to go to a table. A change event or a transform can
@@ -163,8 +166,8 @@ const (
 )
 
 // layoutOf returns the layout for a record's fields. It creates or extends the table, unless the
-// record only removes rows: then it returns nil for a table that a later record may create.
-func (w *writer) layoutOf(ctx context.Context, r route, fields []field, removes bool) (*layout, error) {
+// change only removes rows: then it returns nil for a table that a later record may create.
+func (w *writer) layoutOf(ctx context.Context, r route, fields []field, c *change) (*layout, error) {
 	kept := w.layouts[r]
 	for _, l := range kept {
 		if l.fits(fields) {
@@ -175,11 +178,16 @@ func (w *writer) layoutOf(ctx context.Context, r route, fields []field, removes 
 	if err != nil {
 		return nil, err
 	}
-	t, err := w.tableFor(ctx, name, fields, removes)
+	t, err := w.tableFor(ctx, name, fields, c)
 	if err != nil || t == nil {
 		return nil, err
 	}
-	l := &layout{table: t, cascades: slices.DeleteFunc(slices.Clone(t.Cascades), func(c Cascade) bool { return c.OID != t.OID && !w.fills(c.From) })}
+	l := &layout{table: t, cascades: slices.Clone(t.Cascades)}
+	for i, cascade := range l.cascades {
+		if cascade.OID == t.OID || w.fills(cascade.From) {
+			l.cascades[i].SharedIf = ""
+		}
+	}
 	for _, f := range fields {
 		column := w.columnOf(t, f.name)
 		if t.Columns[column].Generated && !f.inKey {
@@ -215,7 +223,7 @@ func (c *connector) columnOf(t *Table, field string) int {
 }
 
 // tableFor returns a table that has a column for each field.
-func (w *writer) tableFor(ctx context.Context, name Name, fields []field, removes bool) (*Table, error) {
+func (w *writer) tableFor(ctx context.Context, name Name, fields []field, c *change) (*Table, error) {
 	lacks := func(t *Table) int {
 		return slices.IndexFunc(fields, func(f field) bool { return w.columnOf(t, f.name) < 0 })
 	}
@@ -224,12 +232,12 @@ func (w *writer) tableFor(ctx context.Context, name Name, fields []field, remove
 		return t, nil
 	}
 	t, err := w.db.Describe(ctx, name)
-	if err != nil || t == nil && removes && w.creates {
+	if err != nil || t == nil && c.action >= Delete && w.creates {
 		return nil, err
 	}
 	typed := !slices.ContainsFunc(fields, func(f field) bool { return f.Schema == nil && (t == nil || w.columnOf(t, f.name) < 0) })
 	if typed && (t == nil && w.creates || t != nil && w.evolves && lacks(t) >= 0) {
-		if t, err = w.extend(ctx, name, t, fields); err != nil {
+		if t, err = w.extend(ctx, name, t, fields, c.captured); err != nil {
 			return nil, err
 		}
 	}
@@ -243,8 +251,9 @@ func (w *writer) tableFor(ctx context.Context, name Name, fields []field, remove
 	return t, nil
 }
 
-// extend adds the fields that t lacks. t is nil for a table that does not exist.
-func (w *writer) extend(ctx context.Context, name Name, t *Table, fields []field) (*Table, error) {
+// extend adds the fields that t lacks. t is nil for a table that does not exist. A new table of captured rows gets
+// defaults too, since another partition may have rows from before a column was added.
+func (w *writer) extend(ctx context.Context, name Name, t *Table, fields []field, captured bool) (*Table, error) {
 	var columns []NewColumn
 	var key []string
 	for _, f := range fields {
@@ -255,11 +264,12 @@ func (w *writer) extend(ctx context.Context, name Name, t *Table, fields []field
 		if err := postgres.CheckName(column.Name); err != nil {
 			return nil, badRecord{fmt.Errorf("a field cannot become a column: %w", err)}
 		}
-		if t != nil {
-			var err error
-			if column.Default, err = pgvalue.DefaultText(f.Schema); err != nil || slices.Contains(column.Default, 0) {
-				return nil, badRecord{fmt.Errorf("the default of the field %q cannot be that of a column: add the column to %s yourself", f.name, name.sql())}
-			}
+		switch text, err := pgvalue.InitialText(f.Schema); {
+		case t == nil && (!captured || f.inKey):
+		case err == nil && !slices.Contains(text, 0):
+			column.Default = text
+		case t != nil:
+			return nil, badRecord{fmt.Errorf("the default of the field %q cannot be that of a column: add the column to %s yourself", f.name, name.sql())}
 		}
 		if slices.ContainsFunc(columns, func(c NewColumn) bool { return c.Name == column.Name }) {
 			return nil, w.sameColumn(column.Name)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/bridge/connect/data"
 	"github.com/polylog-mq/polylog/internal/bridge/connect/pgvalue"
+	"github.com/polylog-mq/polylog/internal/bridge/connect/plugin"
 	"github.com/polylog-mq/polylog/internal/bridge/connect/postgres"
 )
 
@@ -31,8 +32,8 @@ func (c *connector) appendText(dst []byte, d data.Datum, column *Column, capture
 	}
 	text, err := pgvalue.AppendText(dst, pgvalue.Widened(d, column.Type), column.Type)
 	if err == nil && !c.rounds && pgvalue.Rounds(d, text[len(dst):], column.Type) {
-		err = fmt.Errorf("the column %q of the type %s would round the value: give it the type that it has at the source and restart the connector, "+
-			"or set %s=true", column.Name, column.Cast, roundingSetting)
+		err = plugin.RepairableError{Err: fmt.Errorf("the column %q of the type %s would round the value: "+
+			"give it the type that it has at the source and restart the connector, or set %s=true", column.Name, column.Cast, roundingSetting)}
 	}
 	return text, err
 }
@@ -61,6 +62,9 @@ func (w *writer) outdatedNotNull(c *change, refusal error) string {
 	return answer.ColumnName
 }
 
+// tooNarrow has the codes for a value that is too long, out of range, or not of its column's type.
+var tooNarrow = []string{"22001", "22003", "22P02"}
+
 // diagnose takes the error of a change that was written alone. It returns ErrAltered if the change should be
 // translated again, tooEarly if it has to wait, and otherwise the error to report.
 func (w *writer) diagnose(ctx context.Context, c *change, cause error) error {
@@ -72,6 +76,9 @@ func (w *writer) diagnose(ctx context.Context, c *change, cause error) error {
 	}
 	if err := w.checkCurrent(ctx, c.layout.table); err != nil {
 		return err
+	}
+	if c.captured && slices.Contains(tooNarrow, postgres.Code(cause)) {
+		return plugin.RepairableError{Err: fmt.Errorf("%w; widen the column to the type that it has at the source, and restart the connector", cause)}
 	}
 	column := w.outdatedNotNull(c, cause)
 	if column == "" {

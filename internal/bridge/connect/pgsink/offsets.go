@@ -28,6 +28,7 @@ func (w *writer) openPositions(ctx context.Context) error {
 			return err
 		}
 		w.partitions[input].TopicID, w.stored[input] = row.TopicID, at
+		w.firstCounts = append(w.firstCounts, cmp.Or(row.FirstCount, w.partitions[input].Count))
 		if at != row.Position && found.Warning == "" {
 			moves = append(moves, Move{&w.partitions[input], row.Position, at})
 		}

@@ -156,6 +156,7 @@ func (o *orderedWriter) merge(ctx context.Context, alike bool) (batch []change, 
 		if alike && removes && writes {
 			return batch, false, nil
 		}
+		o.checkOvertaken(&next)
 		q.taken++
 		batch, last, size = append(batch, next.change), next.origin, size+next.size()
 	}
@@ -167,7 +168,13 @@ func (o *orderedWriter) dropWritten() (size int) {
 	for input := range o.queues {
 		q := &o.queues[input]
 		q.held = false
-		q.changes = slices.DeleteFunc(q.changes, func(c queued) bool { return int64(c.record.Raw.Offset) < o.stored[input].Offset })
+		q.changes = slices.DeleteFunc(q.changes, func(c queued) bool {
+			isWritten := int64(c.record.Raw.Offset) < o.stored[input].Offset
+			if isWritten {
+				o.written[input] = c.origin
+			}
+			return isWritten
+		})
 		if len(q.changes) == 0 {
 			q.changes = nil
 		}

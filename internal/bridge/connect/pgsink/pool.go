@@ -18,16 +18,17 @@ import (
 type pool struct {
 	endpoint *postgres.Endpoint
 	host     *plugin.Host
+	owner    string
 	offsets  Name
-	// lacksFingerprints says that the table of offsets has no such column, and cannot get it.
+	// lacksFingerprints says that the table of offsets has only the columns of earlier releases, and cannot get the others.
 	lacksFingerprints atomic.Bool
 	// places has an entry for each connection that may be opened: nil, or an idle connection.
 	places chan *postgres.Conn
 }
 
-func newPool(endpoint *postgres.Endpoint, host *plugin.Host, schema string, size int) *pool {
+func newPool(endpoint *postgres.Endpoint, host *plugin.Host, owner, schema string, size int) *pool {
 	const maxConnections = 64
-	p := &pool{endpoint: endpoint, host: host, offsets: Name{schema, postgres.OffsetsTable}, places: make(chan *postgres.Conn, min(max(size, 1), maxConnections))}
+	p := &pool{endpoint: endpoint, host: host, owner: owner, offsets: Name{schema, postgres.OffsetsTable}, places: make(chan *postgres.Conn, min(max(size, 1), maxConnections))}
 	for range cap(p.places) {
 		p.places <- nil
 	}
@@ -112,15 +113,20 @@ func (p *pool) Write(ctx context.Context, owner string, moves []Move, statements
 	// The parameters are built first, so that the transaction is not idle meanwhile.
 	commands := commandsOf(statements)
 	batch := batchOf(commands)
-	tables := askVersions(batch, statements)
+	tables, written, locks := askVersions(batch, statements), tablesOf(statements), locksOf(statements)
 	err := p.transact(ctx, func(conn *postgres.Conn) error {
 		for i := range moves {
-			if err := p.move(ctx, conn, owner, &moves[i]); err != nil {
+			if err := p.move(ctx, conn, owner, &moves[i], written); err != nil {
 				return err
 			}
 		}
 		ctx, cancel := context.WithTimeout(ctx, postgres.StatementTimeout)
 		defer cancel()
+		if locks != nil {
+			if err := conn.Driver.ExecBatch(ctx, batchOf(locks)).Close(); err != nil {
+				return postgres.Classify(err)
+			}
+		}
 		results, err := conn.Driver.ExecBatch(ctx, batch).ReadAll()
 		if done := len(slices.DeleteFunc(results, func(r *pgconn.Result) bool { return r.Err != nil })); postgres.Code(err) != "" && done < len(commands) && len(commands[done]) == 1 {
 			return commands[done][0].failure(postgres.Classify(err))

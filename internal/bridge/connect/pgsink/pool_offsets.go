@@ -12,7 +12,7 @@ import (
 )
 
 // withOffsets runs a transaction in which the table of offsets exists. The table of an earlier release gets the
-// column fingerprint, unless the user may not add it.
+// newer columns, unless the user may not add them.
 func (p *pool) withOffsets(ctx context.Context, work func(*postgres.Conn) error) error {
 	const insufficientPrivilege = "42501"
 	altered := false
@@ -22,9 +22,9 @@ func (p *pool) withOffsets(ctx context.Context, work func(*postgres.Conn) error)
 			return err
 		} else if !found {
 			return conn.Run(ctx, "CREATE TABLE "+p.offsets.sql()+" (connector text, topic_id uuid, partition integer, topic text NOT NULL, "+
-				"next_offset bigint NOT NULL, fingerprint text, PRIMARY KEY (connector, topic_id, partition))")
+				"next_offset bigint NOT NULL, fingerprint text, partitions integer, tables regclass[], PRIMARY KEY (connector, topic_id, partition))")
 		}
-		rows, err := conn.Query(ctx, "SELECT FROM pg_catalog.pg_attribute WHERE attrelid = to_regclass($1) AND attname = 'fingerprint'", p.offsets.sql())
+		rows, err := conn.Query(ctx, "SELECT FROM pg_catalog.pg_attribute WHERE attrelid = to_regclass($1) AND attname = 'tables'", p.offsets.sql())
 		if altered = err == nil && len(rows) == 0; altered { // other sinks would queue behind a long wait for the lock
 			err = conn.Run(ctx, "SET LOCAL lock_timeout = '2s'; "+p.addFingerprints())
 		}
@@ -41,7 +41,7 @@ func (p *pool) withOffsets(ctx context.Context, work func(*postgres.Conn) error)
 }
 
 func (p *pool) addFingerprints() string {
-	return "ALTER TABLE " + p.offsets.sql() + " ADD COLUMN IF NOT EXISTS fingerprint text"
+	return "ALTER TABLE " + p.offsets.sql() + " ADD COLUMN IF NOT EXISTS fingerprint text, ADD COLUMN IF NOT EXISTS partitions integer, ADD COLUMN IF NOT EXISTS tables regclass[]"
 }
 
 // rowsOf locks and returns a partition's own row. For a mirror without one, it returns those of the topic's name.
@@ -62,8 +62,12 @@ func (p *pool) rowsOf(ctx context.Context, conn *postgres.Conn, owner string, pa
 
 // insert gives a partition a row with its Offset, unless another task has been faster.
 func (p *pool) insert(ctx context.Context, conn *postgres.Conn, owner string, partition *plugin.Partition) error {
-	_, err := conn.Query(ctx, "INSERT INTO "+p.offsets.sql()+" (connector, topic_id, partition, topic, next_offset) VALUES ($1, $2, $3, $4, $5) ON CONFLICT DO NOTHING",
-		owner, uuid.UUID(partition.TopicID), partition.Number, partition.Topic, partition.Offset)
+	columns, values := "connector, topic_id, partition, topic, next_offset", "$1, $2, $3, $4, $5"
+	parameters := []any{owner, uuid.UUID(partition.TopicID), partition.Number, partition.Topic, partition.Offset}
+	if !p.lacksFingerprints.Load() {
+		columns, values, parameters = columns+", partitions", values+", nullif($6, 0)", append(parameters, partition.Count)
+	}
+	_, err := conn.Query(ctx, "INSERT INTO "+p.offsets.sql()+" ("+columns+") VALUES ("+values+") ON CONFLICT DO NOTHING", parameters...)
 	return err
 }
 
@@ -82,6 +86,26 @@ func (p *pool) openRows(ctx context.Context, conn *postgres.Conn, owner string, 
 	return rows, err
 }
 
+// firstCountsQuery counts the rows of an earlier release, which do not say how many partitions their topic had.
+const firstCountsQuery = `
+SELECT topic_id, least(min(partitions::integer), nullif(count(*) - count(partitions), 0))
+FROM (SELECT topic_id, to_jsonb(stored) ->> 'partitions' AS partitions FROM %s stored WHERE connector = $1) s GROUP BY 1`
+
+// addFirstCounts sets OffsetRow.FirstCount.
+func (p *pool) addFirstCounts(ctx context.Context, conn *postgres.Conn, owner string, all [][]OffsetRow) error {
+	topics, err := conn.Query(ctx, fmt.Sprintf(firstCountsQuery, p.offsets.sql()), owner)
+	counts := map[string]int32{}
+	for _, r := range topics {
+		counts[r[0]] = int32(r.Int(1))
+	}
+	for _, rows := range all {
+		for i := range rows {
+			rows[i].FirstCount = counts[uuid.UUID(rows[i].TopicID).String()]
+		}
+	}
+	return err
+}
+
 // Offsets implements Database.
 func (p *pool) Offsets(ctx context.Context, owner string, partitions []plugin.Partition) (Offsets, error) {
 	found := Offsets{Rows: make([][]OffsetRow, len(partitions))}
@@ -89,7 +113,10 @@ func (p *pool) Offsets(ctx context.Context, owner string, partitions []plugin.Pa
 		for i := 0; i < len(partitions) && err == nil; i++ {
 			found.Rows[i], err = p.openRows(ctx, conn, owner, &partitions[i])
 		}
-		return err
+		if err != nil {
+			return err
+		}
+		return p.addFirstCounts(ctx, conn, owner, found.Rows)
 	})
 	if p.lacksFingerprints.Load() {
 		found.Warning = fmt.Sprintf("the sink cannot notice a restore or a failover of Polylog, because its user may not change the table of offsets: "+
@@ -127,13 +154,14 @@ func (p *pool) setOffset(ctx context.Context, conn *postgres.Conn, owner string,
 	return p.insert(ctx, conn, owner, &partition)
 }
 
-// move moves a partition's position within a transaction. Error: ErrFenced.
-func (p *pool) move(ctx context.Context, conn *postgres.Conn, owner string, m *Move) error {
+// move moves a partition's position within a transaction, and adds the result of tablesOf to its row. Error: ErrFenced.
+func (p *pool) move(ctx context.Context, conn *postgres.Conn, owner string, m *Move, tables string) error {
 	set, where := " SET next_offset = $5", whereOffset+" AND next_offset = $4"
 	parameters := []any{owner, uuid.UUID(m.Partition.TopicID), m.Partition.Number, m.From.Offset, m.To.Offset}
 	if !p.lacksFingerprints.Load() {
 		set, where = set+", fingerprint = nullif($7, '')", where+" AND $6 IN ('', fingerprint)"
-		parameters = append(parameters, m.From.Evidence(), m.To.Evidence())
+		set += ", tables = (SELECT array_agg(DISTINCT t)::regclass[] FROM unnest(tables::oid[] || $8::oid[]) t)"
+		parameters = append(parameters, m.From.Evidence(), m.To.Evidence(), tables)
 	}
 	rows, err := conn.Query(ctx, "UPDATE "+p.offsets.sql()+set+where+" RETURNING 1", parameters...)
 	if err == nil && len(rows) != 1 {

@@ -16,7 +16,8 @@ import (
 const versionQuery = `
 SELECT md5(concat(t::oid,
   (SELECT string_agg(concat_ws(' ', attname, atttypid, atttypmod, attgenerated), ',' ORDER BY attnum) FROM pg_catalog.pg_attribute WHERE attrelid = t AND attnum > 0),
-  (SELECT string_agg(oid::text, ',' ORDER BY oid) FROM pg_catalog.pg_trigger WHERE tgrelid = t AND tgconstraint <> 0)))
+  (SELECT string_agg(oid::text, ',' ORDER BY oid) FROM pg_catalog.pg_trigger WHERE tgrelid = t AND tgconstraint <> 0),
+  (SELECT string_agg(oid::text, ',' ORDER BY oid) FROM pg_catalog.pg_class WHERE relname = '` + postgres.OffsetsTable + `')))
 FROM to_regclass($1) t`
 
 const columnsQuery = `
@@ -58,7 +59,10 @@ func (p *pool) Describe(ctx context.Context, name Name) (t *Table, err error) {
 				c.Cast = "numeric" // the text of money depends on the locale
 			}
 		}
-		return describeLinks(ctx, conn, t)
+		if err := describeLinks(ctx, conn, t); err != nil {
+			return err
+		}
+		return p.describeSharing(ctx, conn, t)
 	})
 	return t, err
 }
@@ -116,9 +120,11 @@ func (p *pool) Extend(ctx context.Context, name Name, columns []NewColumn, key [
 		}
 		var parts []string
 		for _, c := range columns {
-			switch definition := postgres.Quote(c.Name) + " " + c.Type; {
-			case found && c.Default != nil:
-				parts = append(parts, "ADD COLUMN IF NOT EXISTS "+definition+" DEFAULT "+postgres.Literal(string(c.Default)))
+			definition := postgres.Quote(c.Name) + " " + c.Type
+			if c.Default != nil {
+				definition += " DEFAULT " + postgres.Literal(string(c.Default))
+			}
+			switch {
 			case found:
 				parts = append(parts, "ADD COLUMN IF NOT EXISTS "+definition)
 			case c.NotNull:

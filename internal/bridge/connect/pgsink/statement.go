@@ -86,6 +86,8 @@ func (s *Statement) sql(skipped int) (change, missing string) {
 		return "DELETE FROM " + table + " AS t", ""
 	case s.Action == Delete:
 		return "DELETE FROM " + table + " AS t USING " + rows + where, ""
+	case s.Action == lock:
+		return "SELECT FROM " + table + " AS t, " + rows + where + " FOR UPDATE OF t", ""
 	case s.Action == Insert && names == nil:
 		return fmt.Sprintf("INSERT INTO %s AS t SELECT FROM generate_series(1, %d)", table, len(s.Rows)), ""
 	case s.Action == Insert:

@@ -18,9 +18,10 @@ import (
 
 var errEarly = errors.New("the changes of the rows that refer to it have not arrived")
 
+const restrictViolation, foreignKeyViolation, uniqueViolation, exclusionViolation = "23001", "23503", "23505", "23P01"
+
 // mayBeEarly reports whether other partitions' changes may remove the cause for which the database refuses a change.
 func (w *writer) mayBeEarly(c *change, cause error) bool {
-	const restrictViolation, foreignKeyViolation, uniqueViolation, exclusionViolation = "23001", "23503", "23505", "23P01"
 	switch postgres.Code(cause) {
 	case restrictViolation, foreignKeyViolation:
 		return true
@@ -38,10 +39,17 @@ type tooEarly struct {
 
 func (e tooEarly) Error() string { return e.cause.Error() }
 
-// orderedWriter is a writer that has met a foreign key.
+// orderedWriter is a writer that has met a foreign key, or a topic that has grown.
 type orderedWriter struct {
 	*writer
 	ordering plugin.OrderingTask
+	// hasAll says that the task reads all of the connector's partitions.
+	hasAll bool
+	// began has the positions from which on the writer has kept the order.
+	began []plugin.Position
+	// written has the origin of each partition's last written change. warned says that checkOvertaken has warned.
+	written []origin
+	warned  bool
 	// held is the earliest refused record, or has none. It has waited since the monotonic time heldSince.
 	held      tooEarly
 	heldSince time.Duration
@@ -58,12 +66,13 @@ func (w *writer) writeInOrder(ctx context.Context) error {
 	if !ok {
 		return errors.New("internal error: the task cannot order its partitions")
 	}
-	if err := ordering.ReadAll(ctx); err != nil {
+	hasAll, err := ordering.ReadAll(ctx)
+	if err != nil {
 		return err
 	}
 	w.batch, w.queues = nil, make([]queue, len(w.partitions))
 	w.forgetTables()
-	o := &orderedWriter{writer: w, ordering: ordering}
+	o := &orderedWriter{writer: w, ordering: ordering, hasAll: hasAll, began: slices.Clone(w.stored), written: make([]origin, len(w.partitions))}
 	for wait := time.Duration(0); ; {
 		err := o.read(ctx, wait)
 		if wait = 0; err == nil {
@@ -130,6 +139,18 @@ func (o *orderedWriter) waitForHeld(ctx context.Context, canGrow bool) (wait tim
 	return min(max(now-o.heldSince, minHoldPause), maxHoldPause), nil
 }
 
+// explainHold says what a refused record waits for, and what to do.
+func explainHold(cause error, hasAll bool) error {
+	awaited, advice := "rows of other topics", "if they will not come, repair the copy's rows or drop the constraint"
+	if code := postgres.Code(cause); code == uniqueViolation || code == exclusionViolation {
+		awaited, advice = "another row to give up its value", "if it will not, repair the copy's rows or drop the constraint"
+	}
+	if !hasAll {
+		advice = finishUpgrade
+	}
+	return fmt.Errorf("waits for %s: %w; %s", awaited, cause, advice)
+}
+
 // reportHold keeps the status up to date.
 func (o *orderedWriter) reportHold() {
 	var problem error
@@ -139,8 +160,7 @@ func (o *orderedWriter) reportHold() {
 		o.held, o.doublings = tooEarly{}, 0
 	case o.task.Mono()-o.heldSince >= holdReportTime:
 		p := &o.partitions[r.Input]
-		problem = fmt.Errorf("offset %d of partition %d of %q waits for rows of other topics: %w; if they will not come, "+
-			"repair the copy's rows or drop the constraint", r.Raw.Offset, p.Number, p.Topic, o.held.cause)
+		problem = fmt.Errorf("offset %d of partition %d of %q %w", r.Raw.Offset, p.Number, p.Topic, explainHold(o.held.cause, o.hasAll))
 	}
 	if problem != nil || o.reportsHold {
 		o.task.Report(problem)

@@ -25,6 +25,8 @@ type writer struct {
 	partitions []plugin.Partition
 	// stored has each partition's position in the database.
 	stored []plugin.Position
+	// firstCounts has each partition's OffsetRow.FirstCount, or else its present Count.
+	firstCounts []int32
 
 	tables  map[Name]*Table
 	layouts map[route][]*layout
@@ -55,7 +57,7 @@ func (c *connector) RunSink(ctx context.Context, task plugin.SinkTask) error {
 	return w.writeAll(ctx)
 }
 
-// writeAll writes batches as they come, until the run ends or a table has a foreign key.
+// writeAll writes batches as they come, until the run ends or a change needs the source's order.
 func (w *writer) writeAll(ctx context.Context) error {
 	for {
 		records, err := w.task.Poll(ctx, w.batchSize, idleWait)
@@ -65,7 +67,7 @@ func (w *writer) writeAll(ctx context.Context) error {
 		w.arena.Reset()
 		w.cells = w.cells[:0]
 		w.batch, err = w.translate(ctx, records, w.batch[:0])
-		if slices.ContainsFunc(w.batch, isLinked) {
+		if slices.ContainsFunc(w.batch, w.needsOrder) {
 			return w.writeInOrder(ctx)
 		}
 		// Without errors.tolerance the connector stops exactly before a bad record.

@@ -87,8 +87,8 @@ func InZone(d data.Datum, column *Type, zone *time.Location) data.Datum {
 	return data.Datum{Value: data.String(t.In(zone).Format(layout))}
 }
 
-// DefaultText returns a schema's default as a column of its ColumnType reads it, or nil if there is none.
-func DefaultText(s *data.Schema) ([]byte, error) {
+// defaultText returns a schema's default as a column of its ColumnType reads it, or nil if there is none.
+func defaultText(s *data.Schema) ([]byte, error) {
 	if s.Default.IsNull() {
 		return nil, nil
 	}

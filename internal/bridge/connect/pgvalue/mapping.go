@@ -230,7 +230,7 @@ func (m *Mapping) Default(expression string) data.Value {
 	if m.computed == noDefault || m.Schema.Type == data.TypeStruct {
 		return data.Value{}
 	}
-	text, isConstant := constant(expression)
+	text, isConstant := Constant(expression)
 	if !isConstant {
 		name, _, isCall := strings.Cut(expression, "(")
 		isKeyword := strings.HasPrefix(expression, "CURRENT_") || strings.HasPrefix(expression, "LOCALTIME")
@@ -243,14 +243,8 @@ func (m *Mapping) Default(expression string) data.Value {
 	return v
 }
 
-// IsConstant reports whether a column's default expression is a constant.
-func IsConstant(expression string) bool {
-	_, is := constant(expression)
-	return is
-}
-
-// constant returns the text of a number, a boolean, or a quoted string with a cast.
-func constant(expression string) (text string, ok bool) {
+// Constant returns the text of a column's default expression that is a number, a boolean, or a quoted string with a cast.
+func Constant(expression string) (text string, ok bool) {
 	if quoted, ok := strings.CutPrefix(expression, "'"); ok {
 		end := strings.LastIndexByte(quoted, '\'')
 		return strings.ReplaceAll(quoted[:max(end, 0)], "''", "'"), end >= 0

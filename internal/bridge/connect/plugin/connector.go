@@ -25,6 +25,8 @@ type Class struct {
 	// Kinesis shard before it has advanced past those of the parents. Any other sink must advance without
 	// waiting for more records.
 	Unordered bool
+	// Orders says that a sink uses OrderingTask. All its tasks start anew when one of their topics gets more partitions.
+	Orders bool
 	// OmitsHeaders says that a sink never writes the headers of records.
 	OmitsHeaders bool
 	// Receives says that New returns a Receiver. Its records pass no converter or transform, so the

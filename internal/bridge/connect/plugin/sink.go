@@ -31,12 +31,21 @@ type OffsetKeeper interface {
 // OrderingTask is the SinkTask of an OffsetKeeper that merges its partitions into one order (ADR 78).
 type OrderingTask interface {
 	SinkTask
-	// ReadAll returns nil if the task has all of the connector's partitions, or cannot get them because the cluster
-	// lacks feature level 3. Otherwise it gives them to this task permanently, which ends the runs of all tasks.
-	ReadAll(ctx context.Context) error
+	// ReadAll returns true if the task has all of the connector's partitions, and false if it cannot get them because the
+	// cluster lacks feature level 3. Otherwise it gives them to this task permanently, which ends the runs of all tasks.
+	ReadAll(ctx context.Context) (bool, error)
+	// Warn shows a problem in the status until a user restarts or changes the connector.
+	Warn(problem error)
 	// Behind reports whether a partition had more records for Poll when that last returned, or later.
 	Behind(input int) bool
 }
+
+// RepairableError is a cause for SinkTask.Reject that says how to get the record written. The connector's failure
+// then does not advise skipping it.
+type RepairableError struct{ Err error }
+
+func (e RepairableError) Error() string { return e.Err.Error() }
+func (e RepairableError) Unwrap() error { return e.Err }
 
 // Partition is a partition that a sink reads.
 type Partition struct {
@@ -44,6 +53,8 @@ type Partition struct {
 	// TopicID differs between two topics that had the same name.
 	TopicID [16]byte
 	Number  int32
+	// Count is the number of the topic's partitions. It stays current only with Class.Orders.
+	Count int32
 	// Mirrored says that the topic is or was a copy of another cluster's, with the same offsets and another TopicID.
 	Mirrored bool
 	// Chosen says that a user has set or reset the partition's offset at some time.
