@@ -148,6 +148,20 @@ func TestPartitionsAreAddedInABacklog(t *testing.T) {
 	w.awaitStatus("late", `"healthy":true`)
 }
 
+func TestWideningAKeyMovesRows(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.createTables("t")
+	w.must("PUT", "/source/config", w.source("shop", settings{"topic.creation.default.partitions": "4"}))
+	w.awaitEvents("shop.public.t", 1)
+	w.sql("shop", "ALTER TABLE t ADD note text; UPDATE t SET v = 1")
+	w.awaitEvents("shop.public.t", 2)
+	w.awaitStatus("source", `"healthy":true`)
+	w.sql("shop", "ALTER TABLE t ALTER id TYPE bigint; UPDATE t SET v = 2")
+	w.awaitStatus("source", "moves its rows to other partitions")
+	w.awaitStatus("source", `"healthy":false`)
+}
+
 func TestAdviceForANarrowColumn(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/bridge/connect/convert"
 	"github.com/polylog-mq/polylog/internal/bridge/connect/plugin"
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
@@ -59,6 +60,12 @@ func (r sourceRun) Emit(ctx context.Context, emitted *plugin.Record) error {
 		}
 	}
 	return err
+}
+
+func (r sourceRun) PartitionedBySchema() bool {
+	last := &r.pipeline.record
+	t := r.task.service.broker.Metadata.TopicOf(r.task.job.Tenant, last.Topic)
+	return t != nil && len(t.Partitions) > 1 && last.Key.Schema != nil && convert.NamesSchema(r.pipeline.key.Converter)
 }
 
 func (r sourceRun) Advance(position []byte) {

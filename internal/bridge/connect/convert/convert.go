@@ -151,3 +151,14 @@ func (s *stack) pop(start int, arena *data.Arena) []data.Value {
 	*s = (*s)[:start]
 	return items
 }
+
+// NamesSchema reports whether a converter's bytes hold a value's schema or its id, and so change with the schema.
+func NamesSchema(c Converter) bool {
+	switch c := c.(type) {
+	case *jsonConverter:
+		return c.enveloped
+	case *registryConverter:
+		return true
+	}
+	return false
+}

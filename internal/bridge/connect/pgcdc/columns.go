@@ -47,6 +47,8 @@ type columnHistory struct {
 	// names has a hash of two bytes for each name that a column has had in events.
 	names    string
 	initials initials
+	// key is the result of keySum for the table's latest event, or 0.
+	key uint32
 }
 
 func nameHash(name string) string {
@@ -70,6 +72,7 @@ func (r *run) sawColumns(ctx context.Context, t *table, d *Description, today []
 	if e == nil || e.partition != 0 {
 		return nil
 	}
+	t.firstEvent = func() { r.sawKey(t) }
 	before, now := columnSummary(e.changedBy), summarize(d.Columns, maxColumnNumber)
 	if awaitsSnapshot := e.state == stale && r.at.readingOID != e.oid; before != 0 && !isComplete && !awaitsSnapshot {
 		if err := r.noteHiddenValues(ctx, t, d, before, e.past); err != nil {

@@ -151,8 +151,15 @@ func (e *emitter) event(ctx context.Context, t *table, op string, before, after 
 	envelope := e.structOf(
 		pick(before, t.fields, &e.arena), pick(after, t.fields, &e.arena), e.source(t), e.block(t, op), data.String(op),
 		data.Int(e.nanos/1e6), data.Int(e.nanos/1e3), data.Int(e.nanos))
-	if err := e.emit(ctx, t.topic, key, data.Datum{Schema: t.envelope, Value: envelope}, headers); err != nil || op != "d" || !e.tombstones {
+	if err := e.emit(ctx, t.topic, key, data.Datum{Schema: t.envelope, Value: envelope}, headers); err != nil {
 		return err
+	}
+	if t.firstEvent != nil && !e.repeating {
+		t.firstEvent()
+		t.firstEvent = nil
+	}
+	if op != "d" || !e.tombstones {
+		return nil
 	}
 	return e.emit(ctx, t.topic, key, data.Datum{}, headers)
 }

@@ -98,6 +98,7 @@ func (p *position) append(dst []byte) []byte {
 	if dst = p.history.append(dst); p.history.timeline.ID != 0 { // at feature level 3
 		for i := range p.tables {
 			dst = codec.AppendBytes(codec.AppendUvarint(dst, p.tables[i].past.files), p.tables[i].past.names)
+			dst = codec.AppendUvarint(dst, p.tables[i].past.key)
 		}
 		if slices.ContainsFunc(p.tables, func(e tracked) bool { return e.past.initials != "" }) {
 			for i := range p.tables {
@@ -138,7 +139,7 @@ func readPosition(b []byte) (p position, err error) {
 	}
 	if p.history = readHistory(&r); r.Len() > 0 {
 		for i := range p.tables {
-			p.tables[i].past = columnHistory{files: small(), names: r.String(len(b))}
+			p.tables[i].past = columnHistory{files: small(), names: r.String(len(b)), key: small()}
 		}
 	}
 	if r.Len() > 0 {

@@ -25,6 +25,8 @@ type table struct {
 	keySchema, envelope *data.Schema
 	// inexact is called for a value that its schema cannot express. Unless it has lost its months, it is null.
 	inexact func(c *column, months bool)
+	// firstEvent, unless it is nil, is called once the first event of this version has been emitted.
+	firstEvent func()
 }
 
 type column struct {

@@ -41,6 +41,9 @@ type SourceTask interface {
 	// back-pressure, and blocks only to create a topic or to register a schema. If it takes the record,
 	// it sets r.IsMessage as the transforms have.
 	Emit(ctx context.Context, r *Record) error
+	// PartitionedBySchema reports whether the latest emitted record could have gone to another partition if only its
+	// key's schema had been different.
+	PartitionedBySchema() bool
 	// Advance says that position, which it copies, follows all records emitted so far. The records since
 	// the last Advance are committed together or not at all, and wait in memory until this call. It is
 	// cheap enough for each record. It may also be called without records.
