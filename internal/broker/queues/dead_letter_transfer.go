@@ -11,6 +11,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/record/removal"
 	"github.com/polylog-mq/polylog/internal/state/lease"
 	"github.com/polylog-mq/polylog/internal/store"
 )
@@ -49,6 +50,10 @@ func (d *dispatcher) transferDead() {
 	t := &deadLetterTransfer{d: d, moves: map[record.ShardID]*move{}, own: &move{source: d.part.ID(), settles: true, counted: d.q.state.Accounting()}}
 	total := 0
 	for _, dead := range d.Set().Deaths(0, maxDeadLetters) {
+		if d.Set().Settled(dead.Offset) { // a client has deleted it just as it was dead-lettered, and the log may lack it by now
+			t.deaths, t.sizes, t.deliveries = append(t.deaths, dead), append(t.sizes, 0), append(t.deliveries, lease.Delivery{Outcome: removal.Dropped})
+			continue
+		}
 		rec, err := d.queue.readOne(&d.deadRead, dead.Offset)
 		if err != nil {
 			if len(t.deaths) == 0 { // otherwise the next transfer starts with this record

@@ -140,13 +140,13 @@ func (c *accountant) checkRemoval(q *accountedQueue, r *removal.Range, o record.
 }
 
 // wasDue reports whether a message had waited for the given number of ms when it was removed, by the log's own
-// date of the removal and by the fastest clock.
+// date of the removal and by the fastest clock. A log whose time goes back also moves that date.
 func (c *accountant) wasDue(m *accountedMessage, r *removal.Range, o record.Offset, ms int64) bool {
 	removed := r.Until
 	if o == r.First {
 		removed = r.Since
 	}
-	return min(int64(removed), c.w.clock.Now().UnixMilli())+c.w.fastest.Milliseconds() >= int64(m.appended)+ms
+	return min(int64(removed)+c.w.setBack.Milliseconds(), c.w.clock.Now().UnixMilli())+c.w.fastest.Milliseconds() >= int64(m.appended)+ms
 }
 
 // auditTopic reads the account of the bounded topic at a random node.

@@ -32,6 +32,7 @@ func (w *world) jumpClock(f *plannedFault, n *node) {
 	}
 	n.skew += by
 	w.fastest, w.jumped = max(w.fastest, n.skew), w.jumped+by.Abs()
+	w.setBack = max(w.setBack, w.fastest-n.skew)
 }
 
 // setClocks gives all machines the same error, as a shared time source does.

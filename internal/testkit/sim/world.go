@@ -63,6 +63,7 @@ type world struct {
 	growing   bool
 	fastest   time.Duration // the most that any clock has been ahead
 	jumped    time.Duration // the sum of all jumps, in both directions
+	setBack   time.Duration // the most that a clock has fallen behind the fastest
 	variant   variant
 	plan      []plannedFault
 	healAt    time.Duration
