@@ -18,7 +18,7 @@ func outOfRange(key string, v route.Value) error {
 // that, and the state machine does not, because earlier releases have logged such policies.
 func CheckPolicyRanges(p *Policy) error {
 	if p.Definition.Check() != nil {
-		return nil //nolint:nilerr // the state machine refuses a malformed table
+		return nil // the state machine refuses a malformed table
 	}
 	for key, v := range p.Definition.All() {
 		if err := outOfRange(string(key), v); err != nil {

@@ -19,7 +19,8 @@ func TestProgress(t *testing.T) {
 			Partition{Committed: NoCommit, Subscribed: true, Start: 30, End: 100, Tracked: true, CountedTo: 30}, true, Progress{Next: 30, Lag: 70},
 		},
 		"deleted without a commit": {
-			Partition{Committed: NoCommit, Subscribed: true, Start: 80, End: 100, Tracked: true, CountedTo: 30}, true,
+			Partition{Committed: NoCommit, Subscribed: true, Start: 80, End: 100, Tracked: true, CountedTo: 30},
+			true,
 			Progress{Next: 80, Lag: 20, Missed: 50, BelowStart: true},
 		},
 		"partly counted": {

@@ -214,7 +214,8 @@ func (s *session) runTransaction(queue []queued) {
 	t, mark, lastAddition := &s.multi, len(s.B), s.lastAddition(queue)
 	s.Array(len(queue))
 	t.running, t.started = true, s.server.opts.Clock.Mono()
-	for at, n := 0, 0; at < len(queue); at += n {
+	var n int // commands in the present step
+	for at := 0; at < len(queue); at += n {
 		n = max(setCommandsAt(queue[at:]), 1)
 		if t.holding = at+n <= lastAddition; queue[at].command.onSet != nil {
 			s.runSetCommands(queue[at : at+n])
