@@ -102,6 +102,8 @@ var removals = []removal{
 	redisRemoval(0, "DEL $key:{0}"),
 	redisRemoval(0, "EXPIRE $key:{0} 0"),
 	redisRemoval(0, "SET $key v"),
+	redisRemoval(0, "SETEX $key 900 v"),
+	redisRemoval(0, "PSETEX $key 900000 v"),
 	redisRemoval(0, "ZPOPMAX $key"),
 	redisRemoval(0, "ZPOPMIN $key"),
 	redisRemoval(0, "ZREM $key $id"),
