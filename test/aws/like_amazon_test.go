@@ -219,16 +219,16 @@ func TestSubscriptionOutlivesItsQueue(t *testing.T) {
 	}
 	has(t, cli(t, s, "", "sns", "describe", "news"), "1 meant for a missing queue", "its messages are dropped")
 	create(t, a.queues, "early", nil)
+	out, _, code = s.CLI("", "check", "losses")
+	if has(t, out, "has dropped 1 (while a subscription had no queue)"); code == 0 {
+		t.Error("the check forgets the loss once the queue exists")
+	}
 	cli(t, s, "", "queue", "delete", "guarded")
 	s.Kill()
 	s.Restart()
 	a.publish(topic, "two")
 	a.gets("early", "two")
 	a.gets("letters", "two")
-	out, _, code = s.CLI("", "check", "losses")
-	if has(t, out, "has dropped 1 (while a subscription had no queue)"); code == 0 {
-		t.Error("the check forgets the loss once the queue exists")
-	}
 	has(t, cli(t, s, "", "queue", "delete", "early", "--dry-run"), "the subscription to news stays")
 
 	file := filepath.Join(t.TempDir(), "definitions.json")

@@ -174,7 +174,7 @@ func (c *accountant) checkTopic(l *partitionLog, a *removal.Account) {
 		if int(r.Last) < len(l.cells) && l.cells[r.Last].id != 0 {
 			sent = w.records[l.cells[r.Last].id-1].at
 		}
-		removed := w.clock.Mono() - max(w.clock.Now().Sub(time.UnixMilli(int64(r.Until))), 0)
+		removed := w.clock.Mono() - max(w.clock.Now().Sub(time.UnixMilli(int64(r.Until)))-w.setBack, 0) // see wasDue
 		switch {
 		case r.Reason == removal.Age && removed+w.fastest+time.Millisecond >= sent+l.topic.age:
 		case r.Reason == removal.Size && l.mostBytes(r.Last+1, end) >= l.topic.retain:
