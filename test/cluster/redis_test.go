@@ -7,7 +7,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/redis/go-redis/v9"
 )
@@ -113,7 +112,7 @@ func sharedGroup(t *testing.T, clients []*redis.Client) {
 func sharedCounter(t *testing.T, clients []*redis.Client) {
 	const each = 20
 	ctx := t.Context()
-	if err := clients[0].SetEx(ctx, "hits", 0, time.Hour).Err(); err != nil {
+	if err := clients[0].Do(ctx, "SETEX", "hits", 3600, 0).Err(); err != nil {
 		t.Fatal(err)
 	}
 	var all sync.WaitGroup

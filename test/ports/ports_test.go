@@ -60,7 +60,7 @@ var clients = []client{
 		return c.Ping(ctx).Err()
 	}},
 	{"HTTP", func(ctx context.Context, dial dialFunc) error {
-		r, _ := http.NewRequestWithContext(ctx, "GET", "http://localhost/livez?"+password, nil)
+		r, _ := http.NewRequestWithContext(ctx, http.MethodGet, "http://localhost/livez?"+password, nil)
 		answer, err := (&http.Transport{DialContext: dial, DisableKeepAlives: true}).RoundTrip(r)
 		if err != nil {
 			return err
