@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// A duration flag that does not go through package duration fails here, whoever has added it.
+// This test fails for any duration flag that does not use package duration.
 func TestEveryDurationFlagTakesDays(t *testing.T) {
 	checked := 0
 	var check func(cmd *cobra.Command)
