@@ -250,6 +250,12 @@ bench-redis: ## compare streams with Redis; ARGS="-only REGEXP ..."
 bench-cluster: ## compare three nodes with three Kafka brokers; measure losing and adding nodes; ARGS="-only REGEXP ..."
 	cd bench && $(GO) run ./cmd/bench-cluster $(ARGS)
 
+bench-production: ## measure a cloud disk, three nodes, TLS, logins and signatures; needs root; ARGS="-group disk ..."
+	cd bench && $(GO) run ./cmd/bench-production $(ARGS)
+
+bench-disk: ## keep a modelled cloud disk mounted until Ctrl-C; needs root; ARGS=/absolute/folder
+	cd bench && $(GO) run ./cmd/bench-disk $(ARGS)
+
 ##@ Reports and pictures
 
 cover: ## lines of store, replica and state that tests and simulator run together; bin/cover.txt has each

@@ -18,7 +18,7 @@ func (p Produce) leaderOf(i int) string {
 	if p.Leaders == nil {
 		return p.Addr
 	}
-	return p.Leaders[i%p.Partitions]
+	return p.Leaders[(p.FirstPartition+i)%p.Partitions]
 }
 
 // CreateReplicated creates a topic with three replicas. When all partitions are writable, it

@@ -41,6 +41,8 @@ type Produce struct {
 	// Leaders holds the address of each partition's leader in a cluster, and replaces Addr. It
 	// cannot be combined with Spread.
 	Leaders []string
+	// FirstPartition is the partition of connection 0. It cannot be combined with Spread.
+	FirstPartition int
 }
 
 // Result is the outcome of a load's measured time.
@@ -288,7 +290,7 @@ func (r *request) next(w *producer, i uint32, now time.Time) []byte {
 func (w *producer) request() (r request, err error) {
 	rng := rand.NewChaCha8([32]byte{byte(w.id), byte(w.id >> 8)})
 	p := kmsg.NewProduceRequestTopicPartition()
-	p.Partition = int32(w.id % w.load.Partitions)
+	p.Partition = int32((w.load.FirstPartition + w.id) % w.load.Partitions)
 	if p.Records, err = batch(w.load.Records, w.load.Size, w.load.Codec, rng); err != nil {
 		return request{}, err
 	}

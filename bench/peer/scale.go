@@ -109,14 +109,23 @@ func (s *Server) PartitionsOnNewest(topic string) (held []bool, err error) {
 	if err != nil {
 		return nil, err
 	}
+	shards, err := s.ShardsOf(topic)
+	for _, shard := range shards {
+		held = append(held, slices.Contains(c.Shards[shard].Voters, c.newest()))
+	}
+	return held, err
+}
+
+// ShardsOf returns the shard of each partition of a Polylog topic.
+func (s *Server) ShardsOf(topic string) (shards []int, err error) {
 	var described struct{ Partitions []struct{ Shard int } }
 	if err := s.get("/v1/topics/"+topic, time.Minute, &described); err != nil {
 		return nil, err
 	}
 	for _, p := range described.Partitions {
-		held = append(held, slices.Contains(c.Shards[p.Shard].Voters, c.newest()))
+		shards = append(shards, p.Shard)
 	}
-	return held, nil
+	return shards, nil
 }
 
 // UsageByNode returns the resource usage of each node's own process, in the order of Nodes.

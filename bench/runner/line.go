@@ -22,6 +22,8 @@ type Target struct {
 	Warmup, Duration time.Duration
 	// StartAnother starts a second, empty server of the same kind. The caller stops it.
 	StartAnother func() (*peer.Server, error)
+
+	warmupFactor int // see Peer.WarmupFactor
 }
 
 // Load runs a workload once against one server. It creates the topics or queues that it needs,

@@ -39,6 +39,8 @@ type Peer struct {
 	Columns []string
 	// Start starts the server with its files in dir, an empty folder.
 	Start func(dir string) (*peer.Server, error)
+	// WarmupFactor, if above 1, multiplies -first-warmup for this server.
+	WarmupFactor int
 }
 
 // Comparison describes one report: its servers and its lines.
@@ -142,7 +144,7 @@ func (r *run) start(ctx context.Context, c *Comparison, dir string) (err error) 
 		}
 		r.servers = append(r.servers, s)
 		for _, column := range p.Columns {
-			r.targets = append(r.targets, Target{Column: column, Server: s, StartAnother: start})
+			r.targets = append(r.targets, Target{Column: column, Server: s, StartAnother: start, warmupFactor: p.WarmupFactor})
 		}
 		described, err := c.describe(ctx, s)
 		if err != nil {
@@ -165,7 +167,7 @@ func (p Peer) startBelow(dir string) (*peer.Server, error) {
 // polylog returns a Peer that starts the given Polylog binary and appears under the given
 // column name.
 func (c *Comparison) polylog(column, program string) Peer {
-	return Peer{[]string{column}, func(dir string) (*peer.Server, error) {
+	return Peer{Columns: []string{column}, Start: func(dir string) (*peer.Server, error) {
 		if c.Start != nil {
 			return c.Start(program, dir)
 		}

@@ -48,7 +48,7 @@ func (r *run) warm(ctx context.Context, name string, work Load, t Target, expire
 	o, began := r.options, r.now()
 	var least time.Duration
 	if !r.warmed[t.Server] {
-		least, r.warmed[t.Server] = o.FirstWarmup, true
+		least, r.warmed[t.Server] = o.FirstWarmup*time.Duration(max(1, t.warmupFactor)), true
 	}
 	t.Warmup, t.Duration = 0, warmupStep
 	var steps []report.Sample
