@@ -97,22 +97,28 @@ func dialFrom(source, addr string) (*conn, error) {
 	if err != nil {
 		return nil, fmt.Errorf("connect: %w", err)
 	}
+	return logIn(nc, "guest")
+}
+
+// logIn logs in as a user whose name is also the password, and opens a channel. If that fails, it
+// closes the connection.
+func logIn(nc net.Conn, user string) (*conn, error) {
 	c := &conn{Conn: nc, r: bufio.NewReaderSize(nc, 256<<10)}
-	if err := c.open(); err != nil {
+	if err := c.open(user); err != nil {
 		_ = nc.Close()
-		return nil, fmt.Errorf("open a connection to %s: %w", addr, err)
+		return nil, fmt.Errorf("open a connection to %s: %w", nc.RemoteAddr(), err)
 	}
 	return c, nil
 }
 
-func (c *conn) open() error {
+func (c *conn) open(user string) error {
 	if _, err := c.Write([]byte("AMQP\x00\x00\x09\x01")); err != nil {
 		return err
 	}
 	if _, err := c.expect(connectionStart); err != nil {
 		return err
 	}
-	start := args{}.u32(0).short("PLAIN").long("\x00guest\x00guest").short("en_US")
+	start := args{}.u32(0).short("PLAIN").long("\x00" + user + "\x00" + user).short("en_US")
 	if _, err := c.call(0, connectionStartOk, start, connectionTune); err != nil {
 		return err
 	}
@@ -203,6 +209,10 @@ func Declare(addr string, kind Queue, prefix string, n int) error {
 		return err
 	}
 	defer func() { _ = c.Close() }()
+	return c.declare(kind, prefix, n)
+}
+
+func (c *conn) declare(kind Queue, prefix string, n int) error {
 	table := args{}
 	if kind != "" {
 		table = table.short("x-queue-type").u8('S').long(string(kind))
@@ -243,6 +253,10 @@ func Delete(addr, prefix string, n int) error {
 		return err
 	}
 	defer func() { _ = c.Close() }()
+	return c.delete(prefix, n)
+}
+
+func (c *conn) delete(prefix string, n int) error {
 	for i := range n {
 		a := args{}.u16(0).short(queueName(prefix, i)).u8(0)
 		if _, err := c.call(1, queueDelete, a, queueDeleteOk); err != nil {

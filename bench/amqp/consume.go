@@ -32,7 +32,7 @@ func (l Consume) Run(ctx context.Context) (load.Result, error) {
 			closeAll(conns)
 			return load.Result{}, fmt.Errorf("consumer %d: %w", i, err)
 		}
-		conns = append(conns, consumers[i].Conn)
+		conns = append(conns, consumers[i].socket)
 	}
 	var total int64
 	began := time.Now()
@@ -54,20 +54,26 @@ type consumer struct {
 	most int    // maximum messages per turn
 }
 
-// open connects to the server. The first turn sends basic.consume.
+// open connects to the server, for poll.Drive.
 func (c *consumer) open(l Consume, id int) error {
 	nc, err := dial(l.Addr)
 	if err != nil {
 		return err
 	}
-	if _, err := nc.call(1, basicQos, args{}.u32(0).u16(uint16(l.Prefetch)).u8(0), basicQosOk); err != nil {
+	if err := c.prepare(nc, l, id); err != nil {
 		_ = nc.Close()
 		return err
 	}
+	c.wire, err = newWire(nc)
+	return err
+}
+
+// prepare sets the prefetch limit. The first flush sends basic.consume.
+func (c *consumer) prepare(nc *conn, l Consume, id int) error {
 	consume := args{}.u16(0).short(queueName(l.Prefix, id%l.Queues)).short("").u8(0).u32(0)
 	c.out = appendMethod(nil, 1, basicConsume, consume)
 	c.most = max(1, min(l.Prefetch/4, burst/l.Size))
-	c.wire, err = newWire(nc)
+	_, err := nc.call(1, basicQos, args{}.u32(0).u16(uint16(l.Prefetch)).u8(0), basicQosOk)
 	return err
 }
 
@@ -93,7 +99,12 @@ func (c *consumer) turn() (n int, err error) {
 			copy(c.out[len(c.out)-len(ack)+ackTag:], m[5+m[4]:][:8]) // the tag follows the consumer tag
 		}
 	}
+	return n, c.flush()
+}
+
+// flush writes as much of c.out as the connection accepts.
+func (c *consumer) flush() error {
 	k, err := c.Write(c.out)
 	c.out = c.out[:copy(c.out, c.out[k:])]
-	return n, err
+	return err
 }

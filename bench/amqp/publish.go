@@ -38,7 +38,7 @@ func (p Publish) Run(ctx context.Context, onCount, onEnd func()) (load.Result, e
 			closeAll(conns)
 			return load.Result{}, fmt.Errorf("publisher %d: %w", i, err)
 		}
-		conns = append(conns, publishers[i].Conn)
+		conns = append(conns, publishers[i].socket)
 	}
 	c.begin = time.Now().Add(p.Warmup)
 	c.end = c.begin.Add(p.Duration)
@@ -84,20 +84,26 @@ type publisher struct {
 	times   []int64 // ring of send times by message number; 0 once confirmed
 }
 
-// open connects to the server and turns confirms on.
+// open connects to the server, for poll.Drive.
 func (p *publisher) open(l Publish, id int, total *confirmed) error {
 	c, err := dial(l.Addr)
 	if err != nil {
 		return err
 	}
-	if _, err := c.call(1, confirmSelect, args{}.u8(0), confirmSelectOk); err != nil {
+	if err := p.prepare(c, l, id); err != nil {
 		_ = c.Close()
 		return err
 	}
-	p.confirmed, p.window = total, uint64(l.InFlight)
-	p.times = make([]int64, 1<<bits.Len(uint(l.InFlight)))
-	p.messages, p.length = l.messages(id)
+	p.confirmed = total
 	p.wire, err = newWire(c)
+	return err
+}
+
+// prepare encodes the messages and turns confirms on.
+func (p *publisher) prepare(c *conn, l Publish, id int) error {
+	p.window, p.times = uint64(l.InFlight), make([]int64, 1<<bits.Len(uint(l.InFlight)))
+	p.messages, p.length = l.messages(id)
+	_, err := c.call(1, confirmSelect, args{}.u8(0), confirmSelectOk)
 	return err
 }
 

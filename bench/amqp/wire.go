@@ -3,6 +3,7 @@ package amqp
 import (
 	"encoding/binary"
 	"fmt"
+	"io"
 	"net"
 
 	"github.com/polylog-mq/polylog/bench/poll"
@@ -12,9 +13,11 @@ import (
 // large ones.
 const wireBuffer = 256 << 10
 
-// wire is a non-blocking connection that dial has opened and poll.Drive serves.
+// wire is an open connection under load: either a non-blocking one that poll.Drive serves, or a
+// blocking one with a goroutine of its own.
 type wire struct {
-	poll.Conn
+	io.ReadWriter
+	socket   poll.Conn // only for a non-blocking connection
 	in       []byte
 	from, to int  // in[from:to] is read but not yet parsed
 	skip     int  // unread bytes of a frame that is not a method
@@ -28,8 +31,11 @@ func newWire(c *conn) (wire, error) {
 		return wire{}, fmt.Errorf("take over a connection: it is not TCP, or has unread data")
 	}
 	s, err := poll.Take(tcp)
-	return wire{Conn: s, in: make([]byte, wireBuffer)}, err
+	return wire{ReadWriter: s, socket: s, in: make([]byte, wireBuffer)}, err
 }
+
+// blockingWire uses a connection as it is. Each turn waits for at least one byte.
+func blockingWire(c *conn) wire { return wire{ReadWriter: c.Conn, in: make([]byte, wireBuffer)} }
 
 // method returns the next available method, or nil. The result is valid until the next call.
 // Other frames are skipped, and a close from the server is an error.

@@ -32,6 +32,7 @@ const (
 type Conn struct {
 	addr    string
 	head    []byte // constant start of every request, up to the action
+	signer  signer
 	socket  net.Conn
 	renewed time.Time // when the socket's deadline was set
 	reader  *bufio.Reader
@@ -39,12 +40,14 @@ type Conn struct {
 	answer  bytes.Buffer
 }
 
-// Conn returns a connection to a server of the service. Its requests carry a well-formed dummy
-// signature. Some servers route by the signature, and none verifies it.
-func (s Service) Conn(addr string) *Conn {
-	return &Conn{addr: addr, head: fmt.Appendf(nil, "POST / HTTP/1.1\r\nHost: %s\r\nContent-Type: application/x-amz-json-%s\r\n"+
-		"Authorization: AWS4-HMAC-SHA256 Credential=bench/20260101/us-east-1/%s/aws4_request, SignedHeaders=host;x-amz-date, Signature=%064d\r\n"+
-		"X-Amz-Date: 20260101T000000Z\r\nX-Amz-Target: %s.", addr, s.JSON, s.Name, 0, s.Target)}
+// Conn returns a connection to a server of the service, whose requests carry a dummy signature.
+func (s Service) Conn(addr string) *Conn { return s.signedConn(addr, Key{}) }
+
+func (s Service) signedConn(addr string, key Key) *Conn {
+	return &Conn{
+		addr: addr, signer: signer{Service: s, key: key, host: addr},
+		head: fmt.Appendf(nil, "POST / HTTP/1.1\r\nHost: %s\r\nContent-Type: application/x-amz-json-%s\r\nX-Amz-Target: %s.", addr, s.JSON, s.Target),
+	}
 }
 
 // Call is Write and Read.
@@ -69,7 +72,8 @@ func (c *Conn) Write(action string, body []byte) (err error) {
 			return err
 		}
 	}
-	b := append(append(append(c.request[:0], c.head...), action...), "\r\nContent-Length: "...)
+	b := append(append(append(c.request[:0], c.head...), action...), "\r\n"...)
+	b = append(c.signer.appendHeaders(b, action, body), "\r\nContent-Length: "...)
 	c.request = append(append(strconv.AppendInt(b, int64(len(body)), 10), "\r\n\r\n"...), body...)
 	_, err = c.socket.Write(c.request)
 	return err

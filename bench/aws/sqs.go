@@ -33,10 +33,10 @@ type Client struct {
 
 // CreateQueue creates a queue and its clients. If groups is 0, it is a standard queue.
 // Otherwise it is a FIFO queue whose messages go round-robin to that many message groups.
-func CreateQueue(addr string, clients, groups int) (*Queue, error) {
+func CreateQueue(addr string, key Key, clients, groups int) (*Queue, error) {
 	q := &Queue{groups: int64(groups)}
 	for range clients {
-		q.Clients = append(q.Clients, &Client{queue: q, conn: sqs.Conn(addr)})
+		q.Clients = append(q.Clients, &Client{queue: q, conn: sqs.signedConn(addr, key)})
 	}
 	request := `{"QueueName":"bench-%d"}`
 	if groups > 0 {

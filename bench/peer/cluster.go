@@ -15,47 +15,71 @@ import (
 // Nodes returns the server and the other nodes of its cluster.
 func (s *Server) Nodes() []*Server { return append([]*Server{s}, s.Others...) }
 
-// nodeFolder creates the folder of a cluster node.
-func nodeFolder(dir string, id int) (string, error) {
-	dir = filepath.Join(dir, fmt.Sprint("node-", id))
-	if err := os.Mkdir(dir, 0o755); err != nil {
-		return "", fmt.Errorf("create a folder for a node: %w", err)
+// startThree starts the nodes 1 to 3, each in its own folder below dir, and returns the first. They
+// start in parallel, because no node listens without a quorum.
+func startThree(dir string, startNode func(id int, dir string) (*Server, error)) (*Server, error) {
+	nodes, errs := make([]*Server, 3), make([]error, 3)
+	var all sync.WaitGroup
+	for i := range nodes {
+		all.Go(func() {
+			folder := filepath.Join(dir, fmt.Sprint("node-", i+1))
+			if errs[i] = os.Mkdir(folder, 0o755); errs[i] == nil {
+				nodes[i], errs[i] = startNode(i+1, folder)
+			}
+		})
 	}
-	return dir, nil
+	all.Wait()
+	if err := errors.Join(errs...); err != nil {
+		for _, n := range nodes {
+			if n != nil {
+				err = errors.Join(err, n.Kill())
+			}
+		}
+		return nil, err
+	}
+	nodes[0].Others = nodes[1:]
+	return nodes[0], nil
 }
 
 // StartKafkaCluster starts three Kafka nodes with the settings of StartKafka and
 // min.insync.replicas=2.
 func StartKafkaCluster(cache, dir string) (*Server, error) {
+	return startKafkaCluster(cache, dir, nil, "")
+}
+
+// securedKafka requires certificates between nodes, and SCRAM and an ACL on the listener for clients.
+const securedKafka = `listener.security.protocol.map=CLIENTS:SASL_SSL,BROKERS:SSL,CONTROLLER:SSL,PLAINTEXT:PLAINTEXT
+inter.broker.listener.name=BROKERS
+listener.name.brokers.ssl.client.auth=required
+listener.name.controller.ssl.client.auth=required
+sasl.enabled.mechanisms=SCRAM-SHA-256
+listener.name.clients.scram-sha-256.sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required;
+authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
+super.users=User:CN=localhost;User:ANONYMOUS`
+
+// StartSecuredKafkaCluster is StartKafkaCluster with TLS between the nodes, and with a TLS listener
+// on which User can log in. Server.Addr remains a plaintext listener, for administration.
+func StartSecuredKafkaCluster(cache, dir string, secured *TLS) (*Server, error) {
+	return startKafkaCluster(cache, dir, secured, securedKafka, "--add-scram", "SCRAM-SHA-256=[name="+User+",password="+User+"]")
+}
+
+func startKafkaCluster(cache, dir string, secured *TLS, settings string, formatFlags ...string) (*Server, error) {
 	lib, err := InstallKafka(cache)
 	if err != nil {
 		return nil, err
 	}
-	var controllers, voters, folders [3]string
+	var controllers, voters [3]string
 	for i := range controllers {
 		if controllers[i], err = freePort(); err != nil {
 			return nil, err
 		}
-		if folders[i], err = nodeFolder(dir, i+1); err != nil {
-			return nil, err
-		}
 		voters[i] = fmt.Sprintf("%d@%s", i+1, controllers[i])
 	}
-	nodes, errs := make([]*Server, 3), make([]error, 3)
-	var all sync.WaitGroup
-	for i := range nodes { // in parallel: no node listens without a quorum
-		all.Go(func() {
-			nodes[i], errs[i] = startBroker(lib, folders[i], controllers[i], nil, []string{
-				fmt.Sprint("node.id=", i+1), "controller.quorum.voters=" + strings.Join(voters[:], ","), "min.insync.replicas=2",
-			})
-		})
-	}
-	all.Wait()
-	if err := errors.Join(errs...); err != nil {
-		return nil, err // the started nodes exit with this process
-	}
-	nodes[0].Others = nodes[1:]
-	return nodes[0], nil
+	return startThree(dir, func(id int, dir string) (*Server, error) {
+		return startBroker(lib, dir, controllers[id-1], secured, []string{
+			fmt.Sprint("node.id=", id), "controller.quorum.voters=" + strings.Join(voters[:], ","), "min.insync.replicas=2", settings,
+		}, formatFlags...)
+	})
 }
 
 // Grow adds two nodes to a Polylog server, and returns when the cluster can survive the loss of

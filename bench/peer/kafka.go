@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -35,11 +36,16 @@ func StartKafkaTLS(cache, dir string, secured *TLS) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	return startBroker(lib, dir, controller, secured, []string{"node.id=1", "controller.quorum.bootstrap.servers=" + controller}, "--standalone")
+	settings := []string{"node.id=1", "controller.quorum.bootstrap.servers=" + controller}
+	if secured != nil {
+		settings = append(settings, "listener.security.protocol.map=CLIENTS:SSL,PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT")
+	}
+	return startBroker(lib, dir, controller, secured, settings, "--standalone")
 }
 
 // startBroker formats a node's storage and starts the node. settings are additional properties,
-// and formatFlags are additional flags for the storage tool.
+// and formatFlags are additional flags for the storage tool. Unless secured is nil, the node also has
+// the listeners CLIENTS and, in a cluster, BROKERS, whose protocols the settings must name.
 func startBroker(lib, dir, controller string, secured *TLS, settings []string, formatFlags ...string) (*Server, error) {
 	addr, err := freePort()
 	if err != nil {
@@ -61,10 +67,11 @@ func startBroker(lib, dir, controller string, secured *TLS, settings []string, f
 		"log.segment.delete.delay.ms=1000",
 		"",
 	}, "\n")
+	var secureAddr string
 	if secured != nil {
-		properties = strings.Replace(properties, "listeners=", "listeners=SSL://"+secured.Addr+",", 1) +
-			"listener.security.protocol.map=SSL:SSL,PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT\n" +
-			"ssl.cipher.suites=TLS_AES_128_GCM_SHA256\nssl.keystore.type=PEM\nssl.keystore.location=" + secured.File + "\n"
+		if properties, secureAddr, err = withTLS(properties, dir, secured); err != nil {
+			return nil, err
+		}
 	}
 	config := filepath.Join(dir, "server.properties")
 	if err := os.WriteFile(config, []byte(properties), 0o644); err != nil {
@@ -82,6 +89,21 @@ func startBroker(lib, dir, controller string, secured *TLS, settings []string, f
 	if err != nil {
 		return nil, err
 	}
-	s.Version = KafkaVersion
+	s.Version, s.KafkaTLS = KafkaVersion, secureAddr
 	return s, nil
+}
+
+// withTLS adds the certificate and the TLS listeners to a broker's properties. It also returns the
+// address for clients.
+func withTLS(properties, dir string, secured *TLS) (extended, clients string, err error) {
+	clients, errClients := freePort()
+	brokers, errBrokers := freePort()
+	file, err := secured.save(dir)
+	listeners := "\nlisteners=CLIENTS://" + clients + ","
+	if strings.Contains(properties, "BROKERS:") {
+		listeners += "BROKERS://" + brokers + ","
+	}
+	extended = strings.Replace(properties, "\nlisteners=", listeners, 1) + "ssl.cipher.suites=TLS_AES_128_GCM_SHA256\n" +
+		"ssl.keystore.type=PEM\nssl.keystore.location=" + file + "\nssl.truststore.type=PEM\nssl.truststore.location=" + file + "\n"
+	return extended, clients, errors.Join(errClients, errBrokers, err)
 }

@@ -49,6 +49,14 @@ func StartPolylog(bin, dir string, flags ...string) (*Server, error) {
 			s.args = append(s.args, flag, *addr)
 		}
 	}
+	for protocol, addr := range map[string]*string{"kafka": &s.KafkaTLS, "amqp": &s.AMQPTLS} {
+		if slices.Contains(flags, "--"+protocol+"-tls-cert") {
+			if *addr, err = freePort(); err != nil {
+				return nil, err
+			}
+			s.args = append(s.args, "--"+protocol+"-tls-listen", *addr)
+		}
+	}
 	s.args = append(s.args, flags...)
 	if err := s.launch(); err != nil {
 		return nil, err

@@ -30,3 +30,9 @@ func freePort() (string, error) {
 		}
 	}
 }
+
+// portOf returns the port of an address from freePort.
+func portOf(addr string) string {
+	_, port, _ := net.SplitHostPort(addr)
+	return port
+}

@@ -37,7 +37,8 @@ type Server struct {
 	stopped *atomic.Bool  // whether Stop or Kill was called for the current process
 	exited  chan struct{} // closed when the process is gone
 	outcome error         // exit status; valid once exited is closed
-	after   []string      // command that stops the server's helper daemons
+
+	KafkaTLS, AMQPTLS string // addresses of the TLS listeners, if there are any
 
 	cleanups []func() error // see AfterStop
 }
@@ -170,23 +171,9 @@ func (s *Server) terminate() error {
 	}
 	select {
 	case <-s.exited:
-		err := s.signal(syscall.SIGKILL) // kills child processes that outlive a start script
-		s.stopHelpers()
-		return err
+		return s.signal(syscall.SIGKILL) // kills child processes that outlive a start script
 	case <-time.After(20 * time.Second):
-		err := s.Kill()
-		s.stopHelpers()
-		return err
-	}
-}
-
-// stopHelpers stops the daemons that the server started outside its process group, and ignores
-// failures.
-func (s *Server) stopHelpers() {
-	if len(s.after) > 0 {
-		cmd := exec.Command(s.after[0], s.after[1:]...)
-		cmd.Env = append(os.Environ(), s.env...)
-		_ = cmd.Run()
+		return s.Kill()
 	}
 }
 

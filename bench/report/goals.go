@@ -21,6 +21,8 @@ const (
 	Throughput Figure = "throughput"
 	// Memory is the server's resident memory at the end of a round.
 	Memory Figure = "memory"
+	// Allocations is the number of heap objects that the server allocates for a request.
+	Allocations Figure = "allocations per request"
 	// The figures of single nodes need load.Result.Nodes.
 	LeastWritten Figure = "bytes written by the lowest node"
 	MostWritten  Figure = "bytes written by the highest node"
@@ -41,6 +43,8 @@ func (f Figure) of() func(Sample) float64 {
 		return Sample.MegabytesPerSecond
 	case Memory:
 		return resident
+	case Allocations:
+		return allocationsPerRequest
 	case LeastWritten:
 		return leastWritten
 	case MostWritten:
@@ -58,7 +62,7 @@ type Goal struct {
 	Figure Figure `json:"figure"`
 	Over   string `json:"over"` // the other column
 	// OverLine, in place of Over, names another line of the first column. Without either, the
-	// bound is on the figure itself, which must be Throughput or a latency in ms.
+	// bound is on the figure itself, which must be Throughput, Allocations or a latency in ms.
 	OverLine string  `json:"over_line,omitempty"`
 	AtLeast  float64 `json:"at_least,omitempty"`
 	AtMost   float64 `json:"at_most,omitempty"`
@@ -152,8 +156,11 @@ func (r *Report) outcomes() (all []outcome) {
 // ownOutcome evaluates a goal that involves no other column, if it has measurements.
 func (r *Report) ownOutcome(l *Line, ours string, g Goal) []outcome {
 	v := outcome{line: l.Name, what: string(g.Figure), unit: " ms", goal: g, got: l.median(ours, g.Figure.of())}
-	if g.Figure == Throughput {
+	switch g.Figure {
+	case Throughput:
 		v.unit = " MB/s"
+	case Allocations:
+		v.unit = ""
 	}
 	if g.OverLine != "" {
 		base := r.line(g.OverLine).median(ours, g.Figure.of())

@@ -44,6 +44,7 @@ func (r *Report) page(name string, plots []plot) string {
 	r.goalTable(&b)
 	r.meanTable(&b)
 	r.nodeTable(&b)
+	r.allocationTable(&b)
 	r.summary(&b)
 	for _, p := range plots {
 		fmt.Fprintf(&b, "![%s](%s-%s.svg)\n\n", p.title, name, p.name)

@@ -30,6 +30,9 @@ type Sample struct {
 	ClientSeconds float64 `json:"client_cpu_seconds,omitempty"`
 	// DiskUsed is the size of the server's folder in bytes at the end of the round.
 	DiskUsed int64 `json:"server_disk_bytes"`
+	// Allocations and AllocatedBytes are the server's heap allocations, or 0 if they were not counted.
+	Allocations    int64 `json:"server_allocations,omitempty"`
+	AllocatedBytes int64 `json:"server_allocated_bytes,omitempty"`
 }
 
 // CPUPerRequest returns the server's CPU time per request, in microseconds.

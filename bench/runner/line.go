@@ -23,7 +23,8 @@ type Target struct {
 	// StartAnother starts a second, empty server of the same kind. The caller stops it.
 	StartAnother func() (*peer.Server, error)
 
-	warmupFactor int // see Peer.WarmupFactor
+	warmupFactor     int  // see Peer.WarmupFactor
+	countAllocations bool // see Comparison.CountAllocations
 }
 
 // Load runs a workload once against one server. It creates the topics or queues that it needs,
@@ -117,6 +118,9 @@ func (r *run) line(ctx context.Context, l Line, expired func() bool) error {
 		if c.err == nil && !l.NoWarmup {
 			c.err = r.warm(ctx, l.Name, work, c.Target, expired)
 		}
+		if r.options.profile != "" && c.Column == Ours {
+			c.work = profiled(r.options.profile, l.Name, c.work)
+		}
 	}
 	order := slices.Clone(cells)
 	for round := 1; round <= r.options.Rounds && (round == 1 || !expired()); round++ {
@@ -194,16 +198,16 @@ func (r *run) step(ctx context.Context, name string, work Load, t Target, label 
 // measure runs a load once, and records the resources that the server and the generator used.
 func measure(ctx context.Context, work Load, t Target) (report.Sample, error) {
 	peer.Settle()
-	var before, after peer.Usage
+	var before, after usage
 	var own time.Duration
 	var errBefore, errAfter error
 	var s report.Sample
 	count := func() {
-		before, errBefore = t.Server.Usage()
+		before, errBefore = t.usage()
 		own = peer.OwnTime()
 	}
 	end := func() {
-		after, errAfter = t.Server.Usage()
+		after, errAfter = t.usage()
 		own = peer.OwnTime() - own
 		s.DiskUsed = t.Server.DiskUsed()
 	}
@@ -216,5 +220,19 @@ func measure(ctx context.Context, work Load, t Target) (report.Sample, error) {
 	}
 	s.CPUSeconds, s.ClientSeconds = (after.CPU - before.CPU).Seconds(), own.Seconds()
 	s.Resident, s.BytesWritten = after.Resident, after.Written-before.Written
+	s.Allocations, s.AllocatedBytes = after.allocations-before.allocations, after.allocatedBytes-before.allocatedBytes
 	return s, errors.Join(errBefore, errAfter)
+}
+
+// usage is what a server has used so far.
+type usage struct {
+	peer.Usage
+	allocations, allocatedBytes int64
+}
+
+func (t Target) usage() (u usage, err error) {
+	if u.Usage, err = t.Server.Usage(); err == nil && t.countAllocations {
+		u.allocations, u.allocatedBytes, err = t.Server.Allocated()
+	}
+	return u, err
 }

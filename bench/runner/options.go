@@ -23,6 +23,7 @@ type Options struct {
 	flags                 *flag.FlagSet
 	root, results, name   string
 	binary, against, only string
+	profile               string
 	skipPeers             bool
 	firstPort             int
 	maxWarmup             time.Duration
@@ -55,6 +56,7 @@ func newOptions(f *flag.FlagSet) *Options {
 	f.DurationVar(&o.Budget, "budget", 0, "approximate time for all lines: shortens warm-ups, and skips rounds after the first")
 	f.StringVar(&o.binary, "binary", "", "measure this polylog binary instead of building the checkout")
 	f.StringVar(&o.against, "against", "", "another polylog binary, measured as an additional column")
+	f.StringVar(&o.profile, "profile", "", "folder for a CPU profile of each line's last round on Polylog; needs perf, and a binary with symbols")
 	f.BoolVar(&o.skipPeers, "skip-peers", false, "measure Polylog only")
 	return o
 }
@@ -109,6 +111,9 @@ func (o *Options) parse(args []string) error {
 
 // Program returns the path of the Polylog binary under test. It is valid in Peer.Start and in loads.
 func (o *Options) Program() string { return o.program }
+
+// Against returns the path of the binary that -against names, or "".
+func (o *Options) Against() string { return o.against }
 
 // selected returns the lines that match -only.
 func (o *Options) selected(all []Line) ([]Line, error) {

@@ -53,10 +53,12 @@ type Comparison struct {
 	// FirstAck, if set, returns when a newly started server has acknowledged its first record.
 	// The report then has that time, and the server's idle memory and CPU use.
 	FirstAck func(context.Context, *peer.Server) error
-	Peers    []Peer
-	Bare     string // see report.Report.Bare
-	Lines    []Line
-	Mean     *report.Mean // see report.Report.Mean
+	// CountAllocations adds Polylog's heap allocations to the report. Reading them costs it a little CPU time.
+	CountAllocations bool
+	Peers            []Peer
+	Bare             string // see report.Report.Bare
+	Lines            []Line
+	Mean             *report.Mean // see report.Report.Mean
 }
 
 // Main runs the comparisons one after the other, and exits with status 1 if any of them fails.
@@ -144,7 +146,7 @@ func (r *run) start(ctx context.Context, c *Comparison, dir string) (err error) 
 		}
 		r.servers = append(r.servers, s)
 		for _, column := range p.Columns {
-			r.targets = append(r.targets, Target{Column: column, Server: s, StartAnother: start, warmupFactor: p.WarmupFactor})
+			r.targets = append(r.targets, Target{Column: column, Server: s, StartAnother: start, warmupFactor: p.WarmupFactor, countAllocations: c.CountAllocations})
 		}
 		described, err := c.describe(ctx, s)
 		if err != nil {

@@ -62,7 +62,7 @@ func kinesisLoad(shards, workers int, work kinesisWork) runner.Load {
 func putRecords(n int) kinesisWork {
 	return func(s *aws.Stream, worker int) (func() (load.Step, error), error) {
 		put := s.Putter(worker, n)
-		return func() (load.Step, error) { return messages(1, n), put() }, nil
+		return func() (load.Step, error) { return aws.Messages(1, n), put() }, nil
 	}
 }
 
@@ -76,7 +76,7 @@ func getRecords(s *aws.Stream, worker int) (func() (load.Step, error), error) {
 	get, err := s.Getter(worker, 1000)
 	return func() (load.Step, error) {
 		n, err := get()
-		return messages(1, n), err
+		return aws.Messages(1, n), err
 	}, err
 }
 
@@ -88,6 +88,6 @@ func pushRecord(s *aws.Stream, worker int) (func() (load.Step, error), error) {
 		if err := put(); err != nil {
 			return load.Step{}, err
 		}
-		return messages(1, 1), receive()
+		return aws.Messages(1, 1), receive()
 	}, err
 }

@@ -32,7 +32,7 @@ type sqsLoads struct {
 // sqsWork describes a line's queue, and the step that its clients repeat.
 type sqsWork struct {
 	workers, groups, backlog int
-	step                     func(q *aws.Queue, worker int) (load.Step, error)
+	step                     aws.Step
 }
 
 func (o sqsLoads) comparison() *runner.Comparison {
@@ -55,15 +55,15 @@ func (o sqsLoads) comparison() *runner.Comparison {
 			{Columns: []string{elasticMQ}, Start: func(dir string) (*peer.Server, error) { return peer.StartElasticMQ(o.Cache, dir) }},
 		},
 		Lines: []runner.Line{
-			line("send", sqsWork{workers: sqsClients, step: send(1)}),
-			line("send in tens", sqsWork{workers: sqsClients, step: send(10)}),
-			first(line("cycle", sqsWork{workers: sqsClients, step: cycle(1)})),
-			line("cycle in tens", sqsWork{workers: sqsClients, step: cycle(10)}),
+			line("send", sqsWork{workers: sqsClients, step: aws.Send(1)}),
+			line("send in tens", sqsWork{workers: sqsClients, step: aws.Send(10)}),
+			first(line("cycle", sqsWork{workers: sqsClients, step: aws.Cycle(1)})),
+			line("cycle in tens", sqsWork{workers: sqsClients, step: aws.Cycle(10)}),
 			{Name: "long-poll wake, one at a time", Load: o.load(sqsWork{workers: 1, step: wake})},
-			first(line("FIFO cycle in tens, 1 group", sqsWork{workers: 1, groups: 1, step: cycle(10)})),
-			line("FIFO cycle in tens, 100 groups", sqsWork{workers: sqsClients, groups: 100, step: cycle(10)}),
-			line("FIFO cycle in tens, 10,000 groups", sqsWork{workers: sqsClients, groups: 10_000, step: cycle(10)}),
-			line("cycle in tens, 1 million behind", sqsWork{workers: sqsClients, backlog: 1_000_000, step: cycle(10)}),
+			first(line("FIFO cycle in tens, 1 group", sqsWork{workers: 1, groups: 1, step: aws.Cycle(10)})),
+			line("FIFO cycle in tens, 100 groups", sqsWork{workers: sqsClients, groups: 100, step: aws.Cycle(10)}),
+			line("FIFO cycle in tens, 10,000 groups", sqsWork{workers: sqsClients, groups: 10_000, step: aws.Cycle(10)}),
+			line("cycle in tens, 1 million behind", sqsWork{workers: sqsClients, backlog: 1_000_000, step: aws.Cycle(10)}),
 		},
 	}
 }
@@ -83,7 +83,7 @@ func (o sqsLoads) load(w sqsWork) runner.Load {
 // setup creates a queue with w's backlog; see runner.Line.Setup.
 func (o sqsLoads) setup(w sqsWork) func(context.Context, runner.Target) (runner.Load, func() error, error) {
 	return func(ctx context.Context, t runner.Target) (runner.Load, func() error, error) {
-		q, err := aws.CreateQueue(t.Server.AWS, sqsClients, w.groups)
+		q, err := aws.CreateQueue(t.Server.AWS, aws.Key{}, sqsClients, w.groups)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -122,27 +122,6 @@ func (o sqsLoads) fill(ctx context.Context, q *aws.Queue, n int) error {
 	return err
 }
 
-func messages(requests, n int) load.Step {
-	return load.Step{Requests: requests, Records: n, Bytes: n * aws.MessageSize}
-}
-
-func send(n int) func(*aws.Queue, int) (load.Step, error) {
-	return func(q *aws.Queue, worker int) (load.Step, error) { return messages(1, n), q.Clients[worker].Send(n) }
-}
-
-// cycle sends n messages, receives up to n and deletes them. The result counts the deleted
-// messages.
-func cycle(n int) func(*aws.Queue, int) (load.Step, error) {
-	return func(q *aws.Queue, worker int) (load.Step, error) {
-		c := q.Clients[worker]
-		if err := errors.Join(c.Send(n), c.Poll(n)); err != nil {
-			return load.Step{}, err
-		}
-		handles, err := c.Received()
-		return messages(3, len(handles)), errors.Join(err, c.Delete(handles))
-	}
-}
-
 // wake measures from the start of a send until a waiting receiver has the message.
 func wake(q *aws.Queue, _ int) (load.Step, error) {
 	receiver, sender := q.Clients[0], q.Clients[1]
@@ -155,7 +134,7 @@ func wake(q *aws.Queue, _ int) (load.Step, error) {
 		return load.Step{}, err
 	}
 	handles, err := receiver.Received()
-	s := messages(3, len(handles))
+	s := aws.Messages(3, len(handles))
 	s.Latency = time.Since(began)
 	return s, errors.Join(err, receiver.Delete(handles))
 }

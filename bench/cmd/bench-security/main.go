@@ -6,8 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os/exec"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
@@ -21,13 +19,16 @@ const (
 	anonymous = "polylog, no login"
 	kafka     = "kafka"
 
-	user       = "bench" // also its password, and the prefix of its topics
+	user       = peer.User
 	partitions = 6
 )
 
 func main() {
-	b := &bench{options: runner.Flags(), tls: map[*peer.Server]*peer.TLS{}}
+	b := &bench{options: runner.Flags()}
 	b.options.Parse()
+	var err error
+	b.tls, err = peer.NewTLS()
+	runner.ExitOn(err)
 	b.options.Main(&runner.Comparison{
 		Name: "kafka-security", Title: "What SCRAM and TLS cost Kafka clients",
 		About: "Clients of “polylog” log in with SCRAM-SHA-256 and are checked against a prefixed ACL; kafka has TLS, but no login and no authorizer. " +
@@ -42,38 +43,23 @@ func main() {
 
 type bench struct {
 	options *runner.Options
-	tls     map[*peer.Server]*peer.TLS
+	tls     *peer.TLS
 	topics  int // number created so far
 }
 
 func (b *bench) startPolylog(program, dir string) (*peer.Server, error) {
-	t, err := peer.NewTLS(dir)
+	s, err := peer.StartPolylogTLS(program, dir, b.tls)
 	if err != nil {
 		return nil, err
 	}
-	s, err := peer.StartPolylog(program, dir, "--kafka-tls-listen", t.Addr, "--kafka-tls-cert", t.File, "--kafka-tls-key", t.File)
-	if err != nil {
-		return nil, err
-	}
-	b.tls[s] = t
-	for _, args := range [][]string{{"user", "create", user}, {"permission", "allow", user, "read", "write", "--topic", user, "--prefix"}} {
-		cmd := exec.Command(program, append(args, "--http", s.HTTP)...)
-		cmd.Stdin = strings.NewReader(user + "\n")
-		if out, err := cmd.CombinedOutput(); err != nil {
-			return nil, errors.Join(fmt.Errorf("polylog %v: %w\n%s", args, err, out), s.Stop())
-		}
+	if err := s.AddUser(); err != nil {
+		return nil, errors.Join(err, s.Stop())
 	}
 	return s, nil
 }
 
 func (b *bench) startKafka(dir string) (*peer.Server, error) {
-	t, err := peer.NewTLS(dir)
-	if err != nil {
-		return nil, err
-	}
-	s, err := peer.StartKafkaTLS(b.options.Cache, dir, t)
-	b.tls[s] = t
-	return s, err
+	return peer.StartKafkaTLS(b.options.Cache, dir, b.tls)
 }
 
 // workload is one of bench-kafka's loads. If fetch is set, produce only fills the topic.
@@ -108,7 +94,7 @@ func (b *bench) load(w workload, encrypted bool) runner.Load {
 		p := w.produce
 		p.Addr, p.Topic, p.Partitions = t.Server.Addr, fmt.Sprint(user, b.topics), partitions
 		if encrypted {
-			p.Addr, p.Security.TLS = b.tls[t.Server].Addr, b.tls[t.Server].Client
+			p.Addr, p.Security.TLS = t.Server.KafkaTLS, b.tls.Client
 		}
 		if t.Column != anonymous && t.Column != kafka {
 			p.Security.SASL = scram.Auth{User: user, Pass: user}.AsSha256Mechanism()

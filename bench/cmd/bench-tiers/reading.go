@@ -152,7 +152,7 @@ func (l *loads) readQueue(tiered bool) runner.Load {
 	return func(ctx context.Context, t runner.Target, count, end func()) (r load.Result, err error) {
 		ctx, cancel := context.WithTimeout(ctx, readTime)
 		defer cancel()
-		q, err := aws.CreateQueue(t.Server.AWS, 8, 0)
+		q, err := aws.CreateQueue(t.Server.AWS, aws.Key{}, 8, 0)
 		if err != nil {
 			return r, err
 		}
