@@ -75,7 +75,7 @@ func (s *Server) withoutCache(resident int64) (int64, error) {
 	var node struct {
 		Memory struct{ UsedBytes, CacheBytes int64 }
 	}
-	if err := s.get("/v1/node", time.Second, &node); err != nil {
+	if err := s.get("/v1/node", 10*time.Second, &node); err != nil {
 		return 0, err
 	}
 	if node.Memory.CacheBytes == 0 {

@@ -31,6 +31,9 @@ func (s *Server) Profile(file string) (stop func() error, err error) {
 		if err := cmd.Wait(); err != nil && cmd.ProcessState.Exited() {
 			return fmt.Errorf("perf: %w\n%s", err, &output)
 		}
+		if _, err := os.Stat(file); err != nil {
+			return fmt.Errorf("perf has written no profile; raise -duration: %w", err)
+		}
 		return nil
 	}, nil
 }
