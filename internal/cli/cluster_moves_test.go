@@ -48,6 +48,9 @@ func TestCommandsFollowMoves(t *testing.T) {
 		{Shard: 8, From: 4, To: 1, Reason: "retire", State: apitypes.MoveRunning, CopiedBytes: 1 << 20, Bytes: 4 << 20},
 	}}
 	gone := apitypes.Cluster{Node: 1, Nodes: []apitypes.ClusterNode{first}, Shards: []apitypes.ClusterShard{{ID: 8, Voters: []uint64{1, 2, 3}}}}
+	busy := apitypes.Cluster{Shards: []apitypes.ClusterShard{{}, {ID: 1, Load: &apitypes.ShardLoad{
+		Written: 3 << 20, Read: 5 << 20, Commands: 777, Busiest: []apitypes.PartitionLoad{{Topic: "orders", Partition: 2, Bytes: 7 << 20}, {Tenant: "shop", Topic: "q"}},
+	}}}}
 	starting := apitypes.Cluster{Health: apitypes.ClusterStarting}
 	type states = []apitypes.Cluster
 	for _, c := range []struct {
@@ -70,6 +73,7 @@ func TestCommandsFollowMoves(t *testing.T) {
 		{"move 8 --from 4 --to 1", states{blocked, staying, gone}, exitOK, []string{"shard 8 has moved from node 4 to node 1"}},
 		{"move 8 --from 4", states{gone}, exitUsage, []string{"--from and --to"}},
 		{"status", states{blocked}, exitOK, []string{"alive,retiring", "blocked: no room", "1.0 MiB of 4.0 MiB"}},
+		{"status -o wide", states{busy}, exitOK, []string{"3.0 MiB", "5.0 MiB", "777", "orders/2 (7.0 MiB/s), q/0 in shop"}},
 		{"safe-to-stop 4 --rack a", states{gone}, exitUsage, []string{"either a node's id or --rack"}},
 	} {
 		transcript, code := againstCluster(t, c.command, c.states...)

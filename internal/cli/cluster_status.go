@@ -18,7 +18,7 @@ func (a *App) clusterStatus() *cobra.Command {
 		Long: "Show the nodes and the moves of shards, and whether the cluster can survive losing a node.\n\n" +
 			"DISK is how much of the room for replicas they fill. It is lower than df's figure, because\n" +
 			"it counts reusable log files as room, and leaves out all other files.\n" +
-			"With -o wide, also show where each shard is.",
+			"With -o wide, also show where each shard is, and its load as a five-minute average.",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var s apitypes.Cluster
 			if err := c.ask(cmd.Context(), "GET", "/v1/cluster", nil, &s); err != nil {
@@ -62,9 +62,10 @@ func showCluster(w io.Writer, s *apitypes.Cluster, wide bool) error {
 		return err
 	}
 	fmt.Fprintln(w)
-	t := newTable(w, "SHARD", "LEADER", "VOTERS", "LEARNERS", "BEHIND", "SIZE")
+	t := newTable(w, "SHARD", "LEADER", "VOTERS", "LEARNERS", "BEHIND", "SIZE", "WRITTEN/S", "READ/S", "COMMANDS/S", "BUSIEST PARTITIONS")
 	for _, x := range s.Shards {
-		t.row(x.ID, nodeCell(x.Leader), joined(x.Voters), joined(x.Learners), x.Behind, yes(byteSize(int64(x.Bytes)), x.Bytes > 0))
+		cells := []any{x.ID, nodeCell(x.Leader), joined(x.Voters), joined(x.Learners), x.Behind, yes(byteSize(int64(x.Bytes)), x.Bytes > 0)}
+		t.row(append(cells, loadCells(x.Load)...)...)
 	}
 	if err := t.flush(); err != nil {
 		return err
@@ -75,6 +76,18 @@ func showCluster(w io.Writer, s *apitypes.Cluster, wide bool) error {
 		}
 	}
 	return nil
+}
+
+// loadCells returns the four cells that show a shard's load, which may be nil.
+func loadCells(l *apitypes.ShardLoad) []any {
+	if l == nil {
+		return []any{"", "", "", ""}
+	}
+	var busiest []string
+	for _, p := range l.Busiest {
+		busiest = append(busiest, fmt.Sprintf("%s (%s/s)", p.Name(), byteSize(int64(p.Bytes))))
+	}
+	return []any{byteSize(int64(l.Written)), byteSize(int64(l.Read)), l.Commands, strings.Join(busiest, ", ")}
 }
 
 func showNodes(w io.Writer, nodes []apitypes.ClusterNode) error {

@@ -3,11 +3,13 @@ package ops
 import (
 	"context"
 	"errors"
+	"math"
 	"strconv"
 	"time"
 
 	"github.com/google/uuid"
 
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/cluster/membership"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/record"
@@ -54,10 +56,22 @@ func DescribeCluster(node Node) apitypes.Cluster {
 		answer.Shards = append(answer.Shards, apitypes.ClusterShard{
 			ID: uint32(s.ID), Leader: uint64(s.Leader), Voters: nodeNumbers(s.Voters), Learners: nodeNumbers(s.Learners), Behind: s.Behind,
 			Lagging: nodeNumbers(s.Lagging), Preferred: uint64(s.Preferred), Bytes: s.Bytes, Unavailable: s.Unavailable,
-			Advice: status.ShardAdvice(s),
+			Advice: status.ShardAdvice(s), Load: describeLoad(s),
 		})
 	}
 	return answer
+}
+
+// describeLoad returns a shard's load, nil if it is not known.
+func describeLoad(s *membership.ShardStatus) *apitypes.ShardLoad {
+	if !s.Load.Known {
+		return nil
+	}
+	load := &apitypes.ShardLoad{Written: s.Load.Written, Read: s.Load.Read, Commands: uint64(math.Round(s.Load.Commands)), Complete: s.Load.Complete}
+	for _, p := range s.Busiest {
+		load.Busiest = append(load.Busiest, apitypes.PartitionLoad{Tenant: shard.TenantKey(p.Tenant), Topic: p.Topic, Partition: p.Partition, Bytes: p.Bytes})
+	}
+	return load
 }
 
 func nodeNumbers(nodes []record.NodeID) []uint64 {

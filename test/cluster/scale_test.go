@@ -48,7 +48,7 @@ func grow(t *testing.T, servers map[uint64]*harness.Server, last uint64, joined 
 }
 
 // evenly accepts a healthy cluster at rest, whose shards are spread evenly over the given number of
-// living nodes.
+// living nodes. Spreading a topic, or load, may cost a node up to two replicas more or less than its share.
 func evenly(nodes int) func(*status) bool {
 	return func(s *status) bool {
 		replicas := map[uint64]int{}
@@ -67,7 +67,7 @@ func evenly(nodes int) func(*status) bool {
 		}
 		share := 3 * (len(s.Shards) - 1) / nodes
 		for _, n := range replicas {
-			if n < share || n > share+1 {
+			if n < max(share-2, 1) || n > share+2 {
 				return false
 			}
 		}

@@ -111,6 +111,7 @@ func (m *machine) change(r *request, i int, command func(*topic.Catalog) (topic.
 			r.answer(i, nil, err)
 			return
 		}
+		m.spread(cmd)
 		m.checkWithShards(func() error { return m.precheck(cmd, r.validateOnly) }, func(err error) { m.proposeChange(r, i, cmd, err) })
 	})
 }

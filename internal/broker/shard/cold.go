@@ -28,6 +28,8 @@ type logReader struct {
 
 // read is Store.Read for local and tiered records alike.
 func (r logReader) read(dst *Result, from, limit record.Offset, maxBytes int, minOne bool) error {
+	before := dst.Size
+	defer func() { r.part.read.Add(uint64(max(dst.Size-before, 0))) }()
 	err := r.part.shard.node.Store.Read(dst, r.part.id, from, limit, maxBytes, minOne)
 	if err == nil {
 		return nil

@@ -81,3 +81,6 @@ const (
 	// MaxTargets bounds the partitions that one append command names.
 	MaxTargets = 1 << 12
 )
+
+// widestTopics is the number of topics whose replicas and leaders the planner spreads over the nodes.
+const widestTopics = 64

@@ -56,6 +56,9 @@ type Partition struct {
 
 	// written and fetched count bytes; see Traffic.
 	written, fetched atomic.Int64
+	// read counts the bytes read since the last TakeWork, and writtenTaken is what written was then.
+	read         atomic.Uint64
+	writtenTaken int64
 
 	remote       remotePartition
 	waiters      waitList

@@ -56,6 +56,7 @@ type Shard struct {
 	// group's loop.
 	forgotten  record.Term
 	accounting accounting
+	work       workCounters
 
 	// Reused from entry to entry.
 	entry    replica.Entry
@@ -113,7 +114,8 @@ func (s *Shard) apply(e *replica.Entry, batch []replica.Proposal) error {
 	if err != nil {
 		return err
 	}
-	for {
+	commands := uint64(0)
+	for ; ; commands++ {
 		kind, payload, more, err := s.NextCommand(&cmds, &s.locals)
 		if err != nil {
 			return err
@@ -142,6 +144,10 @@ func (s *Shard) apply(e *replica.Entry, batch []replica.Proposal) error {
 		if err != nil {
 			return err
 		}
+	}
+	if s.Leads() {
+		s.work.bytes.Add(uint64(len(e.Data)))
+		s.work.commands.Add(commands)
 	}
 	s.tick(e)
 	if err := s.applyEffects(e); err != nil {

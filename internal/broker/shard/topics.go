@@ -84,6 +84,7 @@ type Topics struct {
 	byID       index[record.TopicID]
 	logs       logIndex
 	trash      trash
+	wide       wideTopics
 	// changes is a version counter. sorted is built on demand and valid until the
 	// version changes.
 	changes atomic.Uint64
@@ -103,7 +104,7 @@ type sortedTopics struct {
 func newTopics() *Topics {
 	v := &Topics{logs: logIndex{tenants: map[string]*idSet{}}, trash: trash{byID: map[record.TopicID]*Topic{}}}
 	v.byName.seed, v.byUUID.seed, v.byID.seed = maphash.MakeSeed(), maphash.MakeSeed(), maphash.MakeSeed()
-	v.bySpelling.seed = maphash.MakeSeed()
+	v.bySpelling.seed, v.wide.byID = maphash.MakeSeed(), map[record.TopicID]*Topic{}
 	return v
 }
 
@@ -115,11 +116,13 @@ func (v *Topics) publish(t *Topic) {
 		v.byUUID.remove(old.UUID)
 		v.byID.remove(old.ID)
 		v.logs.remove(old)
+		v.wide.remove(old)
 	}
 	v.byUUID.put(t.UUID, t)
 	v.byID.put(t.ID, t)
 	v.byName.put(t.fullName(), t)
 	v.logs.add(t)
+	v.wide.add(t)
 	if t.Spelled != nil {
 		if other := v.bySpelling.get(t.Spelled.Name); other == nil || other.ID == t.ID {
 			v.bySpelling.put(t.Spelled.Name, t.Spelled)
@@ -140,6 +143,7 @@ func (v *Topics) Hide(uuid [16]byte) {
 	v.byUUID.remove(uuid)
 	v.byID.remove(t.ID)
 	v.logs.remove(t)
+	v.wide.remove(t)
 	if v.byName.get(t.fullName()) == t {
 		v.byName.remove(t.fullName())
 	}

@@ -21,6 +21,14 @@ const (
 	handOverTime = 3 * time.Second
 	// measureEvery is how often a node adds up the sizes of its replicas while none is arriving.
 	measureEvery = 5 * time.Second
+	// These are the default LoadRules. A leader samples its shards' load loadSamples times in loadWindow, and
+	// reports the busiestPartitions of each.
+	loadWindow        = 5 * time.Minute
+	leaderRest        = 10 * time.Minute
+	replicaRest       = time.Hour
+	leastLoad         = 4 << 20
+	loadSamples       = 60
+	busiestPartitions = 3
 	// freeingTime is how long a node's disk may still hold a replica that has moved away.
 	freeingTime = 5 * time.Minute
 	// unheardAfter is how long a node's connection may be silent; it corresponds to two missed

@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -34,6 +35,11 @@ type Broker interface {
 	AddReplica(id record.ShardID, revision uint32, founders []record.NodeID, done func(error))
 	DropReplica(id record.ShardID, revision uint32, done func(error))
 	Replicas() []broker.ReplicaInfo
+	// TakeWork returns the work since its last call, WidestTopics the topics to spread, and PartitionName
+	// names a partition.
+	TakeWork() map[record.ShardID]*shard.Work
+	WidestTopics() []map[record.ShardID]int
+	PartitionName(id record.PartitionID) (t *shard.Topic, number int32)
 	// ReadBarrier waits for a group's commits, also without a replica.
 	ReadBarrier(id record.ShardID, done func(error))
 	// Connect sets the transport to other nodes' brokers. Linked reports connection
@@ -96,6 +102,8 @@ type Options struct {
 	// Manual turns balancing off, and allows Move. The metadata leader's values apply.
 	RepairAfter time.Duration
 	Manual      bool
+	// Load may be zero, which means the defaults.
+	Load LoadRules
 	// SecretsKey returns the key that encrypts access keys, to be sent to a joining node, or
 	// nil if there is none. It is called only after Attach. The field may be nil.
 	SecretsKey func() []byte
@@ -163,6 +171,9 @@ type Manager struct {
 	// sizes describes this node's replicas, as of measured.
 	sizes    []broker.ReplicaInfo
 	measured time.Time
+	// meters measure the shards that this node leads, and were last updated at sampled.
+	meters  map[record.ShardID]*meter
+	sampled time.Time
 	// examined is when the status was last searched for findings.
 	examined time.Time
 	// retiring is the node's own Retiring, as last logged.
@@ -189,7 +200,8 @@ func New(o Options) *Manager {
 	m.lingering = map[record.NodeID]time.Time{}
 	m.asks.waiting = map[uint64]*future[answer]{}
 	m.reports.env, m.reports.of, m.reports.inSync = m.env, map[record.NodeID]*report{}, inSync{}
-	m.reports.ledAt = map[record.ShardID]time.Time{}
+	m.reports.ledAt, m.reports.measured = map[record.ShardID]time.Time{}, map[record.ShardID]measured{}
+	m.meters, m.o.Load = map[record.ShardID]*meter{}, cmp.Or(o.Load, defaultLoadRules)
 	m.Peers = m.env.NewPeers(transport.Options{
 		Logger: o.Logger, Host: hostOf{m}, Worker: m, Gate: m, Members: m.members, Level: m.env.Level, Secret: o.Secret,
 		Refused: m.turnAway, Seeds: o.Addresses.Seeds,

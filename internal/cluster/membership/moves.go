@@ -42,7 +42,9 @@ func (m *Manager) addMoves(s *Status, members *member.Snapshot) {
 	facts := m.facts(members)
 	for i := range s.Shards {
 		if shard := &s.Shards[i]; !s.lacksLeader(shard) { // the planner only waits for the next report
-			facts.Groups[shard.ID] = member.GroupFacts{Bytes: facts.Groups[shard.ID].Bytes}
+			g := facts.Groups[shard.ID]
+			g.Leaderless = false
+			facts.Groups[shard.ID] = g
 		}
 	}
 	plan := members.Plan(facts)

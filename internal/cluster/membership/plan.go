@@ -78,6 +78,9 @@ func (m *Manager) facts(s *member.Snapshot) member.Facts {
 		l, ok := leaders[id]
 		f.Groups[id] = member.GroupFacts{Leaderless: !ok, Bytes: l.Bytes}
 	}
+	if s.FeatureLevel() >= member.Level3 {
+		m.addLoadFacts(&f)
+	}
 	for _, n := range s.Nodes() {
 		facts := member.NodeFacts{Unfit: true}
 		if r := m.reports.get(n.ID); r != nil {

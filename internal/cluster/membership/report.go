@@ -33,6 +33,8 @@ type report struct {
 	Stalled int64 `json:"stalled,omitempty"`
 	// WriteTime is slowness.writeTime. It is reported from feature level 3 on.
 	WriteTime time.Duration `json:"-"`
+	// Loads has the load of the data shards in Leads, from feature level 3 on.
+	Loads map[record.ShardID]load `json:"-"`
 	// DiskUsed and DiskTotal are the results of diskShare. Copied has the bytes that the node
 	// has received of each shard that moves to it. Manual is Options.Manual. All are reported from
 	// feature level 2 on.
@@ -117,6 +119,8 @@ type reports struct {
 	inSync inSync
 	// ledAt is when a node last reported that it leads each group.
 	ledAt map[record.ShardID]time.Time
+	// measured outlasts the reports that it comes from.
+	measured map[record.ShardID]measured
 }
 
 func (r *reports) take(from record.NodeID, kind byte, body []byte) error {
@@ -133,6 +137,7 @@ func (r *reports) put(from record.NodeID, got *report) {
 	defer r.mu.Unlock()
 	r.of[from] = got
 	r.inSync.note(from, got)
+	r.noteMeasured(got)
 	for id := range got.Leads {
 		r.ledAt[id] = got.at
 	}
@@ -211,6 +216,9 @@ func (m *Manager) report(members *member.Snapshot) {
 		r.divergence = m.ownDivergence()
 		r.Manual = m.o.Manual
 		m.addSizes(r, members)
+	}
+	if members.FeatureLevel() >= member.Level3 {
+		m.addLoads(r)
 	}
 	message := r.encode(members.FeatureLevel())
 	for _, id := range m.peerIDs {

@@ -83,6 +83,7 @@ func (r *report) fields3(f *codec.Fields) {
 	f.Bool(&r.Starved)
 	f.Bool(&r.Slow)
 	codec.Int(f, &r.WriteTime)
+	shardFields(f, &r.Loads, func(f *codec.Fields, l *load) { l.fields(f) })
 }
 
 // nodeFields is codec.List for nodes, with one allocation.

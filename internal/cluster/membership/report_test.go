@@ -28,6 +28,7 @@ func TestReportsArriveWholeAtEachLevel(t *testing.T) {
 		want := fullReport()
 		if level+1 >= member.Level3 {
 			want.Starved, want.Slow, want.WriteTime = true, true, 16
+			want.Loads = map[record.ShardID]load{2: {17, 18, 19, 20, []partitionSum{{21, 22}}}}
 		}
 		message := want.encode(level + 1)
 		if got, err := decodeReport(message[0], message[1:]); err != nil || !reflect.DeepEqual(got, want) {

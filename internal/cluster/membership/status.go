@@ -119,6 +119,9 @@ type ShardStatus struct {
 	Preferred record.NodeID
 	// Bytes is the size of the leader's replica, 0 if unknown.
 	Bytes uint64
+	// Load is known for a data shard of a cluster, from feature level 3 on. Busiest is in descending order.
+	Load    member.Load
+	Busiest []PartitionLoad
 	// Unavailable means that this node reaches no majority of the voters.
 	Unavailable bool
 	// move is the move under way. creating is set until a new shard's first placement is reached.
@@ -142,6 +145,7 @@ func (m *Manager) Status() Status {
 	members := m.members()
 	s := m.status(members)
 	m.addMoves(&s, members)
+	m.describeLoads(&s)
 	return s
 }
 

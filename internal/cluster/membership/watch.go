@@ -17,6 +17,7 @@ type watch struct {
 	silentSince, exited map[record.NodeID]time.Time
 	// fullSince has the nodes that are full or starved.
 	fullSince map[record.NodeID]time.Time
+	rests     map[record.ShardID]rest
 }
 
 // watchNodes updates the watch. A node that is itself cut off cannot tell who else is silent.
@@ -37,13 +38,20 @@ func (m *Manager) watchNodes(s *member.Snapshot) {
 		}
 	}
 	if w.silentSince = silent; w.exited == nil {
-		w.exited = map[record.NodeID]time.Time{}
+		w.exited, w.rests = map[record.NodeID]time.Time{}, map[record.ShardID]rest{}
 	}
 	for _, id := range m.broker.Shards() {
-		if from := s.Placement(id).Move.From; from != 0 {
-			w.exited[from] = now
+		p := s.Placement(id)
+		if w.rests[id] = w.rests[id].note(id, p, now); p.Move.From != 0 {
+			w.exited[p.Move.From] = now
 		}
 	}
+}
+
+func (w *watch) restOf(id record.ShardID) rest {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.rests[id]
 }
 
 // of returns a node's member.NodeFacts.Silent and Freeing.

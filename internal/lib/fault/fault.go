@@ -345,6 +345,12 @@ const (
 	RepairFillsTarget
 	// SlowLeaderFlaps does not lengthen the wait of a disk that is slow again (cluster/membership).
 	SlowLeaderFlaps
+	// ReplayPlacesAnew spreads the partitions of a command that was logged without a spread (state/topic).
+	ReplayPlacesAnew
+	// UnknownLoadIsZero lets a new leader take the load before its election for zero (cluster/membership).
+	UnknownLoadIsZero
+	// BalanceWithoutMargin moves replicas and leaders for any measured gain, however small (state/member).
+	BalanceWithoutMargin
 	// TombstoneOnReturn marks a dropped replica's partitions as deleted (store).
 	TombstoneOnReturn
 	// CreateShardTwice begins a new shard again at a node that has dropped it (replica).
@@ -401,6 +407,7 @@ var names = [...]string{
 	"remote-is-empty", "result-on-leader-only", "missing-is-deleted", "await-members-only",
 	"learner-is-local", "promise-after-drop", "serve-after-drop",
 	"discard-before-mark", "marked-replica-serves", "full-stays-local", "repair-fills-target", "slow-leader-flaps",
+	"replay-places-anew", "unknown-load-is-zero", "balance-without-margin",
 	"tombstone-on-return", "create-shard-twice",
 	"purge-counts-as-ack", "count-before-start", "unroutable-counts-as-delivered",
 	"unsearched-means-absent", "evicted-means-acknowledged",

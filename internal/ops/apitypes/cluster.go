@@ -108,8 +108,34 @@ type ClusterShard struct {
 	// Bytes is the size of the leader's replica, 0 if unknown.
 	Bytes uint64 `json:"bytes,omitempty" yaml:"bytes,omitempty"`
 	// Unavailable is set if the answering node reaches no majority of the voters.
-	Unavailable bool   `json:"unavailable,omitempty" yaml:"unavailable,omitempty"`
-	Advice      string `json:"advice,omitempty" yaml:"advice,omitempty" doc:"What to do about a shard that has lost its majority."`
+	Unavailable bool       `json:"unavailable,omitempty" yaml:"unavailable,omitempty"`
+	Advice      string     `json:"advice,omitempty" yaml:"advice,omitempty" doc:"What to do about a shard that has lost its majority."`
+	Load        *ShardLoad `json:"load,omitempty" yaml:"load,omitempty" doc:"Omitted for the metadata, on a single node, below feature level 3, and until it is measured."`
+}
+
+// ShardLoad is a five-minute moving average of a shard's work.
+type ShardLoad struct {
+	Written  uint64          `json:"writtenBytesPerSecond" yaml:"writtenBytesPerSecond" doc:"What each replica writes to its log."`
+	Read     uint64          `json:"readBytesPerSecond" yaml:"readBytesPerSecond" doc:"The records that the leader reads for consumers and jobs."`
+	Commands uint64          `json:"commandsPerSecond" yaml:"commandsPerSecond" doc:"Logged commands, such as appends and offset commits."`
+	Complete bool            `json:"complete" yaml:"complete" doc:"Set once the average covers five minutes."`
+	Busiest  []PartitionLoad `json:"busiest,omitempty" yaml:"busiest,omitempty" doc:"Up to three partitions, the busiest first."`
+}
+
+// PartitionLoad is one of a shard's busiest partitions. A queue or a stream has one partition.
+type PartitionLoad struct {
+	Tenant    string `json:"tenant,omitempty" yaml:"tenant,omitempty" doc:"Omitted for the default tenant."`
+	Topic     string `json:"topic" yaml:"topic"`
+	Partition int32  `json:"partition" yaml:"partition"`
+	Bytes     uint64 `json:"bytesPerSecond" yaml:"bytesPerSecond" doc:"Record bytes written and read."`
+}
+
+// Name returns the partition's name for people, such as "orders/2" or "orders/2 in shop".
+func (p PartitionLoad) Name() string {
+	if p.Tenant != "" {
+		return fmt.Sprintf("%s/%d in %s", p.Topic, p.Partition, p.Tenant)
+	}
+	return fmt.Sprintf("%s/%d", p.Topic, p.Partition)
 }
 
 // The states of a move.
@@ -124,7 +150,7 @@ type ClusterMove struct {
 	Shard  uint32 `json:"shard" yaml:"shard"`
 	From   uint64 `json:"from" yaml:"from"`
 	To     uint64 `json:"to,omitempty" yaml:"to,omitempty" doc:"Omitted until the move begins."`
-	Reason string `json:"reason" yaml:"reason" doc:"replace, repair, racks, retire, disk, balance or manual."`
+	Reason string `json:"reason" yaml:"reason" doc:"replace, repair, racks, retire, disk, balance, load or manual."`
 	State  string `json:"state" yaml:"state" doc:"running, waiting (for an earlier move) or blocked."`
 	Why    string `json:"why,omitempty" yaml:"why,omitempty" doc:"Why the move is blocked."`
 	// CopiedBytes is how many of the replica's Bytes have arrived.

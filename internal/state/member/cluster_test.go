@@ -30,6 +30,8 @@ type cluster struct {
 	holds map[replicaKey]bool
 	moves map[Reason]int
 	log   []string
+	// measure, unless it is nil, adds the facts of feature level 3.
+	measure func(*Facts)
 }
 
 type replicaKey struct {
@@ -115,6 +117,9 @@ func (c *cluster) facts() Facts {
 	}
 	for _, n := range c.now().Nodes() {
 		f.Nodes[n.ID] = NodeFacts{Silent: c.silent[n.ID].Milliseconds(), Used: used[n.ID], Total: testDisk}
+	}
+	if c.measure != nil {
+		c.measure(&f)
 	}
 	return f
 }

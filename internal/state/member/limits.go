@@ -40,6 +40,18 @@ const (
 	relieveAbove = 80
 	balanceBelow = 70
 	urgentBelow  = 90
+	// The factors of the cost (ADR 81). A node's total count weighs totalsFactor, so that it mostly breaks
+	// ties. A shard of mean load weighs as much as loadScale replicas, and one of mean size as one; a mean size
+	// below leastBytes is raised to that. A command counts as commandBytes written.
+	totalsFactor = 1.0 / 16
+	loadScale    = 4
+	leastBytes   = 1 << 30
+	commandBytes = 1 << 10
+	// A step that only measurements justify must gain leastGain even if they are wrong by the fraction margin.
+	margin    = 0.1
+	leastGain = 0.5
+	// rounding is the largest difference of costs that counts as none.
+	rounding = 1e-6
 	// newcomerTime is how many ms the target of a move may be silent before the move is given up.
 	newcomerTime = 30 * 1000
 	// retireAfter is how many ms a node without replicas may be silent before it is retired.

@@ -13,8 +13,8 @@ import (
 func (p *planner) begin(g *group, from record.NodeID, to *host, why Reason) {
 	p.put(g, g.Voters, []record.NodeID{to.ID}, g.Leader, Move{from, to.ID, why})
 	if source := p.byID[from]; g.isData() {
-		source.replicas.add(g.set, -1)
-		to.replicas.add(g.set, 1)
+		source.replicas.add(&g.replica, -1)
+		to.replicas.add(&g.replica, 1)
 		source.exiting, to.entering = true, true
 		to.Used += g.Bytes
 	}
@@ -175,7 +175,7 @@ func (p *planner) spreadOverRacks() {
 	}
 }
 
-// bySurplus returns a group's voters: first those that leave, then those with the most replicas.
+// bySurplus returns a group's voters: first those that leave, then those that are the most crowded.
 func (p *planner) bySurplus(g *group) (voters []*host) {
 	for _, v := range g.Voters {
 		voters = append(voters, p.byID[v])
@@ -184,7 +184,7 @@ func (p *planner) bySurplus(g *group) (voters []*host) {
 		if (a.leaves == 0) != (b.leaves == 0) {
 			return int(b.leaves) - int(a.leaves)
 		}
-		return b.replicas.compare(&a.replicas, g.set)
+		return b.replicas.compare(&a.replicas, &g.replica)
 	})
 	return voters
 }

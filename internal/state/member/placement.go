@@ -55,14 +55,15 @@ const (
 	ForRacks                     // the shard will span more racks
 	ForRetire                    // the source is retiring
 	ForDisk                      // the source's disk is too full
-	ForBalance                   // the source has more replicas than the target
+	ForBalance                   // the numbers of replicas become more even
 	ForManual                    // an operator has asked for it
+	ForLoad                      // bytes or load become more even; since feature level 3
 	reasons
 )
 
 // String returns the reason's name, "" for none.
 func (r Reason) String() string {
-	return [reasons + 1]string{"", "replace", "repair", "racks", "retire", "disk", "balance", "manual"}[min(r, reasons)]
+	return [reasons + 1]string{"", "replace", "repair", "racks", "retire", "disk", "balance", "manual", "load"}[min(r, reasons)]
 }
 
 // Added distinguishes a node's current replica of the shard from replicas that the node held

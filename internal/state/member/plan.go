@@ -20,6 +20,11 @@ type Facts struct {
 	RepairAfter int64
 	// Balance allows moves for disk space and balance, changes of preferred leaders, and new shards.
 	Balance bool
+	// Topics has the partitions per shard of the topics that are to be spread over the nodes.
+	Topics []map[record.ShardID]int
+	// LeastLoad is the mean load of a shard, in bytes per second, below which load weighs less. If it is 0,
+	// bytes and load are ignored, as they must be below feature level 3.
+	LeastLoad uint64
 }
 
 // NodeFacts is what the planner knows about a node.
@@ -41,6 +46,18 @@ type GroupFacts struct {
 	Leaderless bool
 	// Bytes is the size of the leader's replica.
 	Bytes uint64
+	Load  Load
+	// LeaderRests and ReplicaRests forbid steps that only measurements justify, because there was one lately.
+	LeaderRests, ReplicaRests bool
+}
+
+// Load is a moving average of a data shard's work.
+type Load struct {
+	// Known means that there is a measurement, and Complete that it covers the whole length of the average.
+	Known, Complete bool
+	// Written and Read are bytes per second, and Commands is commands per second.
+	Written, Read uint64
+	Commands      float64
 }
 
 // Plan is the next steps towards the desired placement.
@@ -80,7 +97,7 @@ const (
 //  1. Replace the replicas of nodes that have a successor, or were silent or full for Facts.RepairAfter.
 //  2. Spread each shard over as many racks as possible.
 //  3. Empty the retiring nodes.
-//  4. Relieve full disks, add shards, and even out the numbers of replicas and of leaders.
+//  4. Relieve full disks, add shards, and even out replicas and leaders by the cost in cost.go.
 //
 // A shard has one move at a time, and a node is the target of one, except that a successor copies
 // all shards of its predecessor at once. No move lowers the number of racks that a shard spans,
@@ -139,7 +156,7 @@ type host struct {
 	// node that replaces it, or nil.
 	leaves    Reason
 	successor *host
-	// replicas counts the node's data shards as they will be after the moves under way.
+	// replicas sums the node's data shards as they will be after the moves under way.
 	replicas tally
 	// entering and exiting are set while the node is the target or the source of a move.
 	entering, exiting bool
@@ -151,6 +168,8 @@ type group struct {
 	*Placement
 	GroupFacts
 	set int // its index among the sets
+	// replica and lead are the weights of one replica and of the leadership.
+	replica, lead weight
 	// planned is set once the plan has a command for the group, and waits once it has a Waiting.
 	planned, waits bool
 }
@@ -179,9 +198,12 @@ func newPlanner(s *Snapshot, f *Facts) *planner {
 			sets[g.Set] = len(sets)
 		}
 		g.set, p.groups = sets[g.Set], append(p.groups, g)
-		p.count(g)
 	}
 	p.sets = len(sets)
+	p.weigh()
+	for _, g := range p.groups {
+		p.count(g)
+	}
 	holders, silent := 0, 0
 	for _, h := range p.nodes {
 		if h.replicas.total > 0 || h.exiting {
@@ -211,7 +233,7 @@ func (p *planner) count(g *group) {
 	}
 	for _, n := range slices.Concat(g.Voters, g.Learners) {
 		if n != g.Move.From {
-			p.byID[n].replicas.add(g.set, 1)
+			p.byID[n].replicas.add(&g.replica, 1)
 		}
 	}
 	if from := p.byID[g.Move.From]; from != nil {

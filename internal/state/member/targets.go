@@ -10,40 +10,6 @@ import (
 
 // This file chooses the node that gets a replica.
 
-// tally counts a node's replicas or leaderships, in each set of shards and in all.
-type tally struct {
-	inSet []int
-	total int
-}
-
-func (t *tally) in(set int) int {
-	if set < len(t.inSet) {
-		return t.inSet[set]
-	}
-	return 0
-}
-
-func (t *tally) add(set, n int) {
-	for len(t.inSet) <= set {
-		t.inSet = append(t.inSet, 0)
-	}
-	t.inSet[set] += n
-	t.total += n
-}
-
-// compare orders tallies by their count in a set, and then by their total.
-func (t *tally) compare(o *tally, set int) int {
-	return cmp.Or(t.in(set)-o.in(set), t.total-o.total)
-}
-
-// exceeds reports whether passing one shard of a set from t to o makes the counts more even. Each
-// such step lowers the sum of the squared counts within the sets, or leaves that sum and lowers
-// the sum of the squared totals, so balancing ends.
-func (t *tally) exceeds(o *tally, set int) bool {
-	more := t.in(set) - o.in(set)
-	return more >= 2 || more == 1 && (t.total-o.total >= 2 || fault.On(fault.FlappingPlan))
-}
-
 // spread is how well a group's voters are spread over racks.
 type spread struct {
 	racks   int // the number of different racks
@@ -146,8 +112,8 @@ func (p *planner) judge(q *search, h *host) Obstacle {
 	return ""
 }
 
-// find returns the node that meets a search with the best spread, and then with the fewest
-// replicas. If there is none, it returns the obstacle of the node that came closest.
+// find returns the node that meets a search with the best spread, and then with the lowest
+// cost. If there is none, it returns the obstacle of the node that came closest.
 func (p *planner) find(q *search) (best *host, closest Obstacle) {
 	closest = NoNode
 	for _, h := range p.nodes {
@@ -166,7 +132,7 @@ func (p *planner) better(q *search, h, than *host) bool {
 	if fault.On(fault.SameRack) {
 		byRack = 0
 	}
-	return cmp.Or(byRack, than.replicas.compare(&h.replicas, q.g.set), cmp.Compare(scatter(q.g.id, h.ID), scatter(q.g.id, than.ID))) > 0
+	return cmp.Or(byRack, than.replicas.compare(&h.replicas, &q.g.replica), cmp.Compare(scatter(q.g.id, h.ID), scatter(q.g.id, than.ID))) > 0
 }
 
 // scatter breaks ties differently for each shard. Otherwise the same three nodes would share many

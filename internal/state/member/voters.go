@@ -60,7 +60,7 @@ func (p *planner) accompany(g *group) []record.NodeID {
 		return members
 	}
 	for _, n := range without(learners, g.Learners...) {
-		p.byID[n].replicas.add(g.set, 1)
+		p.byID[n].replicas.add(&g.replica, 1)
 	}
 	p.put(g, g.Voters, learners, 0, Move{})
 	return nil

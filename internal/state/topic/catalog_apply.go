@@ -11,6 +11,9 @@ import (
 
 // Check returns the error that Apply would return, and changes nothing.
 func (c *Catalog) Check(cmd CatalogCommand) error {
+	if err := c.checkSpread(cmd); err != nil {
+		return err
+	}
 	switch cmd := cmd.(type) {
 	case *Bootstrap:
 		return c.checkBootstrap(cmd)
@@ -225,10 +228,13 @@ func (c *Catalog) create(now record.LogTime, cmd *CreateTopic) *Topic {
 	c.touchTopic(t.ID, 0, int(cmd.Partitions))
 	c.touchProtocolAttributes(t)
 	c.touchAlias(t)
-	if len(cmd.Shards) > 0 {
+	switch {
+	case len(cmd.Shards) > 0:
 		t.Partitions = c.placeIn(cmd.Shards, int(cmd.Partitions))
-	} else {
+	case cmd.Affinity != "":
 		t.Partitions = c.placeBy(cmd.Affinity, int(cmd.Partitions))
+	default:
+		t.Partitions = c.grown(nil, int(cmd.Partitions), cmd.Spread)
 	}
 	c.put(t)
 	c.announce(t)
@@ -381,7 +387,7 @@ func (c *Catalog) createPartitions(cmd *CreatePartitions) *Topic {
 	t := *old
 	t.Revision = c.change()
 	c.touchTopic(t.ID, len(old.Partitions), int(cmd.Count))
-	t.Partitions = append(slices.Clip(old.Partitions), c.place(int(cmd.Count)-len(old.Partitions))...)
+	t.Partitions = c.grown(old.Partitions, int(cmd.Count), cmd.Spread)
 	c.put(&t)
 	c.announce(&t)
 	return &t

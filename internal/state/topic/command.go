@@ -45,6 +45,8 @@ type CreateTopic struct {
 	Shards []record.ShardID
 	// Mirror, if not zero, makes the topic a mirror. It needs feature level 2.
 	Mirror Mirror
+	// Spread, if not empty, places the partitions, unless Affinity or Shards do. It needs feature level 3.
+	Spread Spread
 }
 
 // Annotate atomically replaces a topic's ProtocolAttributes. It also replaces the topic's Lease
@@ -82,6 +84,8 @@ type AlterConfigs struct {
 type CreatePartitions struct {
 	UUID  UUID
 	Count int32
+	// Spread, if not empty, places the new partitions. It needs feature level 3.
+	Spread Spread
 }
 
 // AllocateProducerIDs takes a block of Count producer ids, which are never

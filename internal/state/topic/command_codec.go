@@ -36,6 +36,7 @@ const (
 	kindTrashTopic                   = 50
 	kindRestoreTopic                 = 51
 	kindEraseTopic                   = 52
+	kindSpread                       = 53 // a Spread, then a command that can add partitions
 
 	kindDefineOld       = 1 // Define with TermIsEpoch
 	kindDeleteRecords   = 2
@@ -71,6 +72,7 @@ func readShards(r *codec.Reader) []record.ShardID {
 
 // AppendTo implements CatalogCommand.
 func (c *CreateTopic) AppendTo(dst []byte) []byte {
+	dst = c.Spread.appendTo(dst)
 	if c.Mirror != (Mirror{}) {
 		dst = c.Mirror.appendTo(append(dst, kindCreateMirror))
 	}
@@ -125,7 +127,7 @@ func (c *AlterConfigs) AppendTo(dst []byte) []byte {
 
 // AppendTo implements CatalogCommand.
 func (c *CreatePartitions) AppendTo(dst []byte) []byte {
-	dst = append(append(dst, kindCreatePartitions), c.UUID[:]...)
+	dst = append(append(c.Spread.appendTo(dst), kindCreatePartitions), c.UUID[:]...)
 	return codec.AppendVarint(dst, c.Count)
 }
 
@@ -146,7 +148,12 @@ func (c *Confirm) AppendTo(dst []byte) []byte {
 func DecodeCatalogCommand(b []byte) (CatalogCommand, error) {
 	r := codec.NewReader(b)
 	var cmd CatalogCommand
-	switch kind := r.Byte(); kind {
+	var spread Spread
+	kind := r.Byte()
+	if kind == kindSpread {
+		spread, kind = readSpread(&r), r.Byte()
+	}
+	switch kind {
 	case kindBootstrap:
 		cmd = &Bootstrap{Shards: readShards(&r)}
 	case kindCreateTopic, kindCreateQueue, kindCreateStream, kindCreateWithProtocolAttributes, kindCreatePlaced, kindCreateDistinct, kindCreateInShards,
@@ -188,6 +195,11 @@ func DecodeCatalogCommand(b []byte) (CatalogCommand, error) {
 		}
 	default:
 		r.Fail("command kind %d", kind)
+	}
+	if field := spreadOf(cmd); field != nil {
+		*field = spread
+	} else if spread != nil {
+		r.Fail("a spread before command kind %d", kind)
 	}
 	if err := r.Close(); err != nil {
 		return nil, fmt.Errorf("decoding a catalog command: %w", err)

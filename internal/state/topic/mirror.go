@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"slices"
 	"strings"
 
 	"github.com/polylog-mq/polylog/internal/lib/codec"
@@ -125,6 +124,8 @@ type ChangeMirror struct {
 	Partitions int32
 	// Note replaces Mirror.Note, unless it is nil. IfNote, unless it is nil, must equal the present note.
 	Note, IfNote *string
+	// Spread, if not empty, places the new partitions. It needs feature level 3.
+	Spread Spread
 }
 
 func (*ChangeMirror) catalog() {}
@@ -206,7 +207,7 @@ func (c *Catalog) changeMirror(now record.LogTime, cmd *ChangeMirror) *Topic {
 	c.touchMirror(&t)
 	c.touchLineage(&t)
 	t.Lineage = old.Lineage.grown(count)
-	t.Partitions = append(slices.Clip(old.Partitions), c.place(count-len(old.Partitions))...)
+	t.Partitions = c.grown(old.Partitions, count, cmd.Spread)
 	c.put(&t)
 	c.announce(&t)
 	return &t
@@ -245,7 +246,7 @@ func readMirror(r *codec.Reader) Mirror {
 
 // AppendTo implements CatalogCommand.
 func (c *ChangeMirror) AppendTo(dst []byte) []byte {
-	dst = codec.AppendUvarint(append(append(dst, kindChangeMirror), c.UUID[:]...), c.Job)
+	dst = codec.AppendUvarint(append(append(c.Spread.appendTo(dst), kindChangeMirror), c.UUID[:]...), c.Job)
 	dst = codec.AppendVarint(codec.AppendBool(append(dst, byte(c.Phase)), c.Failover), c.Partitions)
 	for _, note := range [...]*string{c.Note, c.IfNote} {
 		if dst = codec.AppendBool(dst, note != nil); note != nil {

@@ -17,6 +17,8 @@ type Reshard struct {
 	// Expired is a log time. The command drops the Kinesis shards that were closed before it.
 	Expired record.LogTime
 	Steps   []Step
+	// Spread, if not empty, places the new partitions. It needs feature level 3.
+	Spread Spread
 }
 
 func (*Reshard) catalog() {}
@@ -151,7 +153,7 @@ func (c *Catalog) reshard(now record.LogTime, cmd *Reshard) *Topic {
 	count := len(t.Lineage.Generations)
 	c.touchTopic(t.ID, len(old.Partitions), count)
 	c.touchLineage(&t)
-	t.Partitions = append(slices.Clip(old.Partitions), c.place(count-len(old.Partitions))...)
+	t.Partitions = c.grown(old.Partitions, count, cmd.Spread)
 	c.put(&t)
 	c.announce(&t)
 	return &t

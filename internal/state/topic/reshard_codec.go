@@ -11,7 +11,7 @@ import (
 
 // AppendTo implements CatalogCommand.
 func (c *Reshard) AppendTo(dst []byte) []byte {
-	dst = codec.AppendVarint(append(append(dst, kindReshard), c.UUID[:]...), c.Next)
+	dst = codec.AppendVarint(append(append(c.Spread.appendTo(dst), kindReshard), c.UUID[:]...), c.Next)
 	dst = codec.AppendUvarint(codec.AppendVarint(dst, c.Expired), uint(len(c.Steps)))
 	for _, s := range c.Steps {
 		dst = appendHashKey(codec.AppendVarint(dst, s.KinesisShard), s.At)

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/cluster/membership"
 	memberstate "github.com/polylog-mq/polylog/internal/state/member"
 )
 
@@ -79,6 +80,8 @@ type Options struct {
 	Racks       int
 	RepairAfter time.Duration
 	Manual      bool
+	// load is membership.Options.Load.
+	load membership.LoadRules
 	// withoutClients leaves a scenario of more than three nodes to its own script.
 	withoutClients bool
 	// Level is the feature level of the programs that the nodes start with. If Upgrades is set, they
@@ -144,6 +147,9 @@ func Derive(seed uint64, nodes int) Options {
 		}
 		// The shorter time also starts repairs of nodes that return.
 		o.RepairAfter, o.Liveness = one(2*time.Second, 15*time.Second), 2*time.Minute
+		if seed%7 == 4 { // shards also move for their load
+			o.load = quickLoadRules
+		}
 	}
 	if seed%11 == 9 {
 		o = o.withConnectors()
@@ -162,7 +168,7 @@ func (o Options) String() string {
 		o.Producers, o.Plain, o.Readers, o.Members, o.MixedMembers, o.ShareConsumers, o.Putters, o.Admins, o.Fuzzers, o.TxnProducers, o.Keyed, o.Queues, o.Pace, o.NetDelay, o.Loss, o.Duplicate,
 		o.SyncTime, o.Survival, o.FaultEvery, o.Grows, o.Level, o.Pinned)
 	if o.scales() {
-		text += fmt.Sprintf(" start=%d racks=%d repair=%v manual=%v", o.Start, o.Racks, o.RepairAfter, o.Manual)
+		text += fmt.Sprintf(" start=%d racks=%d repair=%v manual=%v load=%v", o.Start, o.Racks, o.RepairAfter, o.Manual, o.load.Window)
 	}
 	if o.UnequalDisks {
 		text += " disks=unequal"

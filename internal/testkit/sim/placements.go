@@ -120,9 +120,16 @@ func (r *roster) unbalanced() string {
 			replicas[v]++
 		}
 	}
+	slack := 1
+	switch {
+	case w.o.load.Window > 0: // load outweighs the counts
+		return ""
+	case r.latest.FeatureLevel() >= memberstate.Level3 && len(w.leader(record.MetadataShard).broker.WidestTopics()) > 0:
+		slack = 3 // spreading a topic outweighs the totals
+	}
 	for _, a := range w.nodes {
 		for _, b := range w.nodes {
-			if a.rack == b.rack && replicas[a.id] > replicas[b.id]+1 {
+			if a.rack == b.rack && replicas[a.id] > replicas[b.id]+slack {
 				return fmt.Sprintf("node %d has %d replicas, and node %d has %d", a.id, replicas[a.id], b.id, replicas[b.id])
 			}
 		}

@@ -71,7 +71,7 @@ func (p *process) enter(o *store.Options) (err error) {
 	}
 	p.members = membership.New(membership.Options{
 		Folder: p.folder, Data: p.store, Clock: p.time, Addresses: n.addresses(), Info: n.info, Logger: p.logger, Calls: &membership.Calls{},
-		UpgradeAfter: upgradeAfter, RepairAfter: n.w.o.RepairAfter, Manual: n.w.o.Manual, Fatal: p.fail,
+		UpgradeAfter: upgradeAfter, RepairAfter: n.w.o.RepairAfter, Manual: n.w.o.Manual, Load: n.w.o.load, Fatal: p.fail,
 	})
 	if _, known := p.store.Meta(); known || n.joins == nil || p.folder.Member() {
 		return p.open()

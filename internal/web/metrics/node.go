@@ -3,6 +3,7 @@ package metrics
 import (
 	"runtime"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/cluster/membership"
@@ -207,6 +208,21 @@ func writeCluster(s *scrape) {
 	s.one(counter, "polylog_cluster_elections_won_total", "How often this node has become the leader of a shard.", float64(s.broker.ElectionsWon()))
 	s.one(gauge, "polylog_disk_stalled_seconds", "How long other nodes have been waiting for this disk to finish a write.", stalled)
 	writeDisks(s, &status)
+	writeLoads(s, &status)
+}
+
+// writeLoads writes the load of the shards that this node leads.
+func writeLoads(s *scrape, status *membership.Status) {
+	written, read, commands := map[string]float64{}, map[string]float64{}, map[string]float64{}
+	for i := range status.Shards {
+		if shard := &status.Shards[i]; shard.Load.Known && shard.Leader == s.broker.NodeID() {
+			id := strconv.FormatUint(uint64(shard.ID), 10)
+			written[id], read[id], commands[id] = float64(shard.Load.Written), float64(shard.Load.Read), shard.Load.Commands
+		}
+	}
+	s.by(gauge, "polylog_shard_written_bytes_per_second", "Log bytes of each shard that this cluster node leads, as a five-minute average.", "shard", written)
+	s.by(gauge, "polylog_shard_read_bytes_per_second", "Record bytes read from each of these shards, as a five-minute average.", "shard", read)
+	s.by(gauge, "polylog_shard_commands_per_second", "Commands logged in each of these shards, as a five-minute average.", "shard", commands)
 }
 
 func writeDisks(s *scrape, status *membership.Status) {
