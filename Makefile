@@ -148,6 +148,10 @@ KAFKA_JARS ?= $(CURDIR)/bin/kafka-jars
 move-from-kafka: build $(KAFKA_JARS) ## the guide of that name against Apache Kafka, with Java clients: needs a JDK and Maven
 	$(E2E) -v ./mirror -run TestMoveFromKafka -kafka $(abspath $(KAFKA_JARS))
 
+racks: build $(KAFKA_JARS) ## fetching from followers, also with Java's consumers, and its planted bugs: needs a JDK, Maven and kcat
+	export CI=true; $(E2E) -v ./cluster -run TestConsumersReadInTheirRack -kafka $(abspath $(KAFKA_JARS))
+	$(GO) test -count=1 -vet=off -tags planted -v -run TestPlanted ./internal/protocol/kafka ./internal/cluster/membership
+
 $(CURDIR)/bin/kafka-jars:
 	mvn -q -B -f test/mirror/testdata/pom.xml dependency:copy-dependencies -DincludeScope=runtime -DoutputDirectory=$@.part && mv $@.part $@
 

@@ -46,7 +46,12 @@ func writeConnections(w io.Writer, connections []apitypes.Connection, wide bool)
 	if wide {
 		columns = append(columns, "STATE", "RECEIVED", "SENT", "LIBRARY")
 	}
-	t := newTable(w, append(columns, "PROTOCOL", "NODE")...)
+	columns = append(columns, "PROTOCOL", "NODE")
+	racks := wide && slices.ContainsFunc(connections, func(x apitypes.Connection) bool { return x.Rack != "" })
+	if racks {
+		columns = append(columns, "RACK", "CROSS-RACK")
+	}
+	t := newTable(w, columns...)
 	for i := range connections {
 		x := &connections[i]
 		ifAMQP := func(n int64) string { return yes(strconv.FormatInt(n, 10), x.Protocol == "amqp") }
@@ -54,7 +59,11 @@ func writeConnections(w io.Writer, connections []apitypes.Connection, wide bool)
 		if wide {
 			cells = append(cells, x.State, ifAMQP(x.Received), ifAMQP(x.Sent), x.Software)
 		}
-		t.row(append(cells, x.Protocol+yes("+tls", x.TLS), x.Node)...)
+		cells = append(cells, x.Protocol+yes("+tls", x.TLS), x.Node)
+		if racks {
+			cells = append(cells, x.Rack, yes(strconv.FormatInt(x.CrossRack, 10), x.Rack != ""))
+		}
+		t.row(cells...)
 	}
 	return t.flush()
 }

@@ -36,6 +36,13 @@ type Timed interface {
 	Latencies() (produce, fetch Histogram)
 }
 
+// RackAware is implemented by Clients whose consumers can name their rack.
+type RackAware interface {
+	// FetchedBytes returns the record bytes sent to clients in the node's rack, to clients in other
+	// racks, and where the client or the node has no rack.
+	FetchedBytes() (same, other, unknown int64)
+}
+
 // Histogram is a distribution of durations.
 type Histogram interface {
 	// Read returns the number of observations, their sum in seconds, and the cumulative count

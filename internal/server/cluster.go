@@ -214,7 +214,7 @@ func clusterSecret(path string) ([]byte, error) {
 // clients.
 func (s *Server) describe(peers string) member.Info {
 	c := &s.opts.Config
-	i := member.Info{Rack: c.Cluster.Rack}
+	i := member.Info{Rack: s.rack}
 	host, _, err := net.SplitHostPort(peers)
 	if err != nil {
 		return i

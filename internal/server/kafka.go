@@ -37,6 +37,7 @@ func startKafka(s *Server) (service, error) {
 		Broker: s.Broker(), Access: s.Broker(), Policy: access.Policy{Insecure: s.opts.Config.Insecure}, DataDir: s.dataDir(), Clock: s.opts.Clock, Logger: s.log,
 		CompactionMemory: int64(c.CompactionMemory), Subjects: subjects, LoginLifetime: c.LoginLifetime,
 		Tokens: s.oauth, AllowWithoutRules: c.AllowWithoutRules, Audit: s.audit, Budget: s.Budget(),
+		Rack: s.rack, FetchFromFollowers: c.FetchFromFollowers, Followers: s.members,
 	})}, nil
 }
 
@@ -51,7 +52,7 @@ func (k kafkaService) Connections(context.Context) (all []apitypes.Connection) {
 	for _, c := range k.Server.Connections() {
 		all = append(all, apitypes.Connection{
 			Name: c.Name, Address: c.Client, Client: cmp.Or(c.ClientID, c.Software), Software: c.Software, User: c.User,
-			Connected: c.Since.UnixMilli(), TLS: c.TLS,
+			Connected: c.Since.UnixMilli(), TLS: c.TLS, Rack: c.Rack, CrossRack: c.CrossRack,
 		})
 	}
 	return all

@@ -72,6 +72,7 @@ type Server struct {
 	opts    Options
 	clock   *membership.Clock // also in opts.Clock
 	log     *slog.Logger
+	rack    string // the node's, or ""; see findRack
 	started time.Time
 	state   atomic.Int32
 	failure chan error // the first fatal error
@@ -202,6 +203,9 @@ func (s *Server) start(ctx context.Context) error {
 	}
 	s.jobMemory = s.newJobMemory()
 	if err := s.prepareLogins(); err != nil {
+		return err
+	}
+	if err := s.findRack(ctx); err != nil {
 		return err
 	}
 	defaultPorts := s.chooseDefaultPorts()

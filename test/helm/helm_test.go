@@ -32,7 +32,11 @@ const chart = "../../packaging/helm/polylog"
 const everything = "replicas=3,insecure=false,firstUser.existingSecret=admin,tls.existingSecret=certificate," +
 	"external.enabled=true,external.domain=mq.example.com,serviceMonitor.enabled=true,serviceMonitor.existingSecret=admin," +
 	"extraEnv[0].name=POLYLOG_AWS_SECRETS_KEY,extraEnv[0].value=/extra/key,settings.data\\.shards=2," +
-	"extraVolumes[0].name=extra,extraVolumes[0].secret.secretName=aws,extraVolumeMounts[0].name=extra,extraVolumeMounts[0].mountPath=/extra"
+	"extraVolumes[0].name=extra,extraVolumes[0].secret.secretName=aws,extraVolumeMounts[0].name=extra,extraVolumeMounts[0].mountPath=/extra," +
+	zoned + ",serviceAccount.annotations.role=arn,podAnnotations.scrape=true,imagePullSecrets[0].name=registry"
+
+// zoned makes each pod's zone its rack.
+const zoned = "zones.enabled=true,serviceAccount.create=true"
 
 func check(t *testing.T, err error) {
 	t.Helper()
@@ -68,6 +72,10 @@ func TestRefusedValues(t *testing.T) {
 		"replicas=3,kafkaAdvertise=mq.example.com:9092":     "its own address",
 		"external.enabled=true,insecure=false":              "external.domain",
 		"external.enabled=true,external.domain=example.com": "asks for no login",
+		"zones.enabled=true":                                "need a service account",
+		"zones.spread=always":                               "required or preferred",
+		zoned + `,settings.cluster\.rack=a`:                 "remove cluster.rack",
+		"serviceAccount.annotations.role=arn":               "needs serviceAccount.create",
 		"serviceMonitor.enabled=true,insecure=false":        "must log in",
 	} {
 		if out, err := helm(t, "template", "mq", chart, "--set", values); err == nil || !strings.Contains(out, want) {
@@ -103,7 +111,9 @@ type podSpec struct {
 		Env  []struct {
 			Name, Value string
 			From        struct {
-				Field  *struct{}                   `yaml:"fieldRef"`
+				Field *struct {
+					Path string `yaml:"fieldPath"`
+				} `yaml:"fieldRef"`
 				Secret *struct{ Name, Key string } `yaml:"secretKeyRef"`
 			} `yaml:"valueFrom"`
 		}
@@ -130,6 +140,9 @@ type kubelet struct {
 	ports map[string]string // loopback addresses, by "pod:port"
 	set   resource          // the StatefulSet
 	hook  resource          // the Job that runs before an upgrade
+	// unlabeled leaves the pods without a zone label, as Kubernetes before 1.35 does.
+	unlabeled bool
+	roots     map[string]string // the pods' folders, which outlast a restart
 }
 
 func (k *kubelet) apply(manifest string) {
@@ -177,7 +190,10 @@ var (
 
 // start starts a pod, without waiting until it is ready.
 func (k *kubelet) start(pod string, spec *podSpec) *exec.Cmd {
-	t, root := k.t, k.t.TempDir()
+	if k.roots[pod] == "" {
+		k.roots[pod] = k.t.TempDir()
+	}
+	t, root := k.t, k.roots[pod]
 	container, env := &spec.Containers[0], map[string]string{}
 	var mounts []string
 	for _, m := range container.Mounts {
@@ -212,7 +228,7 @@ func (k *kubelet) start(pod string, spec *podSpec) *exec.Cmd {
 	for _, e := range container.Env {
 		switch env[e.Name] = expand(e.Value); {
 		case e.From.Field != nil:
-			env[e.Name] = pod
+			env[e.Name] = k.field(pod, e.From.Field.Path)
 		case e.From.Secret != nil:
 			env[e.Name] = k.files[e.From.Secret.Name][e.From.Secret.Key]
 		}
@@ -237,6 +253,15 @@ func (k *kubelet) start(pod string, spec *podSpec) *exec.Cmd {
 		}
 	})
 	return cmd
+}
+
+// field returns a field of a pod, as the downward API does.
+func (k *kubelet) field(pod, path string) string {
+	fields := map[string]string{"metadata.name": pod, "spec.nodeName": "machine-of-" + pod}
+	if !k.unlabeled {
+		fields["metadata.labels['topology.kubernetes.io/zone']"] = "zone-" + pod[len(pod)-1:]
+	}
+	return fields[path]
 }
 
 // await repeats a GET, as a client on another machine, until the response has a status and a text.
@@ -284,7 +309,7 @@ func (k *kubelet) startMissing(pods []*exec.Cmd) []*exec.Cmd {
 
 // install renders the chart and starts its pods.
 func install(t *testing.T, values string, secrets map[string]map[string]string) (*kubelet, []*exec.Cmd) {
-	k := &kubelet{t: t, files: secrets, ports: map[string]string{}}
+	k := &kubelet{t: t, files: secrets, ports: map[string]string{}, roots: map[string]string{}}
 	k.render(values)
 	return k, k.startMissing(nil)
 }

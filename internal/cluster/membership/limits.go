@@ -55,6 +55,8 @@ const (
 	maxSlowWait       = 30 * time.Minute
 	// lagTime is how long a replica may lag behind its leader and still count as in sync.
 	lagTime = 3 * time.Second
+	// readerLease is how long Java and librdkafka fetch from a follower before they ask the leader again.
+	readerLease = 5 * time.Minute
 	// adviceAfter is how long a problem must last before it is logged. Brief problems are
 	// normal: a stopping node sees no majority for a moment, and a starting node sees old
 	// addresses.

@@ -140,6 +140,8 @@ type Manager struct {
 	clocks    clocks
 	waitsFor  atomic.Pointer[string] // see NoteWaiting
 	finishing atomic.Int32           // calls of FinishUpgrade under way
+	// readReplicas has the followers to which consumers were sent.
+	readReplicas readReplicas
 	// recovering holds the shards that continueRecoveries is working on.
 	recovering sync.Map
 	// creatingAt is when a step last saw a shard that was being created, or nil.
@@ -390,6 +392,7 @@ func (m *Manager) step(ctx context.Context, s *member.Snapshot) {
 	m.place(ctx, s)
 	m.continueRecoveries(ctx, s)
 	m.lead(s)
+	m.recallReaders(s)
 	m.stopIfUnusable(s)
 }
 

@@ -366,6 +366,13 @@ const (
 	// EvictedMeansAcknowledged takes a removal that the history has forgotten for an acknowledgement (state/lease).
 	EvictedMeansAcknowledged
 	end
+
+	// The simulator does not speak Kafka's protocol, so their packages' tests plant the following bugs.
+
+	// FollowerOutOfRange lets a follower answer OFFSET_OUT_OF_RANGE (protocol/kafka).
+	FollowerOutOfRange
+	// RedirectToLagging sends consumers to a follower that is not in sync (cluster/membership).
+	RedirectToLagging
 )
 
 var names = [...]string{
@@ -411,12 +418,13 @@ var names = [...]string{
 	"tombstone-on-return", "create-shard-twice",
 	"purge-counts-as-ack", "count-before-start", "unroutable-counts-as-delivered",
 	"unsearched-means-absent", "evicted-means-acknowledged",
+	FollowerOutOfRange: "follower-out-of-range", RedirectToLagging: "redirect-to-lagging",
 }
 
 // String returns the bug's name.
 func (b Bug) String() string { return names[b] }
 
-// All lists the bugs.
+// All lists the bugs that the simulator must catch.
 func All() []Bug {
 	var all []Bug
 	for b := None + 1; b < end; b++ {

@@ -30,6 +30,10 @@ type Connection struct {
 	State     string `json:"state" yaml:"state"`
 	TLS       bool   `json:"tls" yaml:"tls"`
 	Connected int64  `json:"connected_at" yaml:"connected_at"` // ms since the Unix epoch
+	// Rack is a Kafka consumer's client.rack. CrossRack is the record bytes that it has fetched on this
+	// connection although the node is in another rack.
+	Rack      string `json:"rack,omitempty" yaml:"rack,omitempty"`
+	CrossRack int64  `json:"cross_rack_bytes,omitempty" yaml:"cross_rack_bytes,omitempty"`
 
 	// The remaining fields are set only for AMQP.
 	Vhost    string `json:"vhost" yaml:"vhost"`

@@ -25,14 +25,14 @@ import (
 // answered meanwhile.
 //
 // The wait begins when all earlier requests of the connection are answered.
-// Known gaps: there is no nearer replica to send a client to; followers do not
-// fetch this way.
+// For clients with a rack, see fetch_follower.go. Replicas do not fetch this way.
 
 // fetchCall is one Fetch request while it is answered. It is pooled.
 type fetchCall struct {
 	*call
 	req         wire.FetchRequest
 	incremental *fetchSession // the session that the request continues
+	rack        string        // the client's, or ""
 	code        int16         // top-level error code
 	parts       []fetchPart
 	began       time.Duration // on the monotonic clock
@@ -76,6 +76,22 @@ type fetchFound struct {
 	// broker.ErrBucket. It does not end the wait, so clients do not spin during an outage.
 	cold         error
 	bucketFailed bool
+	// preferred is the node to which the client is sent, or 0. early means that the offset is beyond
+	// this follower's end, so the client is sent away only if the wait ends without those records.
+	preferred record.NodeID
+	early     bool
+}
+
+// reset releases the records, and leaves only an error code.
+func (a *fetchFound) reset(code int16) {
+	a.result.Release()
+	*a = fetchFound{code: code, highWatermark: -1, lastStable: -1, logStart: -1, result: a.result, aborted: a.aborted[:0]}
+}
+
+// urgent reports whether the result ends the wait: an error, a redirect, or records that were left
+// out because of a limit.
+func (a *fetchFound) urgent() bool {
+	return a.code != errNone && !a.bucketFailed || a.diverges || a.preferred != 0 && !a.early || a.result.More
 }
 
 func (s *Server) fetchCall() *fetchCall {
@@ -96,6 +112,7 @@ func fetch(c *call) {
 	f := c.server.fetchCall()
 	f.call, f.req, f.incremental, f.code = c, req, nil, errNone
 	f.records, f.lacks = c.memory.Answers.NewReservation(), 0
+	f.rack = c.noteRack(req.Rack)
 	c.release = f.releaseFn
 	f.maxBytes = min(max(int(req.MaxBytes), 0), maxFetchBytes)
 	f.minBytes = min(int(req.MinBytes), f.maxBytes)
@@ -237,16 +254,14 @@ func (f *fetchCall) read() (ready bool) {
 	size, readable := 0, 0
 	for i := range f.parts {
 		p := &f.parts[i]
-		p.found.result.Release()
-		p.found = fetchFound{code: p.refused, highWatermark: -1, lastStable: -1, logStart: -1, result: p.found.result, aborted: p.found.aborted[:0]}
+		p.found.reset(p.refused)
 		if p.refused != errNone {
 			continue
 		}
 		readable++
 		f.readReserved(p, maxBytes-size, size == 0)
 		size += p.found.result.Size
-		// Do not wait if records were left out because of a limit.
-		ready = ready || p.found.code != errNone && !p.found.bucketFailed || p.found.diverges || p.found.result.More
+		ready = ready || p.found.urgent()
 	}
 	f.records.Resize(size)
 	return f.lacks == 0 && (ready || readable == 0 || size >= min(f.minBytes, max(maxBytes, 1)))
@@ -255,6 +270,9 @@ func (f *fetchCall) read() (ready bool) {
 // readPart reads one partition, up to the given number of bytes. If the boolean is true, the
 // first batch is returned even if it exceeds that limit.
 func (f *fetchCall) readPart(p *fetchPart, left int, first bool) {
+	if f.rack != "" && f.readAtFollower(p, left, first) {
+		return
+	}
 	a := &p.found
 	if a.code = f.checkEpoch(p.partition, p.leaderEpoch); a.code != errNone {
 		if a.code == errUnknownTopicOrPartition {
@@ -262,26 +280,43 @@ func (f *fetchCall) readPart(p *fetchPart, left int, first bool) {
 		}
 		return
 	}
+	if a.code = f.locate(p); a.code != errNone || a.diverges {
+		return
+	}
+	if a.preferred = f.nearerReplica(p); a.preferred == 0 {
+		f.readRecords(p, left, first)
+	}
+}
+
+// locate checks the fetch offset against this node's replica, and notes the replica's bounds.
+func (f *fetchCall) locate(p *fetchPart) (code int16) {
+	a := &p.found
 	// Read the log start offset first, so that it cannot exceed the high watermark read after
 	// it.
 	logStart, stable, high := p.partition.LastReplica().LogStartOffset(), p.partition.LastReplica().LastStable(), p.partition.LastReplica().HighWatermark()
 	if p.lastEpoch >= 0 {
-		if a.code = f.diverging(p); a.code != errNone {
-			return
+		if code := f.diverging(p); code != errNone {
+			return code
 		}
 	}
 	from := record.Offset(p.offset)
 	if from < logStart || from > high && !a.diverges {
-		a.code, a.diverges = errOffsetOutOfRange, false
-		return
+		a.diverges = false
+		return errOffsetOutOfRange
 	}
 	a.highWatermark, a.lastStable, a.logStart = int64(high), int64(stable), int64(logStart)
-	limit := high
+	return errNone
+}
+
+// readRecords is the part of readPart that follows locate.
+func (f *fetchCall) readRecords(p *fetchPart, left int, first bool) {
+	a := &p.found
+	from, limit := record.Offset(p.offset), record.Offset(a.highWatermark)
 	if f.committed() {
-		limit = stable
+		limit = record.Offset(a.lastStable)
 	}
 	maxBytes := min(int(p.maxBytes), left)
-	if a.diverges || from >= limit || maxBytes <= 0 && !first {
+	if from >= limit || maxBytes <= 0 && !first {
 		return
 	}
 	a.result.NoWait = true
@@ -369,9 +404,12 @@ func (f *fetchCall) answer(c *call, out *wire.Output) bool {
 			if p := &parts[i]; p.found.result.Size > 0 {
 				size += p.found.result.Size
 				p.partition.NoteFetched(&p.found.result, record.Offset(p.offset))
+			} else if p.found.preferred != 0 && p.found.preferred != p.partition.Leader() {
+				f.redirects.note(p.partition.ID(), p.offset)
 			}
 		}
 	})
+	f.countFetched(size)
 	enc := wire.FetchResponse{Version: c.header.Version}
 	m := c.beginResponse(out)
 	enc.Begin(out, c.spend(access.FetchRate, float64(size)), f.code, id, topics)
@@ -458,6 +496,7 @@ func (f *fetchCall) fetched(p *fetchPart) wire.FetchedPartition {
 		LastStable:    p.found.lastStable,
 		LogStart:      p.found.logStart,
 		Leader:        wire.NoLeader,
+		Preferred:     int32(p.found.preferred),
 		Records:       p.found.result.Buffers,
 		Size:          p.found.result.Size,
 	}
@@ -466,6 +505,9 @@ func (f *fetchCall) fetched(p *fetchPart) wire.FetchedPartition {
 		for _, t := range p.found.aborted {
 			a.Aborted = append(a.Aborted, wire.AbortedTransaction{ProducerID: t.Producer, FirstOffset: int64(t.First)})
 		}
+	}
+	if p.found.early { // the client has seen higher watermarks
+		a.HighWatermark, a.LastStable = -1, -1
 	}
 	if p.found.diverges {
 		a.Diverging = &p.found.diverging

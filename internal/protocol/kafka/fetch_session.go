@@ -229,7 +229,7 @@ func (f *fetchSession) told(key fetchKey, a *fetchFound) bool {
 		return true // a concurrent request removed the partition from the session
 	}
 	e := element.Value.(*fetchEntry)
-	must := a.code != errNone || a.diverges || a.highWatermark != e.highWatermark || a.logStart != e.logStart
+	must := a.code != errNone || a.diverges || a.preferred != 0 || a.highWatermark != e.highWatermark || a.logStart != e.logStart
 	e.highWatermark, e.logStart = a.highWatermark, a.logStart
 	if a.result.Size > 0 {
 		f.order.MoveToBack(element)

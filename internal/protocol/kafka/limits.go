@@ -65,6 +65,10 @@ const (
 	// (min.incremental.fetch.session.eviction.ms).
 	sessionEviction = 2 * time.Minute
 
+	// maxRedirectDoublings bounds how often the time doubles, from a second, for which a leader serves
+	// a client that cannot use its follower.
+	maxRedirectDoublings = 5
+
 	// maxDescribedPartitions bounds the partitions in one DescribeTopicPartitions response
 	// (max.request.partition.size.limit).
 	maxDescribedPartitions = 2000

@@ -18,6 +18,10 @@ type ConnectionInfo struct {
 	User  string
 	Since time.Time
 	TLS   bool
+	// Rack is the rack that the client's latest Fetch named, or "". CrossRack is the record bytes that
+	// it has fetched while that differed from the node's.
+	Rack      string
+	CrossRack int64
 }
 
 // Connections returns the open connections, sorted by name.
@@ -25,7 +29,9 @@ func (s *Server) Connections() []ConnectionInfo {
 	var all []ConnectionInfo
 	for _, c := range s.gate.Open() {
 		if about := c.session.about.Load(); about != nil {
-			all = append(all, *about)
+			info := *about
+			info.CrossRack = c.session.crossRack.Load()
+			all = append(all, info)
 		}
 	}
 	slices.SortFunc(all, func(a, b ConnectionInfo) int { return cmp.Compare(a.Name, b.Name) })
@@ -59,6 +65,22 @@ func (s *session) meet(id []byte) {
 		about.ClientID = string(id)
 		s.about.CompareAndSwap(old, &about) // a concurrent update is newer
 	}
+}
+
+// noteRack adds the client's rack to the ConnectionInfo, and returns it. It allocates only if the
+// rack has changed.
+func (s *session) noteRack(rack []byte) string {
+	old := s.about.Load()
+	if old == nil {
+		return string(rack)
+	}
+	if old.Rack == string(rack) {
+		return old.Rack
+	}
+	about := *old
+	about.Rack = string(rack)
+	s.about.CompareAndSwap(old, &about) // the next Fetch tries again
+	return about.Rack
 }
 
 // known updates the ConnectionInfo with client id, user and software.

@@ -17,6 +17,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/clock"
 	"github.com/polylog-mq/polylog/internal/lib/mismatch"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
+	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/security/audit"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
@@ -50,6 +51,11 @@ type Options struct {
 	// CompactionMemory is the bytes available for the keys of a compacted topic, as reported by
 	// DescribeConfigs.
 	CompactionMemory int64
+	// Rack is the node's rack, or "". With FetchFromFollowers, consumers in other racks are sent to a
+	// replica in theirs. Followers is required if either is set.
+	Rack               string
+	FetchFromFollowers bool
+	Followers          Followers
 	// Clock is the time that long polls and fetch sessions are measured by.
 	Clock clock.Clock
 	// Audit records refusals and changes, and delays failed logins; nil does neither.
@@ -64,6 +70,8 @@ type Server struct {
 	table *table
 	log   *slog.Logger
 	times timeouts
+	// actsAs is another node id, set by tests to make their only replica a follower.
+	actsAs record.NodeID
 
 	sessions     *fetchSessions
 	meters       meters    // quota usage
@@ -74,6 +82,7 @@ type Server struct {
 	secret [sha256.Size]byte // key for the fake SCRAM verifiers of unknown users
 
 	produceTimes, fetchTimes Latency
+	fetched                  rackBytes
 
 	shareSessions shareSessions
 

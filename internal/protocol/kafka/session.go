@@ -12,6 +12,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/budget"
 	"github.com/polylog-mq/polylog/internal/protocol/kafka/wire"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
+	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
@@ -43,6 +44,8 @@ type session struct {
 	softwareName, softwareVersion string
 	// s.about is the connection's description for Server.Connections.
 	about atomic.Pointer[ConnectionInfo]
+	// crossRack counts the record bytes that were fetched from another rack.
+	crossRack atomic.Int64
 
 	// names are topic names that were seen in requests; nameMu lets the reader
 	// and the writer share them.
@@ -60,6 +63,8 @@ type session struct {
 	// Owned by the writer, for its long polls, which run one at a time.
 	waiter    *shard.Waiter
 	interests []shard.Interest
+	redirects redirects
+	epochs    map[record.PartitionID]record.Epoch // see clientEpoch
 	// member is the connection's latest JoinGroup or SyncGroup request, which may still be
 	// waiting for its response.
 	member *coordinator.GroupWait
@@ -160,11 +165,7 @@ func (s *session) close() {
 
 // address returns the host and port at which the client should connect to node.
 func (s *session) address(n *broker.Node) (host string, port int32) {
-	protocol := protocolName
-	if s.secure {
-		protocol += "+tls"
-	}
-	if a := n.Addresses[protocol]; a != "" {
+	if a := n.Addresses[s.listener()]; a != "" {
 		return splitAddress(a)
 	}
 	if ip := s.local.Addr().Unmap(); !ip.IsLoopback() || ip.Is4() {
@@ -173,6 +174,14 @@ func (s *session) address(n *broker.Node) (host string, port int32) {
 	// Advertise localhost rather than ::1, which fails in clients that join host and port with
 	// a colon.
 	return "localhost", int32(s.local.Port())
+}
+
+// listener returns the key of the connection's listener in broker.Node.Addresses.
+func (s *session) listener() string {
+	if s.secure {
+		return protocolName + "+tls"
+	}
+	return protocolName
 }
 
 // securityProtocol returns Kafka's name for the connection's security protocol.

@@ -28,18 +28,19 @@ type Config struct {
 	Trash    Trash
 	Restore  Restore
 	Cluster  struct {
-		MoveRate     Size
-		UpgradeAfter time.Duration
-		Listen       string
-		Advertise    string
-		Rack         string
-		Join         string
-		Seeds        string
-		SecretFile   string
-		Replace      int
-		Gateway      bool
-		RepairAfter  time.Duration
-		Balance      string
+		MoveRate       Size
+		UpgradeAfter   time.Duration
+		Listen         string
+		Advertise      string
+		Rack           string
+		KubernetesNode string
+		Join           string
+		Seeds          string
+		SecretFile     string
+		Replace        int
+		Gateway        bool
+		RepairAfter    time.Duration
+		Balance        string
 	}
 	Disk struct {
 		WarnFree      Size

@@ -15,6 +15,7 @@ type Kafka struct {
 	GroupInitialRebalanceDelay time.Duration
 	OffsetsRetention           time.Duration
 	CompactionMemory           Size
+	FetchFromFollowers         bool
 	TLSAdvertise               string
 	TLSPrincipalMapping        string
 	LoginLifetime              time.Duration
@@ -77,6 +78,10 @@ func kafkaSettings() []setting {
 		{
 			"kafka.offsets-retention", "how long the offsets of a group without members are kept (Kafka: offsets.retention.minutes)",
 			func(c *Config) any { return &c.Kafka.OffsetsRetention }, nil,
+		},
+		{
+			"kafka.fetch-from-followers", "send a consumer with a client.rack to the replica in that rack; set it on all nodes (Kafka: replica.selector.class)",
+			func(c *Config) any { return &c.Kafka.FetchFromFollowers }, nil,
 		},
 		{
 			"kafka.compaction-memory", "memory for the keys of the topic that is being compacted, 24 bytes each; allocated only during compaction (Kafka: log.cleaner.dedupe.buffer.size)",

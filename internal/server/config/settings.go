@@ -48,6 +48,10 @@ var nodeSettings = []setting{
 		func(c *Config) any { return &c.Cluster.Rack }, nil,
 	},
 	{
+		"cluster.kubernetes-node", "name of the Kubernetes node on which this pod runs; if cluster.rack is empty, that node's zone is the rack, and the server does not start without it",
+		func(c *Config) any { return &c.Cluster.KubernetesNode }, nil,
+	},
+	{
 		"cluster.join", "invitation ('polylog cluster invite') by which a node with an empty data folder joins a cluster; a member ignores it",
 		func(c *Config) any { return &c.Cluster.Join }, nil,
 	},

@@ -24,6 +24,8 @@ type connectionRow struct {
 	Since                                           time.Time
 	TLS                                             bool
 	Node                                            uint64
+	Rack                                            string
+	CrossRack                                       int64 // bytes fetched from a node in another rack
 }
 
 type connectionsPage struct {
@@ -68,7 +70,7 @@ func connections(q *request) (*view, error) {
 		"holds":    func(a, b *connectionRow) int { return cmp.Compare(a.Holds, b.Holds) },
 		"since":    func(a, b *connectionRow) int { return a.Since.Compare(b.Since) },
 	}, "state", func(r *connectionRow) string {
-		return strings.Join([]string{r.Client, r.Address, r.User, r.Protocol, r.Software, r.Verdict.Word}, " ")
+		return strings.Join([]string{r.Client, r.Address, r.User, r.Protocol, r.Software, r.Rack, r.Verdict.Word}, " ")
 	})
 	return &view{page: "connections", Title: "Connections", Data: p}, nil
 }
@@ -84,6 +86,7 @@ func newConnectionRow(c *apitypes.Connection, protocol string) *connectionRow {
 	r := &connectionRow{
 		Name: c.Name, Client: cmp.Or(c.Client, "no name"), Protocol: protocol, Address: hostOf(c.Address), User: c.User, Software: c.Software,
 		Holds: -1, Since: time.UnixMilli(c.Connected), TLS: c.TLS, Verdict: status{Word: "Running", rank: 2}, Node: c.Node,
+		Rack: c.Rack, CrossRack: c.CrossRack,
 	}
 	if c.Deliveries != nil {
 		r.Holds = c.Deliveries.Unacknowledged

@@ -48,6 +48,7 @@ var all = []dashboard{
 			{"Read", "Bps", "sum by (from) (" + rate("polylog_read_bytes_total"+node) + ")", "from {{from}}"},
 			{"Kafka produce latency, 99th percentile", "s", "histogram_quantile(0.99, " +
 				rate(`polylog_kafka_request_duration_seconds_bucket{instance=~"$instance",request="produce"}`) + ")", "{{instance}}"},
+			{"Fetched by Kafka consumers", "Bps", "sum by (client_rack) (" + rate("polylog_kafka_fetched_bytes_total"+node) + ")", "{{client_rack}} rack"},
 			{"Syncs", "ops", rate("polylog_wal_flushes_total" + node), "{{instance}}"},
 			{"Messages in queues", "short", "sum by (state) (polylog_queued_messages" + node + ")", "{{state}}"},
 			{"Connections", "short", "sum by (protocol) (polylog_connections" + node + ")", "{{protocol}}"},

@@ -101,6 +101,14 @@ func writeClients(s *scrape) {
 	}
 	s.by(gauge, "polylog_certificate_expiry_timestamp_seconds", "When the certificate of each `protocol` with TLS expires.", "protocol", expiry)
 	writeKafkaLatency(s, "polylog_kafka_request_duration_seconds", "request", "fetch")
+	var same, other, unknown int64
+	for _, p := range s.node.Protocols() {
+		if r, ok := p.Clients.(ops.RackAware); ok {
+			same, other, unknown = r.FetchedBytes()
+		}
+	}
+	s.by(counter, "polylog_kafka_fetched_bytes_total", "Record bytes sent to consumers in the `same` rack as this node, in an `other`, or with either rack `unknown`.",
+		"client_rack", map[string]float64{"same": float64(same), "other": float64(other), "unknown": float64(unknown)})
 }
 
 // writeKafkaLatency writes a histogram of Kafka request latencies. The parameter key names its

@@ -5,6 +5,9 @@ image:
   tag: ""
   pullPolicy: IfNotPresent
 
+# Secrets for a private registry, e.g. [{name: registry-login}].
+imagePullSecrets: []
+
 # 1, or 3 and more for a cluster that survives the loss of a pod. New pods take their share of the
 # data. When the number falls, `helm upgrade` first moves the data off the pods that go.
 replicas: 1
@@ -71,6 +74,27 @@ resources:
 service:
   type: ClusterIP
   annotations: {}
+
+serviceAccount:
+  # true creates the pods' service account, by default with the StatefulSet's name.
+  create: false
+  # With create false: an existing account. Empty: the namespace's default account.
+  name: ""
+  # Annotations of the created account, such as eks.amazonaws.com/role-arn for IRSA.
+  annotations: {}
+
+podAnnotations: {}
+
+zones:
+  # Spreads the pods over the zones (topology.kubernetes.io/zone), and makes each pod's zone its rack.
+  # A pod that cannot learn its zone does not start.
+  enabled: false
+  # "required" keeps the zones' numbers of pods within one of each other, and "preferred" does so if
+  # possible. Choose "preferred" if existing volumes are spread unevenly, since they cannot change zones.
+  spread: required
+  # Lets the service account read Kubernetes nodes, by a ClusterRole. From Kubernetes 1.35 on, pods
+  # carry their zone as a label, and this can be false.
+  readNodes: true
 
 # Added to the container and the pod, in Kubernetes' own form.
 extraEnv: []

@@ -1,6 +1,9 @@
 package wire
 
-import "fmt"
+import (
+	"cmp"
+	"fmt"
+)
 
 // FetchRequest parses a Fetch request, versions 4 and later, in place: its byte slices alias
 // the body, and nothing is allocated.
@@ -13,6 +16,8 @@ type FetchRequest struct {
 	// SessionID and SessionEpoch are 0 and -1 before version 7: no session.
 	SessionID    int32
 	SessionEpoch int32
+	// Rack is the client's rack (version 11), or empty.
+	Rack []byte
 
 	version           int16
 	topics, forgotten reader
@@ -43,7 +48,7 @@ func ParseFetch(body []byte, version int16) (FetchRequest, error) {
 		r = f.Forgotten().end()
 	}
 	if version >= 11 {
-		r.str(version >= fetchFlexible) // rack id: unused, since there is no fetching from followers
+		f.Rack = r.str(version >= fetchFlexible)
 	}
 	if version >= fetchFlexible {
 		r.tags()
@@ -203,6 +208,8 @@ type FetchedPartition struct {
 	Diverging *EpochEnd
 	// Leader is the hint that goes with NOT_LEADER_OR_FOLLOWER (version 12).
 	Leader Leader
+	// Preferred is the node from which the client should fetch instead (version 11), or 0.
+	Preferred int32
 	// Records are consecutive whole batches. An empty list is encoded as an empty record set,
 	// not as null.
 	Records [][]byte
@@ -240,7 +247,7 @@ func (f FetchResponse) Partition(out *Output, a *FetchedPartition) {
 		b = f.noTags(b)
 	}
 	if f.Version >= 11 {
-		b = appendInt32(b, -1) // preferred read replica: none
+		b = appendInt32(b, cmp.Or(a.Preferred, -1))
 	}
 	out.B = appendCount(b, a.Size, f.flexible())
 	for _, r := range a.Records {

@@ -50,6 +50,22 @@ http-tls: 15671
 {{ include "polylog.name" . }}-nodes.{{ .Release.Namespace }}.svc
 {{- end }}
 
+{{/* The values of these keys, as YAML. `helm upgrade --reuse-values` from an older chart leaves out their defaults. */}}
+{{- define "polylog.zones" -}}
+{{- $z := .Values.zones | default dict -}}
+enabled: {{ eq (toString $z.enabled) "true" }}
+spread: {{ $z.spread | default "required" | quote }}
+readNodes: {{ and (eq (toString $z.enabled) "true") (ne (toString $z.readNodes) "false") }}
+{{- end }}
+
+{{- define "polylog.serviceAccount" -}}
+{{- $a := .Values.serviceAccount | default dict -}}
+{{- $create := eq (toString $a.create) "true" -}}
+create: {{ $create }}
+name: {{ $a.name | default (ternary (include "polylog.name" .) "" $create) | quote }}
+annotations: {{ $a.annotations | default dict | toJson }}
+{{- end }}
+
 {{/* The number of pods before this upgrade; 0 if it is unknown. */}}
 {{- define "polylog.replicasBefore" -}}
 {{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "polylog.name" .) -}}
@@ -74,6 +90,20 @@ http-tls: 15671
 {{- if hasKey ($v.settings | default dict) $name }}
 {{- fail (printf "remove %s from settings: the chart sets it to match its volumes, Services and probes" $name) }}
 {{- end }}
+{{- end }}
+{{- $zones := include "polylog.zones" . | fromYaml }}
+{{- $account := include "polylog.serviceAccount" . | fromYaml }}
+{{- if not (has $zones.spread (list "required" "preferred")) }}
+{{- fail "zones.spread must be required or preferred" }}
+{{- end }}
+{{- if and $zones.enabled (hasKey ($v.settings | default dict) "cluster.rack") }}
+{{- fail "remove cluster.rack from settings: with zones.enabled, each pod's zone is its rack" }}
+{{- end }}
+{{- if and $zones.readNodes (not $account.name) }}
+{{- fail "the pods need a service account to read their zone: set serviceAccount.create=true or serviceAccount.name; from Kubernetes 1.35 on, zones.readNodes=false also works" }}
+{{- end }}
+{{- if and $account.annotations (not $account.create) }}
+{{- fail "serviceAccount.annotations needs serviceAccount.create=true" }}
 {{- end }}
 {{- if not (has $v.antiAffinity (list "required" "preferred")) }}
 {{- fail "antiAffinity must be required or preferred" }}

@@ -4,6 +4,7 @@
 {{- $clustered := gt (int .Values.replicas) 1 -}}
 {{- $tls := .Values.tls.existingSecret -}}
 {{- $outside := ternary .Values.external.domain $domain .Values.external.enabled -}}
+{{- $zones := include "polylog.zones" . | fromYaml -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -22,7 +23,19 @@ spec:
       labels: {{- include "polylog.labels" . | nindent 8 }}
       annotations:
         checksum/settings: {{ include (print $.Template.BasePath "/configmap.yaml") . | sha256sum }}
+        {{- range $key, $value := .Values.podAnnotations }}
+        {{ quote $key }}: {{ quote $value }}
+        {{- end }}
     spec:
+      {{- with (include "polylog.serviceAccount" . | fromYaml).name }}
+      serviceAccountName: {{ quote . }}
+      {{- end }}
+      {{- if $zones.readNodes }}
+      automountServiceAccountToken: true
+      {{- end }}
+      {{- with .Values.imagePullSecrets }}
+      imagePullSecrets: {{- toYaml . | nindent 8 }}
+      {{- end }}
       terminationGracePeriodSeconds: 30
       enableServiceLinks: false # their variables would start with POLYLOG_, like settings
       securityContext: {runAsNonRoot: true, runAsUser: 65532, runAsGroup: 65532, fsGroup: 65532, fsGroupChangePolicy: OnRootMismatch, seccompProfile: {type: RuntimeDefault}}
@@ -51,8 +64,17 @@ spec:
             - --cluster-seeds={{ range $i := until 3 }}{{ if $i }},{{ end }}{{ $name }}-{{ $i }}.{{ $domain }}:7633{{ end }}
             - --cluster-secret-file=/secrets/cluster/secret
             {{- end }}
+            {{- if $zones.enabled }}
+            # The zone is empty before Kubernetes 1.35. The server then reads it from the node, or exits.
+            - --cluster-rack=$(ZONE)
+            - --cluster-kubernetes-node=$(NODE)
+            {{- end }}
           env:
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            {{- if $zones.enabled }}
+            - {name: ZONE, valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}}
+            - {name: NODE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
+            {{- end }}
             {{- with .Values.firstUser.existingSecret }}
             - {name: FIRST_USERNAME, valueFrom: {secretKeyRef: {name: {{ quote . }}, key: username}}}
             - {name: FIRST_PASSWORD, valueFrom: {secretKeyRef: {name: {{ quote . }}, key: password}}}
@@ -105,6 +127,14 @@ spec:
       {{- end }}
       {{- with .Values.tolerations }}
       tolerations: {{- toYaml . | nindent 8 }}
+      {{- end }}
+      {{- if $zones.enabled }}
+      topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: {{ ternary "DoNotSchedule" "ScheduleAnyway" (eq $zones.spread "required") }}
+          labelSelector:
+            matchLabels: {{- include "polylog.selector" . | nindent 14 }}
       {{- end }}
       {{- $affinity := deepCopy (.Values.affinity | default dict) }}
       {{- if and $clustered (not $affinity.podAntiAffinity) }}

@@ -1,0 +1,62 @@
+package membership
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/lib/clock"
+	"github.com/polylog-mq/polylog/internal/record"
+)
+
+type steppedTime struct {
+	clock.Goroutines
+	now time.Time
+}
+
+func (s *steppedTime) Now() time.Time { return s.now }
+
+// readStateMistakes plays reports of leader 1 and follower 2, and returns the wrong decisions.
+func readStateMistakes() (wrong []string) {
+	c := &steppedTime{now: time.Now()}
+	r := reports{env: &Environment{Scheduler: c}, of: map[record.NodeID]*report{}, inSync: inSync{}, ledAt: map[record.ShardID]time.Time{}}
+	caughtUp, behind := &led{Holds: []record.NodeID{2}}, &led{}
+	for _, step := range []struct {
+		what         string
+		after        time.Duration
+		leader       *led // nil: no report
+		follower     *report
+		keeps, takes bool
+	}{
+		{"copying", 0, behind, &report{}, false, false},
+		{"caught up", 0, caughtUp, &report{}, true, true},
+		{"just behind", time.Second, behind, &report{}, true, false},
+		{"behind for long", lagTime, behind, &report{}, false, false},
+		{"stopping", 0, caughtUp, &report{condition: condition{Draining: true}}, false, false},
+		{"starting", 0, caughtUp, &report{condition: condition{Starting: true}}, false, false},
+		{"full", 0, caughtUp, &report{condition: condition{Full: true}}, false, false},
+		{"starved", 0, caughtUp, &report{condition: condition{Starved: true}}, false, false},
+		{"damaged here", 0, caughtUp, &report{condition: condition{Unreadable: true}, UnreadableGroups: []record.ShardID{1}}, false, false},
+		{"damaged elsewhere", 0, caughtUp, &report{condition: condition{Unreadable: true}, UnreadableGroups: []record.ShardID{5}}, true, true},
+		{"cut off from the leader", lagTime, nil, &report{}, false, false},
+		{"silent", aliveFor, caughtUp, nil, false, false},
+	} {
+		c.now = c.now.Add(step.after)
+		if step.leader != nil {
+			r.put(1, &report{Leads: map[record.ShardID]led{1: *step.leader}})
+		}
+		if step.follower != nil {
+			r.put(2, step.follower)
+		}
+		if keeps, takes := r.readState(1, 2); keeps != step.keeps || takes != step.takes {
+			wrong = append(wrong, fmt.Sprintf("%s: keeps consumers %t, takes new ones %t", step.what, keeps, takes))
+		}
+	}
+	return wrong
+}
+
+func TestOnlyHealthyReplicasServeReads(t *testing.T) {
+	for _, wrong := range readStateMistakes() {
+		t.Error(wrong)
+	}
+}
