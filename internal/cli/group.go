@@ -17,6 +17,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/cli/kafkaclient"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/ops/lag"
+	"github.com/polylog-mq/polylog/internal/protocol/kafka/wire"
 )
 
 func (a *App) groupCommand() *cobra.Command {
@@ -54,6 +55,8 @@ type groupDetail struct {
 	SettingsHidden bool `json:"settingsHidden,omitempty" yaml:"settingsHidden,omitempty"`
 	// Pending counts a Redis group's pending entries.
 	Pending int64 `json:"pending,omitempty" yaml:"pending,omitempty"`
+	// PendingSeconds is how long the oldest of them has waited.
+	PendingSeconds float64 `json:"pendingSeconds,omitempty" yaml:"pendingSeconds,omitempty"`
 	// Account is set for a share group, if the HTTP API has answered.
 	Account *apitypes.Account `json:"account,omitempty" yaml:"account,omitempty"`
 }
@@ -155,10 +158,10 @@ func describeGroup(ctx context.Context, c *kafkaclient.Client, name string) (*gr
 	for _, m := range g.Members {
 		d.Members = append(d.Members, memberLine{ID: m.ID, Instance: m.Instance, Client: m.Client, Host: m.Host})
 	}
-	reads := merge(commits, g.Members)
+	reads := merge(commits, g.Members, g.Tracked...)
 	for _, r := range reads {
-		committed := slices.ContainsFunc(slices.Collect(maps.Values(r.committed)), func(offset int64) bool { return offset >= 0 })
-		r.subscribed = committed && lag.KeepsTopics(g.ProtocolType, g.State)
+		r.facts.Committed = slices.ContainsFunc(slices.Collect(maps.Values(r.committed)), func(offset int64) bool { return offset >= 0 })
+		r.facts.Kept = lag.KeepsTopics(g.ProtocolType, g.State)
 	}
 	for _, m := range g.Missed {
 		if i := slices.IndexFunc(reads, func(r *read) bool { return r.topic == m.Topic }); i >= 0 {
@@ -175,12 +178,11 @@ type read struct {
 	lag       map[int32]*int64 // reported by the server, for share groups
 	owner     map[int32]*kafkaclient.Member
 	missed    map[int32]lag.Partition // only the stored counts
-	// subscribed is lag.Partition.Subscribed.
-	subscribed bool
+	facts     lag.Topic
 }
 
-// merge combines committed offsets and assignments by topic.
-func merge(commits []kafkaclient.Commit, members []kafkaclient.Member) []*read {
+// merge combines committed offsets, assignments and tracked topics by topic.
+func merge(commits []kafkaclient.Commit, members []kafkaclient.Member, tracked ...wire.TrackedTopic) []*read {
 	var reads []*read
 	of := func(topic string) *read {
 		for _, r := range reads {
@@ -188,13 +190,16 @@ func merge(commits []kafkaclient.Commit, members []kafkaclient.Member) []*read {
 				return r
 			}
 		}
-		r := &read{topic, map[int32]int64{}, map[int32]*int64{}, map[int32]*kafkaclient.Member{}, map[int32]lag.Partition{}, false}
+		r := &read{topic, map[int32]int64{}, map[int32]*int64{}, map[int32]*kafkaclient.Member{}, map[int32]lag.Partition{}, lag.Topic{}}
 		reads = append(reads, r)
 		return r
 	}
 	for _, c := range commits {
 		r := of(c.Topic)
 		r.committed[c.Partition], r.lag[c.Partition] = c.Offset, c.Lag
+	}
+	for _, t := range tracked {
+		of(t.Topic).facts = lag.Topic{Tracked: true, Left: t.Left, Partitions: t.Partitions}
 	}
 	for i := range members {
 		for topic, numbers := range members[i].Assigned {
@@ -225,11 +230,9 @@ func (d *groupDetail) measure(ctx context.Context, c *kafkaclient.Client, reads 
 		if err != nil {
 			return err
 		}
-		var lines []lagLine
-		for _, p := range topic.Partitions {
-			if l, ok := r.line(p.Number, start[p.Number], end[p.Number]); ok {
-				lines = append(lines, l)
-			}
+		lines, err := r.lines(ctx, c, topic, start, end)
+		if err != nil {
+			return about("topic", r.topic, err)
 		}
 		if err := age(ctx, c, topic, lines, start); err != nil {
 			return about("topic", r.topic, err)
@@ -292,25 +295,44 @@ func ago(seconds *float64) string {
 	return d.String()
 }
 
-// line computes the lag of one partition. It returns false if the group does not read it.
-func (r *read) line(partition int32, start, end int64) (lagLine, bool) {
-	facts, m := r.missed[partition], r.owner[partition]
-	facts.Committed, facts.Assigned, facts.Subscribed, facts.Start, facts.End = lag.NoCommit, m != nil, r.subscribed, start, end
-	if committed, ok := r.committed[partition]; ok {
-		facts.Committed = committed
+// lines computes the lag of the partitions that the group reads.
+func (r *read) lines(ctx context.Context, c *kafkaclient.Client, topic kafkaclient.Topic, start, end map[int32]int64) (lines []lagLine, _ error) {
+	var all []lag.Partition
+	var belowStart []int32
+	for _, p := range topic.Partitions {
+		n := p.Number
+		facts := r.missed[n]
+		facts.Number, facts.Topic, facts.Committed, facts.Assigned, facts.Start, facts.End = n, r.facts, lag.NoCommit, r.owner[n] != nil, start[n], end[n]
+		if committed, ok := r.committed[n]; ok {
+			facts.Committed = committed
+		}
+		if !facts.Read() {
+			continue
+		}
+		if all = append(all, facts); facts.Progress().BelowStart {
+			belowStart = append(belowStart, n)
+		}
 	}
-	if !facts.Read() {
-		return lagLine{}, false
+	removedEnds, err := c.RemovedEnds(ctx, topic.Name, belowStart)
+	for _, facts := range all {
+		if removedEnd, ok := removedEnds[facts.Number]; ok {
+			facts.Gaps = max(facts.Start-removedEnd, 0)
+		}
+		lines = append(lines, r.line(facts))
 	}
-	at := facts.Progress()
-	l := lagLine{Topic: r.topic, Partition: partition, Committed: facts.Committed, End: end, Lag: at.Lag, Missed: at.Missed}
+	return lines, err
+}
+
+func (r *read) line(facts lag.Partition) lagLine {
+	partition, at := facts.Number, facts.Progress()
+	l := lagLine{Topic: r.topic, Partition: partition, Committed: facts.Committed, End: facts.End, Lag: at.Lag, Missed: at.Missed}
 	if told := r.lag[partition]; told != nil {
 		l.Lag, l.Missed = *told, 0
 	}
-	if m != nil {
+	if m := r.owner[partition]; m != nil {
 		l.Member, l.Client, l.Host = m.ID, m.Client, m.Host
 	}
-	return l, true
+	return l
 }
 
 func (d *groupDetail) write(w io.Writer, wide bool) error {
@@ -324,6 +346,9 @@ func (d *groupDetail) write(w io.Writer, wide bool) error {
 	fmt.Fprintf(w, "type         %s\n", d.Type)
 	if d.Stream != "" {
 		fmt.Fprintf(w, "stream       %s\npending      %d\n", d.Stream, d.Pending)
+	}
+	if d.PendingSeconds > 0 {
+		fmt.Fprintf(w, "pending for  %s\n", ago(&d.PendingSeconds))
 	}
 	if r := d.Rebalance; r != nil {
 		fmt.Fprintf(w, "rebalanced   %s ago: %s\n", ago(new(max(0, time.Since(r.At).Seconds()))), strings.Trim(strconv.Quote(r.Cause), `"`))

@@ -67,7 +67,7 @@ func (a *App) messageFind() *cobra.Command {
 	}
 	f := cmd.Flags()
 	f.StringVar(&s.key, "key", "", "the whole key or routing key")
-	f.StringVar(&s.id, "id", "", "a message id of SQS, SNS or AMQP; with --in, also PARTITION/OFFSET")
+	f.StringVar(&s.id, "id", "", "a message id of SQS, SNS or AMQP, or a Redis entry id; with --in, also PARTITION/OFFSET")
 	f.StringVar(&s.in, "in", "", "the topic, queue or stream to search; by default all of the vhost")
 	f.DurationVar(&s.since, "since", 0, "search only the messages that were written within this time, such as 1h")
 	f.BoolVar(&s.cold, "cold", false, "also read the records that only object storage has")

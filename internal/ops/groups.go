@@ -67,6 +67,8 @@ type Group struct {
 	// Lag, Pending and Missed are sums over Positions, and Behind is the maximum.
 	Lag, Pending, Missed int64
 	Behind               time.Duration
+	// PendingFor is how long the oldest pending entry of a Redis group has waited for its acknowledgement.
+	PendingFor time.Duration
 	// Archived is the number of records that a share group has archived and that can be
 	// redriven.
 	Archived int64

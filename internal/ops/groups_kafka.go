@@ -69,10 +69,25 @@ func setBounds(ctx context.Context, b *broker.Broker, groups []Group) error {
 			bounds, _ := p.Log.LastBounds()
 			if p.Start, p.End = int64(bounds.Start), int64(bounds.High); groups[i].Kind == Kafka {
 				p.facts.Start, p.facts.End = p.Start, p.End
-				p.setProgress(p.facts)
+				if err := p.measure(ctx, b); err != nil {
+					return err
+				}
 			}
 		}
 	}
+	return nil
+}
+
+// measure computes the progress of a committed offset whose bounds are known.
+func (p *Position) measure(ctx context.Context, b *broker.Broker) error {
+	if p.facts.Progress().BelowStart {
+		end, err := broker.AwaitValueContext(ctx, func(done func(record.Offset, error)) { b.Groups.RemovedEnd(p.Log, record.Offset(p.Start), done) })
+		if err != nil {
+			return err
+		}
+		p.facts.Gaps = max(p.Start-int64(end), 0)
+	}
+	p.setProgress(p.facts)
 	return nil
 }
 
@@ -82,16 +97,20 @@ func kafkaGroup(b *broker.Broker, s *broker.GroupSurvey) Group {
 		Rebalancing: s.Phase != group.Stable && s.Phase != group.Empty, Type: s.Type.String(), Cause: s.Cause, Generation: s.Generation,
 	}
 	read := positionSet{b: b, index: map[*shard.Partition]int{}}
-	committedIn := map[string]bool{}
+	topics := map[string]lag.Topic{}
 	for _, o := range s.Offsets {
 		if p := read.ofID(o.Topic, o.Name, o.Partition); p != nil && o.Offset >= 0 {
-			p.facts.Committed, committedIn[o.Name] = int64(o.Offset), true
+			p.facts.Committed, topics[o.Name] = int64(o.Offset), lag.Topic{Committed: true}
 		}
 	}
-	if lag.KeepsTopics(s.ProtocolType, s.Phase.String()) {
-		for topic := range committedIn {
-			read.subscribe(topic)
+	for _, t := range s.Tracked {
+		if read.ofID(t.Topic, t.Name, 0) != nil {
+			topics[t.Name] = lag.Topic{Committed: topics[t.Name].Committed, Tracked: true, Left: t.Left, Partitions: t.Partitions}
 		}
+	}
+	for name, facts := range topics {
+		facts.Kept = lag.KeepsTopics(s.ProtocolType, s.Phase.String())
+		read.setTopic(name, facts)
 	}
 	for _, m := range s.Missed {
 		if p := read.ofID(m.Topic, m.Name, m.Partition); p != nil {
@@ -131,19 +150,19 @@ func (s *positionSet) of(topic string, number int32) *Position {
 	i, known := s.index[log]
 	if !known {
 		i, s.index[log] = len(s.all), len(s.all)
-		s.all = append(s.all, Position{Topic: topic, Number: number, Log: log, facts: lag.Partition{Committed: lag.NoCommit}})
+		s.all = append(s.all, Position{Topic: topic, Number: number, Log: log, facts: lag.Partition{Committed: lag.NoCommit, Number: number}})
 	}
 	return &s.all[i]
 }
 
-// subscribe marks all partitions of a topic as subscribed.
-func (s *positionSet) subscribe(topic string) {
+// setTopic gives the facts about a topic to all of its partitions.
+func (s *positionSet) setTopic(topic string, facts lag.Topic) {
 	for number := int32(0); ; number++ {
 		p := s.of(topic, number)
 		if p == nil {
 			return
 		}
-		p.facts.Subscribed = true
+		p.facts.Topic = facts
 	}
 }
 

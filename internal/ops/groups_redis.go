@@ -3,6 +3,7 @@ package ops
 import (
 	"context"
 	"errors"
+	"math"
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
@@ -23,7 +24,7 @@ func (m *Meter) redisGroups(ctx context.Context, b *broker.Broker, log *shard.Pa
 	if log.Topic() == nil {
 		return nil, nil
 	}
-	info, err := inspectStream(ctx, b, log, redisgroups.Selection{AllGroups: true, Consumers: true})
+	info, err := inspectStream(ctx, b, log, redisgroups.Selection{AllGroups: true, Consumers: true, MaxEntries: 1, MaxTotal: math.MaxInt32})
 	if errors.Is(err, redisstream.ErrUnknown) { // the stream was just deleted
 		return nil, nil
 	}
@@ -33,6 +34,9 @@ func (m *Meter) redisGroups(ctx context.Context, b *broker.Broker, log *shard.Pa
 	var next []record.Offset
 	for i := range info.Groups {
 		g := redisGroup(log, &info.Groups[i], &info.Ends)
+		if first := info.Groups[i].Entries; len(first) > 0 {
+			g.PendingFor = m.pendingFor(b, log, &first[0], info.Start)
+		}
 		all, next = append(all, g), append(next, record.Offset(g.Positions[0].At))
 	}
 	entries, err := log.CountEntries(shard.CountRequest{From: next}, nil)
@@ -47,6 +51,18 @@ func (m *Meter) redisGroups(ctx context.Context, b *broker.Broker, log *shard.Pa
 		m.complete(b, &all[i])
 	}
 	return all, nil
+}
+
+// pendingFor returns how long an entry has been pending. Only its last delivery is recorded, so an entry that was
+// claimed or released counts from its append. Otherwise one that fails at each consumer would always look new.
+func (m *Meter) pendingFor(b *broker.Broker, log *shard.Partition, e *redisgroups.PendingEntry, start record.Offset) (waited time.Duration) {
+	if e.Delivered > 0 {
+		waited = max(m.Now().Sub(timeOf(e.Delivered)), 0)
+	}
+	if e.Count > 1 || e.Delivered == 0 {
+		waited = max(waited, m.age(b.QueueOf(log), max(e.Offset, start)))
+	}
+	return waited
 }
 
 // redisGroup describes a Redis group, with a lag that still counts offsets instead of entries.

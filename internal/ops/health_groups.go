@@ -27,6 +27,10 @@ func checkLag(_ context.Context, c *checkup) report {
 	var found []finding
 	for i := range groups {
 		g := &groups[i]
+		if g.PendingFor > 0 && g.PendingFor >= c.MaxLag {
+			text := fmt.Sprintf("%q has left an entry unacknowledged for %s (pending %d)", g.GroupID, g.PendingFor.Round(time.Second), g.Pending)
+			found = append(found, finding{lagging, int64(g.PendingFor), text})
+		}
 		if g.Lag == 0 || g.Behind < c.MaxLag {
 			continue
 		}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync/atomic"
+	"time"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
@@ -56,6 +57,8 @@ type Group struct {
 	// Values from the last applied entry.
 	appliedTerm record.Term
 	last        header
+	// rewoundUntil is the monotonic time until which the last applied rewind is recent.
+	rewoundUntil time.Duration
 
 	// Writes in flight, and the latest write.
 	saved     hard // term and vote given to the store

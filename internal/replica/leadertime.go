@@ -65,7 +65,7 @@ func (g *Group) TimeOffset() record.LogTime { return g.last.offset }
 // startTime starts a new leader's clock, unless the node does not know the time yet.
 func (g *Group) startTime() {
 	h, t := g.host, &g.time
-	if h.trust() == TimeUnknown && h.clock.Mono()-t.since < agreementWait {
+	if h.trust() == TimeUnknown && h.clock.Mono()-t.since < agreementWait || g.mayRepeatStep() {
 		return
 	}
 	t.started, t.offset, t.undo = true, g.last.offset, g.last.undo
@@ -84,6 +84,17 @@ func (g *Group) startTime() {
 	g.tickDue = g.tickDue || t.offset != 0 // a restored state learns the offset from an entry
 	g.logTime()
 	g.publishHold()
+}
+
+// mayRepeatStep reports whether the node's time may be the one that the previous leader has just taken back,
+// because the nodes do not learn of a new agreement at the same moment. Stepping forward to that time again
+// would expire all that the rewind has dated anew.
+func (g *Group) mayRepeatStep() bool {
+	c := g.host.clock
+	if c.Mono() >= g.rewoundUntil || g.alone() || fault.On(fault.StepAfterRewind) {
+		return false
+	}
+	return c.Now().Sub(time.UnixMilli(int64(g.last.logTime()))) > agreementWait+slewRange
 }
 
 // logTime reads the leader's clocks, and follows a jump of wall time as far as that is safe.
@@ -232,6 +243,7 @@ func (g *Group) applyHeader(h header) (rewound record.LogTime) {
 	g.last = h
 	g.latestTime.Store(int64(h.logTime()))
 	if rewound > 0 {
+		g.rewoundUntil = g.host.clock.Mono() + agreementWait
 		g.keepTombstones()
 	}
 	return rewound

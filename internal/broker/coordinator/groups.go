@@ -55,7 +55,7 @@ func (g *groups) Apply(e *replica.Entry, _ shard.Kind, payload []byte, _ int, lo
 	g.watchMissed(e, c)
 	g.state.Begin(e.Now, e.Term)
 	r := g.state.Apply(e.Now, c, &g.fx)
-	g.trackUncommitted()
+	g.trackTopics(e, c)
 	g.replanAfter(c)
 	if local == nil {
 		return nil

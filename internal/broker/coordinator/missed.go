@@ -12,7 +12,7 @@ import (
 )
 
 // A committed offset below the log start offset shows that the group has missed records, until a commit
-// replaces it. So the leader compares each replaced offset with its partition's log start offset, and logs
+// replaces it. So the leader compares each replaced offset with shard.Replica.RemovedEnd, and logs
 // a group.Missed. Commits never wait for that. If another node leads the partition, this node's bounds may be
 // old, so it checks again up to missedCheckDelay later, and then ignores a removal that may have followed the
 // commit. A change of leader in between loses the increment.
@@ -25,7 +25,7 @@ type missedWatch struct {
 	// committed has the topics in which the current command commits for group.
 	group     string
 	committed []record.TopicID
-	// tracking is set while the log start offsets for a group.Track are being read.
+	// tracking is set while the bounds for a group.Track are being read.
 	tracking map[groupTopic]bool
 }
 
@@ -34,14 +34,20 @@ type remoteCommit struct {
 	group.Missed
 	partition *shard.Partition
 	at        record.LogTime
+	// start is the log start offset that this node knew at the commit, if it has no replica.
+	start record.Offset
 }
 
-// watchMissed must be called before a command is applied. It ignores an earlier leader's entries, because
-// their partitions may have lost records since.
+// watchesMissed is false for an earlier leader's entries, because their partitions may have lost records since.
+func (g *groups) watchesMissed(e *replica.Entry) bool {
+	return g.s.Leads() && e.Term == g.s.Term() && g.all.node.FeatureLevel() >= member.Level3
+}
+
+// watchMissed must be called before a command is applied.
 func (g *groups) watchMissed(e *replica.Entry, c group.Command) {
 	n, w := g.all.node, &g.missed
 	w.committed = w.committed[:0]
-	if !g.s.Leads() || e.Term != g.s.Term() || n.FeatureLevel() < member.Level3 {
+	if !g.watchesMissed(e) {
 		return
 	}
 	w.group, w.committed = g.state.AppendCommitted(w.committed, c)
@@ -52,19 +58,22 @@ func (g *groups) watchMissed(e *replica.Entry, c group.Command) {
 			continue
 		}
 		p := t.Partitions[m.Partition]
-		if bounds, known := p.LastBounds(); known {
-			g.logMissed(m, bounds.Start)
+		later := remoteCommit{Missed: m, partition: p, at: e.Now}
+		if r := p.Replica(); r != nil {
+			g.logMissed(m, r.RemovedEnd())
+		} else if bounds, known := p.LastBounds(); known {
+			later.start = bounds.Start
 		}
 		if p.Leader() != n.ID {
-			g.checkLater(remoteCommit{m, p, e.Now})
+			g.checkLater(later)
 		}
 	}
 }
 
-// logMissed proposes m if the log starts above its first offset.
-func (g *groups) logMissed(m group.Missed, start record.Offset) {
-	if start > m.From {
-		g.proposeOwn(&group.Missed{Group: m.Group, Topic: m.Topic, Partition: m.Partition, From: m.From, To: start})
+// logMissed proposes m if the removed records end above its first offset.
+func (g *groups) logMissed(m group.Missed, end record.Offset) {
+	if end > m.From {
+		g.proposeOwn(&group.Missed{Group: m.Group, Topic: m.Topic, Partition: m.Partition, From: m.From, To: end})
 	}
 }
 
@@ -103,22 +112,46 @@ func (g *groups) checkRemoteCommits() {
 func (g *groups) logRemoteMissed(commits []remoteCommit, q *logStartsQuery) {
 	for _, c := range commits {
 		i, _ := slices.BinarySearch(q.ids, c.partition.ID())
-		if start := q.starts[i]; start.since+missedClockMargin <= c.at && g.s.Leads() {
-			g.logMissed(c.Missed, start.offset)
+		end := q.starts[i].removedEnd
+		if q.starts[i].since+missedClockMargin > c.at {
+			end = min(end, c.start)
+		}
+		if g.s.Leads() {
+			g.logMissed(c.Missed, end)
 		}
 	}
 }
 
-// logStartsQuery asks for the log start offsets of some partitions of a shard. It needs feature level 3.
+// RemovedEnd passes done a partition's shard.Replica.RemovedEnd, at any node. Below feature level 3 it passes
+// the given log start offset. done and the errors are as for shard.Node.Query.
+func (co *Coordinator) RemovedEnd(p *shard.Partition, start record.Offset, done func(record.Offset, error)) {
+	if co.node.FeatureLevel() < member.Level3 {
+		done(start, nil)
+		return
+	}
+	if r := p.Replica(); r != nil {
+		done(r.RemovedEnd(), nil)
+		return
+	}
+	q := &logStartsQuery{ids: []record.PartitionID{p.ID()}}
+	co.node.Query(p.Shard(), q, shard.Fresh, func(err error) {
+		if err == nil && len(q.starts) == 1 {
+			start = q.starts[0].removedEnd
+		}
+		done(start, err)
+	})
+}
+
+// logStartsQuery asks where the removed records of some partitions of a shard end. It needs feature level 3.
 type logStartsQuery struct {
 	ids    []record.PartitionID // sorted
 	starts []logStart           // zero for a partition that the shard does not have
 }
 
-// logStart is the result of shard.Partition.LogStartSince.
+// logStart is the result of shard.Partition.RemovedEndSince.
 type logStart struct {
-	offset record.Offset
-	since  record.LogTime
+	removedEnd record.Offset
+	since      record.LogTime
 }
 
 func (*logStartsQuery) Kind() shard.QueryKind { return shard.QueryLogStarts }
@@ -129,7 +162,7 @@ func (q *logStartsQuery) Request(f *codec.Fields) {
 
 func (q *logStartsQuery) Reply(f *codec.Fields) {
 	codec.List(f, &q.starts, missedCheckBatch, func(f *codec.Fields, s *logStart) {
-		codec.Int(f, &s.offset)
+		codec.Int(f, &s.removedEnd)
 		codec.Int(f, &s.since)
 	})
 }
@@ -139,7 +172,7 @@ func (q *logStartsQuery) Answer(s *shard.Shard, done func(error)) {
 		q.starts = make([]logStart, len(q.ids))
 		for i, id := range q.ids {
 			if p := s.Partition(id); p != nil {
-				q.starts[i].offset, q.starts[i].since = p.LogStartSince()
+				q.starts[i].removedEnd, q.starts[i].since = p.RemovedEndSince()
 			}
 		}
 		return nil

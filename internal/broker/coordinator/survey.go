@@ -41,7 +41,7 @@ type surveyQuery struct {
 	co    *Coordinator
 	name  string
 	found []GroupSurvey
-	// withMissed selects the kind of feature level 3, whose reply has Description.Missed.
+	// withMissed selects the kind of feature level 3, whose reply has Description.Missed and Tracked.
 	withMissed bool
 }
 
@@ -58,6 +58,7 @@ func (q *surveyQuery) Reply(f *codec.Fields) {
 	codec.List(f, &q.found, shard.AnyLength, func(f *codec.Fields, s *GroupSurvey) {
 		if surveyFields(f, s); q.withMissed {
 			codec.List(f, &s.Missed, shard.AnyLength, missedFields)
+			codec.List(f, &s.Tracked, shard.AnyLength, trackedFields)
 		}
 	})
 }
@@ -140,6 +141,13 @@ func missedFields(f *codec.Fields, m *group.MissedRecords) {
 	codec.Int(f, &m.Count)
 	codec.Int(f, &m.CountedTo)
 	codec.Int(f, &m.At)
+}
+
+func trackedFields(f *codec.Fields, t *group.TrackedTopic) {
+	codec.Uint(f, &t.Topic)
+	f.String(&t.Name)
+	codec.Int(f, &t.Partitions)
+	f.Bool(&t.Left)
 }
 
 func memberFields(f *codec.Fields, m *group.Member) {

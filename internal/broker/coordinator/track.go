@@ -3,12 +3,13 @@ package coordinator
 import (
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/state/group"
 )
 
-// A partition without a commit has no offset from which missed records could be counted. So the leader logs
-// a group.Track with the log start offsets when consumers have committed in only a part of a topic. If that
-// fails, the group's next commit in the topic tries again.
+// A partition without a commit has no offset from which lag and missed records could be counted. So the leader
+// logs a group.Track with the partitions' bounds when consumers come to a topic. If that fails, the group's next
+// assignment, or its next commit in the topic, tries again.
 
 // groupTopic names a topic of a group.
 type groupTopic struct {
@@ -16,31 +17,53 @@ type groupTopic struct {
 	topic record.TopicID
 }
 
-// trackUncommitted must be called after a command is applied, and watchMissed before.
-func (g *groups) trackUncommitted() {
-	w := &g.missed
-	for _, id := range w.committed {
-		t, key := g.all.node.Topics.ByID(id), groupTopic{w.group, id}
-		if t == nil || !g.state.Untracked(key.group, id, len(t.Partitions)) || w.tracking[key] {
-			continue
+// trackTopics must be called after a command is applied, and watchMissed before.
+func (g *groups) trackTopics(e *replica.Entry, c group.Command) {
+	if !g.watchesMissed(e) {
+		return
+	}
+	switch c := c.(type) {
+	case *group.Sync:
+		if len(c.Assignments) > 0 {
+			g.trackSubscriptions(c.Group)
 		}
-		w.tracking[key] = true
-		g.s.Post(func() {
-			g.all.node.Views(t.Partitions, shard.Fresh, func(views []shard.View, err error) {
-				g.s.Post(func() { g.logTrack(key, views, err) })
-			})
-		})
+	case *group.Assign:
+		g.trackSubscriptions(c.Group)
+	}
+	for _, id := range g.missed.committed {
+		if g.state.Untracked(g.missed.group, id) {
+			g.track(g.missed.group, g.all.node.Topics.ByID(id))
+		}
 	}
 }
 
-func (g *groups) logTrack(key groupTopic, views []shard.View, err error) {
-	delete(g.missed.tracking, key)
+func (g *groups) trackSubscriptions(name string) {
+	for _, topic := range g.state.NewSubscriptions(name) {
+		g.track(name, g.all.node.Topics.ByName("", topic))
+	}
+}
+
+// track reads the bounds of a topic, which may be nil, and proposes a group.Track.
+func (g *groups) track(name string, t *shard.Topic) {
+	if t == nil || t.Hidden || g.missed.tracking[groupTopic{name, t.ID}] {
+		return
+	}
+	g.missed.tracking[groupTopic{name, t.ID}] = true
+	c := &group.Track{Group: name, Topic: t.ID, Name: t.Name}
+	g.s.Post(func() {
+		g.all.node.Views(t.Partitions, shard.Fresh, func(views []shard.View, err error) {
+			g.s.Post(func() { g.logTrack(c, views, err) })
+		})
+	})
+}
+
+func (g *groups) logTrack(c *group.Track, views []shard.View, err error) {
+	delete(g.missed.tracking, groupTopic{c.Group, c.Topic})
 	if err != nil || !g.s.Leads() {
 		return
 	}
-	c := &group.Track{Group: key.group, Topic: key.topic, Starts: make([]record.Offset, len(views))}
 	for i := range views {
-		c.Starts[i] = views[i].Start
+		c.Partitions = append(c.Partitions, group.Bounds{Start: views[i].Start, End: views[i].High})
 	}
 	g.proposeOwn(c)
 }

@@ -411,3 +411,7 @@ const (
 	callCheckInterval = 250 * time.Millisecond
 	callTimeout       = 30 * time.Second
 )
+
+// Round returns a number that rises whenever this node sends its unanswered calls for the queue's shard again. A
+// Receive or Get that is sent again may have taken a record each time. Only the shard's loop may call it.
+func (q *Queue) Round() uint64 { return q.owner.forwarder.round }

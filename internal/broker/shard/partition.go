@@ -24,6 +24,7 @@ type Partition struct {
 	highWatermark atomic.Int64
 	lastStable    atomic.Int64
 	logStart      atomic.Int64
+	removedEnd    atomic.Int64
 	size          atomic.Int64
 	epochBase     atomic.Int32
 	hasEpochBase  atomic.Bool // the replica or the leader has named epochBase
@@ -129,6 +130,10 @@ func (p *Partition) watermark(stable bool) record.Offset {
 
 // LogStartOffset returns the first offset that is still kept.
 func (p *Replica) LogStartOffset() record.Offset { return record.Offset(p.logStart.Load()) }
+
+// RemovedEnd returns an offset, at most the log start offset, from which on no committed record was removed.
+// The offsets between the two were transaction markers and aborted records.
+func (p *Replica) RemovedEnd() record.Offset { return record.Offset(p.removedEnd.Load()) }
 
 // Size returns the bytes of the batches that are kept.
 func (p *Replica) Size() int64 { return p.size.Load() }
@@ -281,10 +286,10 @@ func (p *Replica) EpochAt(o record.Offset) record.Epoch {
 	return l.At(o)
 }
 
-// LogStartSince returns the log start offset, and the log time at which it last rose. The time is 0 if
+// RemovedEndSince returns Replica.RemovedEnd, and the log time at which the log start offset last rose. The time is 0 if
 // that was before the replica's checkpoint or snapshot. Only the shard's loop may call it.
-func (p *Partition) LogStartSince() (record.Offset, record.LogTime) {
-	return p.state.LogStart(), p.trimmedAt
+func (p *Partition) RemovedEndSince() (record.Offset, record.LogTime) {
+	return p.state.RemovedEnd(), p.trimmedAt
 }
 
 // DeleteRecords raises the log start offset to the given offset (-1: the high watermark), and
@@ -354,6 +359,7 @@ func (p *Partition) Limited() bool { return p.limited.Load() }
 func (p *Partition) publish() {
 	s := p.state
 	p.logStart.Store(int64(s.LogStart())) // first, so that View notices a trim
+	p.removedEnd.Store(int64(s.RemovedEnd()))
 	p.publishAborted()
 	if b := s.Boundaries(); b != p.boundaries.Load() {
 		p.boundaries.Store(b)

@@ -51,8 +51,9 @@ type Group struct {
 	Coordinator                         int32
 	Members                             []Member
 	wire.GroupDetails
-	// Missed holds the counts that a Polylog server has stored.
-	Missed []wire.MissedRecords
+	// Missed and Tracked hold what a Polylog server has stored.
+	Missed  []wire.MissedRecords
+	Tracked []wire.TrackedTopic
 }
 
 // Member is a member of a group, the topics it subscribes to and the partitions
@@ -83,7 +84,10 @@ func (c *Client) DescribeGroup(ctx context.Context, name string) (Group, error) 
 				return err
 			}
 			details, _ := wire.GroupDetailsIn(&d.UnknownTags)
-			g = Group{d.Group, d.State, d.ProtocolType, d.Protocol, coordinator.NodeID, nil, details, wire.MissedRecordsIn(&d.UnknownTags)}
+			g = Group{
+				d.Group, d.State, d.ProtocolType, d.Protocol, coordinator.NodeID, nil, details,
+				wire.MissedRecordsIn(&d.UnknownTags), wire.TrackedTopicsIn(&d.UnknownTags),
+			}
 			for _, m := range d.Members {
 				g.Members = append(g.Members, memberFrom(m))
 			}
@@ -133,6 +137,38 @@ func (c *Client) Commits(ctx context.Context, group string) (all []Commit, err e
 		all = append(all, Commit{Topic: o.Topic, Partition: o.Partition, Offset: o.At})
 	}
 	return all, err
+}
+
+// RemovedEnds returns, for some partitions, an offset from which on no committed record was removed. Only Polylog
+// knows them, so the result is empty for other servers.
+func (c *Client) RemovedEnds(ctx context.Context, topic string, partitions []int32) (map[int32]int64, error) {
+	req, ends := kmsg.NewPtrListOffsetsRequest(), map[int32]int64{}
+	if len(partitions) == 0 {
+		return ends, nil
+	}
+	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: topic}}
+	for _, number := range partitions {
+		p := kmsg.NewListOffsetsRequestTopicPartition()
+		p.Partition, p.Timestamp = number, AtStart
+		wire.SetRemovedEnd(&p.UnknownTags, 0)
+		req.Topics[0].Partitions = append(req.Topics[0].Partitions, p)
+	}
+	err := c.retry(ctx, retriable, func(ctx context.Context) error {
+		resp, err := req.RequestWith(ctx, c.kafka)
+		if err != nil {
+			return err
+		}
+		for _, t := range resp.Topics {
+			for _, p := range t.Partitions {
+				err = cmp.Or(err, codeError(p.ErrorCode, nil))
+				if end, ok := wire.RemovedEndIn(&p.UnknownTags); ok {
+					ends[p.Partition] = end
+				}
+			}
+		}
+		return err
+	})
+	return ends, err
 }
 
 // SeekGroup commits offsets, by topic and partition, for a group that has no members. If only

@@ -50,6 +50,8 @@ const (
 	StampBeforeAgreement
 	// RewindWithoutStep follows a clock backward although log time has not stepped forward (replica).
 	RewindWithoutStep
+	// StepAfterRewind lets a new leader step forward to the time that its predecessor has taken back (replica).
+	StepAfterRewind
 	// RewindSkipsLeases leaves the deadlines of timed leases in the future (state/lease).
 	RewindSkipsLeases
 	// RewindDropsDelayed schedules delayed records by log time, which can go back (broker).
@@ -382,7 +384,7 @@ var names = [...]string{
 	"cold-is-out-of-range", "cold-is-compacted",
 	"mix-compacted",
 	"below-floor", "skip-dedup", "forget-dedup",
-	"stamp-before-agreement", "rewind-without-step", "rewind-skips-leases", "rewind-drops-delayed", "restore-forgets-offset",
+	"stamp-before-agreement", "rewind-without-step", "step-after-rewind", "rewind-skips-leases", "rewind-drops-delayed", "restore-forgets-offset",
 	"reorder-batches", "low-watermark", "high-watermark", "lose-offset",
 	"commit-clears-missed", "uncommitted-partition-hidden",
 	"zombie-commit", "stale-read", "greedy-retention", "forget-vote", "poison-command", "lose-decision",

@@ -19,6 +19,8 @@ type Group struct {
 	Missed int64 `json:"missed" yaml:"missed"`
 	// Pending counts the records that were delivered and not acknowledged.
 	Pending int64 `json:"pending" yaml:"pending"`
+	// PendingSeconds is how long the oldest pending entry of a Redis group has waited for its acknowledgement.
+	PendingSeconds float64 `json:"pendingSeconds,omitempty" yaml:"pendingSeconds,omitempty"`
 	// DeadLetters counts the records that a share group has given up on and can redrive.
 	DeadLetters int64            `json:"deadLetters" yaml:"deadLetters"`
 	Members     []GroupMember    `json:"members" yaml:"members"`

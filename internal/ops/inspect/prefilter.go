@@ -39,24 +39,31 @@ func (a anchor) mayBeIn(b []byte) bool { return len(a) == 0 || a.isIn(b) || hasA
 // isIn reports whether b contains the anchor if bit 0x20, the case of a letter, is ignored. It
 // compares the anchor's first and last byte at 32 positions at once.
 func (a anchor) isIn(b []byte) bool {
-	const step, ones, high, cases = 32, 0x0101010101010101, 0x8080808080808080, 0x2020202020202020
+	const step, ones, high, compared = 32, 0x0101010101010101, 0x8080808080808080, 0x5f5f5f5f5f5f5f5f
 	if len(b) < len(a) {
 		return false
 	}
-	first, last, at := uint64(a[0])*ones, uint64(a[len(a)-1])*ones, 0
-	// candidates sets the high bit of a byte if some of eight positions have both bytes.
-	candidates := func(starts, ends []byte) uint64 {
-		differs := ((binary.LittleEndian.Uint64(starts) ^ first) | (binary.LittleEndian.Uint64(ends) ^ last)) &^ cases
-		return (differs - ones) &^ differs
+	first, last, ends := uint64(a[0])*ones, uint64(a[len(a)-1])*ones, b[len(a)-1:]
+	// ruledOut sets the high bit of a byte for each of eight positions that lacks one of the two bytes.
+	ruledOut := func(starts, ends []byte) uint64 {
+		return ((binary.LittleEndian.Uint64(starts)^first)|(binary.LittleEndian.Uint64(ends)^last))&compared + (high - ones)
 	}
-	for ends := b[len(a)-1:]; at+step <= len(ends); at += step {
-		s, e := (*[step]byte)(b[at:]), (*[step]byte)(ends[at:])
-		found := candidates(s[:], e[:]) | candidates(s[8:], e[8:]) | candidates(s[16:], e[16:]) | candidates(s[24:], e[24:])
-		if found&high != 0 && a.startsWithin(b[at:], step) {
+	at := 0
+	for {
+		// This loop has no call, so that its values stay in registers.
+		for ; at <= len(ends)-step; at += step {
+			s, e := (*[step]byte)(b[at:at+step]), (*[step]byte)(ends[at:at+step])
+			if ruledOut(s[:], e[:])&ruledOut(s[8:], e[8:])&ruledOut(s[16:], e[16:])&ruledOut(s[24:], e[24:])&high != high {
+				break
+			}
+		}
+		if a.startsWithin(b[at:], min(step, len(ends)-at)) {
 			return true
 		}
+		if at += step; at >= len(ends) {
+			return false
+		}
 	}
-	return a.startsWithin(b[at:], len(b)-at-len(a)+1)
 }
 
 // startsWithin is isIn for the first n positions of b.

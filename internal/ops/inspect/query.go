@@ -24,8 +24,19 @@ type Query struct {
 	Text string
 	// Key is the whole key or routing key.
 	Key string
-	// ID is a message id of SQS, SNS or AMQP.
+	// ID is a message id of SQS, SNS or AMQP. A Search also takes a Redis entry id.
 	ID string
+}
+
+// entryID returns ID as a Redis entry id, or nil if it is none.
+func (q *Query) entryID() *record.EntryID {
+	msText, seqText, _ := strings.Cut(q.ID, "-")
+	ms, errTime := strconv.ParseUint(msText, 10, 64)
+	seq, errSeq := strconv.ParseUint(seqText, 10, 64)
+	if errTime != nil || errSeq != nil {
+		return nil
+	}
+	return &record.EntryID{Time: record.LogTime(ms), Seq: seq}
 }
 
 // sqsID returns the id by which alone the query may ask for an SQS message.

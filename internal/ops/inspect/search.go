@@ -306,6 +306,11 @@ func (r *run) searchWindow(ctx context.Context, x *Source, p *position) (reached
 	d := r.Schemas.Decoder(r.Broker, x.Queue)
 	matches, _ := d.Filter(r.Query) // Run has checked the syntax
 	w := window{from: max(p.end-p.span, r.floor(x)), to: p.end, floor: r.floor(x), cold: r.Cold, since: r.cursor.Since}
+	var matchesBesidesID Filter
+	if id := r.Query.entryID(); id != nil && !IsQueue(x.Queue) {
+		w.entry = id
+		matchesBesidesID, _ = d.Filter(Query{Text: r.Query.Text, Key: r.Query.Key})
+	}
 	if !r.decodes {
 		w.anchor = r.Query.anchor(d.readableBySQS())
 	}
@@ -315,7 +320,7 @@ func (r *run) searchWindow(ctx context.Context, x *Source, p *position) (reached
 	var found []Match
 	room, overflow := r.MaxMatches-len(r.Matches), false
 	err = w.read(ctx, func(rec *record.Record, appended int64) {
-		if matches(rec) {
+		if w.atEntry && (matchesBesidesID == nil || matchesBesidesID(rec)) || matches(rec) {
 			if found = append(found, d.describe(rec, appended)); len(found) > room {
 				found, overflow = found[1:], true
 			}

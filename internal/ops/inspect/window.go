@@ -27,6 +27,10 @@ type window struct {
 	// The read skips the batches that were appended before since, and may skip those without anchor.
 	since  int64
 	anchor anchor
+	// A batch with the entry id entry, which may be nil, is read despite the anchor. atEntry is set while its
+	// record is visited.
+	entry   *record.EntryID
+	atEntry bool
 	// inflated is the buffer for a compressed batch.
 	inflated []byte
 
@@ -94,7 +98,8 @@ func (w *window) visit(res *shard.Result, aborted []topic.Aborted, fn func(*reco
 			w.invisible += int64(min(end, w.to) - max(h.BaseOffset, w.from))
 			return nil
 		}
-		if len(w.anchor) > 0 && w.from <= h.BaseOffset && end <= w.to {
+		hasEntry := w.entry != nil && run.IDOf(h.BaseOffset).Compare(*w.entry) <= 0 && w.entry.Compare(run.IDOf(end-1)) <= 0
+		if len(w.anchor) > 0 && !hasEntry && w.from <= h.BaseOffset && end <= w.to {
 			if h.Codec() != record.None {
 				var err error
 				if w.inflated, err = h.Inflate(w.inflated[:0], body); err != nil {
@@ -109,7 +114,7 @@ func (w *window) visit(res *shard.Result, aborted []topic.Aborted, fn func(*reco
 		}
 		return h.Records(body, func(rec record.Record) error {
 			if w.from <= rec.Offset && rec.Offset < w.to {
-				current = rec
+				current, w.atEntry = rec, hasEntry && run.IDOf(rec.Offset) == *w.entry
 				w.records++
 				fn(&current, int64(run.LogTime))
 			}

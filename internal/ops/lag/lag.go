@@ -5,7 +5,8 @@
 //	---------|............|==================|
 //	            missed            lag
 //
-// Both numbers count offsets, so they include transaction markers and compacted records.
+// Both numbers count offsets, so they include transaction markers and compacted records. Markers and aborted
+// records after the last removed record are not missed.
 package lag
 
 import "github.com/polylog-mq/polylog/internal/lib/fault"
@@ -19,15 +20,31 @@ type Partition struct {
 	Committed int64
 	// Assigned is set if a member of the group owns the partition.
 	Assigned bool
-	// Subscribed is set if the group has committed in some partition of the topic, and KeepsTopics holds.
-	Subscribed bool
+	// Number is the partition's number, and Topic has the facts about its topic.
+	Number int32
+	Topic  Topic
 	// Start is the log start offset, and End the next offset to be written.
 	Start, End int64
+	// Gaps is the number of offsets right below Start that held no committed record. It matters only if
+	// Progress.BelowStart is set without it.
+	Gaps int64
 	// Counted is the number of missed records that the server has stored. They lie below the offset CountedTo.
 	Counted, CountedTo int64
-	// Tracked is set if the server has stored those two numbers. Without a commit, CountedTo is then the log
-	// start offset at which the group came to the topic, and later deletions are missed records.
+	// Tracked is set if the server has stored those two numbers. Without a commit, CountedTo is then the offset
+	// from which deletions are missed records.
 	Tracked bool
+}
+
+// Topic holds the facts about a group in one topic.
+type Topic struct {
+	// Kept is the result of KeepsTopics.
+	Kept bool
+	// Committed is set if the group has committed in some partition.
+	Committed bool
+	// Tracked is set if the server has seen consumers come to the topic. It then had the given number of
+	// Partitions. Left is set if they have since moved to other topics.
+	Tracked, Left bool
+	Partitions    int32
 }
 
 // KeepsTopics reports whether a group answers for whole topics, even for partitions that no member owns at
@@ -46,25 +63,27 @@ type Progress struct {
 	Lag int64
 	// Missed is the number of records that were deleted before the group committed them.
 	Missed int64
-	// BelowStart is set while the committed offset, or the tracked one, is below the log start offset.
+	// BelowStart is set while the committed offset, or the tracked one, is below a removed record.
 	BelowStart bool
 }
 
 // Read reports whether the partition belongs to the group's lag: the group has committed in it, a
 // member owns it, or the next member will. It does not use Start and End.
 func (p Partition) Read() bool {
-	return p.Committed >= 0 || (p.Assigned || p.Subscribed) && !fault.On(fault.UncommittedPartitionHidden)
+	awaited := p.Topic.Kept && (p.Topic.Committed || p.Topic.Tracked) && !p.Topic.Left
+	return p.Committed >= 0 || (p.Assigned || awaited) && !fault.On(fault.UncommittedPartitionHidden)
 }
 
 // Progress computes the group's progress.
 func (p Partition) Progress() Progress {
-	next, from := max(p.Committed, p.Start), p.Committed
-	if from < 0 && p.Tracked {
+	next, from, removedEnd := max(p.Committed, p.Start), p.Committed, p.Start-p.Gaps
+	added := p.Topic.Tracked && p.Topic.Committed && p.Number >= p.Topic.Partitions
+	if from < 0 && (p.Tracked || added) {
 		from = p.CountedTo
 	}
-	at := Progress{Next: next, Lag: max(p.End-next, 0), Missed: p.Counted, BelowStart: from >= 0 && from < p.Start}
-	if at.BelowStart {
-		at.Missed += max(p.Start-max(from, p.CountedTo), 0)
+	at := Progress{Next: next, Lag: max(p.End-next, 0), Missed: p.Counted}
+	if at.BelowStart = from >= 0 && from < removedEnd && (!p.Topic.Left || p.Assigned); at.BelowStart {
+		at.Missed += max(removedEnd-max(from, p.CountedTo), 0)
 	}
 	return at
 }

@@ -3,6 +3,8 @@ package lag
 import "testing"
 
 func TestProgress(t *testing.T) {
+	stopped := Topic{Kept: true, Committed: true, Tracked: true, Partitions: 1}
+	moved := Topic{Kept: true, Committed: true, Tracked: true, Left: true, Partitions: 1}
 	for name, c := range map[string]struct {
 		p    Partition
 		read bool
@@ -14,15 +16,22 @@ func TestProgress(t *testing.T) {
 		"not used":                {Partition{Committed: NoCommit, End: 100}, false, Progress{Lag: 100}},
 		"retention has passed":    {Partition{Committed: 10, Start: 100, End: 100}, true, Progress{Next: 100, Missed: 90, BelowStart: true}},
 		"committed since":         {Partition{Committed: 100, Start: 100, End: 105, Counted: 90, CountedTo: 100}, true, Progress{Next: 100, Lag: 5, Missed: 90}},
-		"its consumers have left": {Partition{Committed: NoCommit, Subscribed: true, Start: 30, End: 100}, true, Progress{Next: 30, Lag: 70}},
+		"its consumers have left": {Partition{Committed: NoCommit, Topic: stopped, Start: 30, End: 100}, true, Progress{Next: 30, Lag: 70}},
 		"deleted before it came": {
-			Partition{Committed: NoCommit, Subscribed: true, Start: 30, End: 100, Tracked: true, CountedTo: 30}, true, Progress{Next: 30, Lag: 70},
+			Partition{Committed: NoCommit, Topic: stopped, Start: 30, End: 100, Tracked: true, CountedTo: 30}, true, Progress{Next: 30, Lag: 70},
 		},
 		"deleted without a commit": {
-			Partition{Committed: NoCommit, Subscribed: true, Start: 80, End: 100, Tracked: true, CountedTo: 30},
+			Partition{Committed: NoCommit, Topic: stopped, Start: 80, End: 100, Tracked: true, CountedTo: 30},
 			true,
 			Progress{Next: 80, Lag: 20, Missed: 50, BelowStart: true},
 		},
+		"only a marker is gone":     {Partition{Committed: 99, Start: 100, Gaps: 1, End: 100}, true, Progress{Next: 100}},
+		"records before a marker":   {Partition{Committed: 90, Start: 100, Gaps: 1, End: 100}, true, Progress{Next: 100, Missed: 9, BelowStart: true}},
+		"never committed":           {Partition{Committed: NoCommit, Topic: Topic{Kept: true, Tracked: true}, Start: 30, End: 100}, true, Progress{Next: 30, Lag: 70}},
+		"added while stopped":       {Partition{Committed: NoCommit, Number: 1, Topic: stopped, Start: 30, End: 30}, true, Progress{Next: 30, Missed: 30, BelowStart: true}},
+		"moved away":                {Partition{Committed: 10, Topic: moved, Start: 30, End: 30}, true, Progress{Next: 30}},
+		"moved away without commit": {Partition{Committed: NoCommit, Topic: moved}, false, Progress{}},
+		"moved back":                {Partition{Committed: 10, Topic: moved, Assigned: true, Start: 30, End: 30}, true, Progress{Next: 30, Missed: 20, BelowStart: true}},
 		"partly counted": {
 			Partition{Committed: 50, Start: 120, End: 120, Counted: 90, CountedTo: 100}, true, Progress{Next: 120, Missed: 110, BelowStart: true},
 		},

@@ -35,6 +35,7 @@ func describeGroups(c *call, req *kmsg.DescribeGroupsRequest) {
 			details := wire.GroupDetails{Type: d.Type.String(), Epoch: d.Generation, Reason: d.Cause.Reason.String(), Cause: d.Cause.String(), At: int64(d.Cause.At)}
 			details.AddTo(&answer.UnknownTags)
 			wire.SetMissedRecords(&answer.UnknownTags, c.visibleMissed(d))
+			wire.SetTrackedTopics(&answer.UnknownTags, c.visibleTracked(d))
 		}
 	})
 }
@@ -44,6 +45,16 @@ func (c *call) visibleMissed(d *group.Description) (all []wire.MissedRecords) {
 	for _, m := range d.Missed {
 		if c.may(access.Describe, access.Topic, m.Name) {
 			all = append(all, wire.MissedRecords{Topic: m.Name, Partition: m.Partition, Count: m.Count, CountedTo: int64(m.CountedTo)})
+		}
+	}
+	return all
+}
+
+// visibleTracked returns those of a group's tracked topics that the caller may describe.
+func (c *call) visibleTracked(d *group.Description) (all []wire.TrackedTopic) {
+	for _, t := range d.Tracked {
+		if c.may(access.Describe, access.Topic, t.Name) {
+			all = append(all, wire.TrackedTopic{Topic: t.Name, Partitions: t.Partitions, Left: t.Left})
 		}
 	}
 	return all

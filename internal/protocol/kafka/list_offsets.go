@@ -113,6 +113,9 @@ func (c *call) listOffset(p *shard.Partition, req *kmsg.ListOffsetsRequest,
 		return
 	}
 	answer.Offset, answer.Timestamp, answer.LeaderEpoch = int64(found.Offset), found.Timestamp, int32(found.Epoch)
+	if _, ok := wire.RemovedEndIn(&asked.UnknownTags); ok {
+		wire.SetRemovedEnd(&answer.UnknownTags, int64(p.LastReplica().RemovedEnd()))
+	}
 	if offset, ok := wire.AppendTimeIn(&asked.UnknownTags); ok && offset >= 0 {
 		wire.SetAppendTime(&answer.UnknownTags, c.server.opts.Broker.QueueOf(p).AppendTime(record.Offset(offset)))
 	}

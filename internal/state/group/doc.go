@@ -42,5 +42,5 @@
 // recreated topic starts without commits. The old commits are deleted when the shard's leader
 // proposes [Forget]. After the recovery of a partition's shard, the leader proposes [Rewind].
 // When a commit replaces an offset whose records were deleted, the leader proposes [Missed].
-// When consumers commit in only some of a topic's partitions, it proposes [Track].
+// When consumers come to a topic, it proposes [Track].
 package group

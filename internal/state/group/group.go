@@ -87,12 +87,13 @@ type group struct {
 	static   map[string]*member // by instance id
 	reserved []reservation
 
-	topics map[record.TopicID]*topicOffsets
-	missed map[record.TopicID]map[int32]missedCount // by topic and partition; usually nil
-	pages  []*offsetPage
-	txns   map[int64]*txn // by producer
-	room   int            // all pages before this index are full
-	copied bool           // all offsets come from a Copy
+	topics  map[record.TopicID]*topicOffsets
+	missed  map[record.TopicID]map[int32]missedCount // by topic and partition
+	tracked map[record.TopicID]*trackedTopic
+	pages   []*offsetPage
+	txns    map[int64]*txn // by producer
+	room    int            // all pages before this index are full
+	copied  bool           // all offsets come from a Copy
 	// g.expires is when to check the offsets, or the group itself, for expiry. Setting g.review
 	// makes State.schedule recompute that time.
 	expires record.LogTime

@@ -85,17 +85,18 @@ func (s *State) changeMissed(g *group, edit func(t record.TopicID, partition int
 
 // eraseMissed deletes the count of an offset's partition, and with the topic's last offset all of its counts.
 func (s *State) eraseMissed(g *group, o *offset) {
-	t := o.topic.id
-	if g.missed[t] == nil {
-		return
-	}
-	s.touchMissed(g, t)
-	if delete(g.missed[t], o.partition); len(g.missed[t]) == 0 || len(o.topic.parts) == 1 {
-		delete(g.missed, t)
+	switch t := o.topic.id; {
+	case len(o.topic.parts) == 1:
+		s.untrack(g, t)
+	case g.missed[t] != nil:
+		s.touchMissed(g, t)
+		if delete(g.missed[t], o.partition); len(g.missed[t]) == 0 {
+			delete(g.missed, t)
+		}
 	}
 }
 
-// touchMissed must be called before a change of a group's counts for a topic.
+// touchMissed must be called before a change of a group's counts for a topic, or of its trackedTopic.
 func (s *State) touchMissed(g *group, t record.TopicID) {
 	s.pages.Touch(pageKey{kind: pageMissed, group: g.id, number: uint64(t)})
 }
@@ -128,6 +129,7 @@ func (g *group) appendReplaced(dst []Missed, id record.TopicID, partition int32)
 		return dst
 	}
 	m, tracked := g.missed[id][partition]
+	tracked = tracked || g.tracked[id] != nil && partition >= g.tracked[id].partitions
 	from, o := m.countedTo, t.parts[partition]
 	switch {
 	case o == nil && !tracked, o != nil && o.offset < 0:

@@ -174,6 +174,7 @@ func (s *State) store(g *group, t *CommitTopic, p CommitPartition, now, expires 
 			g.room = min(g.room, int(o.page.number))
 		}
 	}
+	s.noteCommit(g, o)
 	if fault.On(fault.CommitClearsMissed) {
 		s.eraseMissed(g, o)
 	}
@@ -191,7 +192,7 @@ func (s *State) erase(g *group, o *offset) {
 	}
 }
 
-// release decrements the number of groups that have offsets for a topic.
+// release decrements State.topics.
 func (s *State) release(t record.TopicID) {
 	if s.topics[t]--; s.topics[t] == 0 {
 		delete(s.topics, t)
@@ -217,6 +218,9 @@ func (s *State) deleteOffsets(c *DeleteOffsets) Reply {
 			continue
 		}
 		topic := g.topics[t.Topic]
+		if topic == nil {
+			s.untrack(g, t.Topic)
+		}
 		for _, p := range t.Partitions {
 			if topic != nil && topic.parts[p] != nil {
 				s.erase(g, topic.parts[p])
@@ -234,6 +238,7 @@ func (s *State) forget(c *Forget) {
 	}
 	for _, g := range s.sorted() {
 		for _, id := range c.Topics {
+			s.untrack(g, id)
 			t := g.topics[id]
 			if t == nil {
 				continue

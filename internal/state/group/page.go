@@ -19,7 +19,7 @@ const (
 	pageTarget  byte = 6 // one per Consumer or Share group
 	pageCopied  byte = 7 // one per group whose offsets all come from a Copy
 	pageRewound byte = 8 // one per recovered shard
-	pageMissed  byte = 9 // one per group and topic with missed records
+	pageMissed  byte = 9 // one per group and topic that is tracked or has missed records
 )
 
 // pageVersion begins the value of every page.
@@ -103,8 +103,8 @@ func (s *State) encodePage(dst []byte, k pageKey) ([]byte, bool) {
 	case pageCopied:
 		return dst, g.copied
 	case pageMissed:
-		counts := g.missed[record.TopicID(k.number)]
-		return appendMissedPage(dst, counts), len(counts) > 0
+		t, counts := g.tracked[record.TopicID(k.number)], g.missed[record.TopicID(k.number)]
+		return appendMissedPage(t.appendTo(dst), counts), t != nil || len(counts) > 0
 	case pageTarget:
 		if g.kind == Classic {
 			return dst, false
@@ -283,6 +283,7 @@ func (s *State) RestorePage(key, value []byte) error {
 	case pageCopied:
 		g.copied = true
 	case pageMissed:
+		s.loadTracked(g, record.TopicID(k.number), r)
 		g.loadMissed(record.TopicID(k.number), r)
 	case pageTarget:
 		g.loadTarget(r)

@@ -126,7 +126,7 @@ func (o *offset) export() Offset {
 	return Offset{Topic: o.topic.id, Name: o.topic.name, Partition: o.partition, Offset: o.offset, Epoch: o.epoch, Metadata: o.metadata}
 }
 
-// Topics returns the ids of the topics that any group has offsets for, in
+// Topics returns the ids of the topics that any group tracks or has offsets for, in
 // ascending order.
 func (s *State) Topics() []record.TopicID {
 	ids := make([]record.TopicID, 0, len(s.topics))
@@ -137,7 +137,7 @@ func (s *State) Topics() []record.TopicID {
 	return ids
 }
 
-// HasTopic reports whether any group has offsets for a topic.
+// HasTopic reports whether any group tracks a topic or has offsets for it.
 func (s *State) HasTopic(t record.TopicID) bool { return s.topics[t] > 0 }
 
 // Summary is one row in a list of groups.
@@ -184,6 +184,8 @@ type Description struct {
 	Members  []Member
 	// Missed is ordered by topic id and partition.
 	Missed []MissedRecords
+	// Tracked is ordered by topic id.
+	Tracked []TrackedTopic
 }
 
 // Member is a member of a Description.
@@ -210,7 +212,7 @@ func (s *State) Describe(group string) (Description, bool) {
 	}
 	d := Description{
 		Summary: g.summary(), Generation: g.generation, Cause: g.cause, Leader: g.leader, Members: make([]Member, len(g.members)),
-		Missed: g.missedRecords(),
+		Missed: g.missedRecords(), Tracked: g.trackedTopics(),
 	}
 	if g.kind != Classic {
 		d.Leader, d.Protocol, d.TargetEpoch = "", g.target.assignor, g.target.epoch

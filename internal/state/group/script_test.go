@@ -208,8 +208,11 @@ func dump(s *State) string {
 		bare := *g
 		bare.members, bare.byID, bare.static, bare.topics, bare.pages, bare.txns = nil, nil, nil, nil, nil, nil
 		bare.timer, bare.expiry, bare.room = timer{at: g.timer.at}, timer{at: g.expiry.at}, 0
-		bare.target = nil
+		bare.target, bare.tracked = nil, nil
 		fmt.Fprintf(&b, "%+v\n", bare)
+		for _, id := range slices.Sorted(maps.Keys(g.tracked)) {
+			fmt.Fprintf(&b, "\t%d %+v\n", id, *g.tracked[id])
+		}
 		if t := g.target; t != nil {
 			fmt.Fprintln(&b, t.began, t.epoch, t.assignor, t.topics.list)
 			for _, p := range NewPartitions(slices.Collect(maps.Keys(t.owners))) {

@@ -14,7 +14,7 @@ type State struct {
 	settings Settings
 	term     record.Term // of the last entry
 	groups   map[string]*group
-	topics   map[record.TopicID]int // the number of groups with offsets for each topic
+	topics   map[record.TopicID]int // for each topic, the groups with offsets plus those that track it
 	timers   queue                  // by the next deadline of a rebalance
 	expiries queue                  // by the next expiry check
 	held     record.LogTime         // expiry is suspended until this time
@@ -209,8 +209,8 @@ func (s *State) drop(g *group) {
 	for _, t := range g.sortedTxns() {
 		s.touchTxn(g, t.producer)
 	}
-	for _, id := range slices.Sorted(maps.Keys(g.missed)) {
-		s.touchMissed(g, id)
+	for _, id := range slices.Concat(slices.Sorted(maps.Keys(g.missed)), slices.Sorted(maps.Keys(g.tracked))) {
+		s.untrack(g, id)
 	}
 	for id := range g.topics {
 		s.release(id)

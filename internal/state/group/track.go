@@ -2,68 +2,222 @@ package group
 
 import (
 	"maps"
+	"math"
 	"slices"
 
 	"github.com/polylog-mq/polylog/internal/lib/codec"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// Track starts to count a group's missed records in the partitions of a topic in which it has no commit.
-// They count from the given log start offsets, so that records which were deleted before the group came are
-// no loss. The shard's leader proposes it after a consumer's commit. It ignores partitions that have a count
-// already, and a topic in which the group has no committed offset. It needs feature level 3.
+// Track notes that a group of consumers has come to a topic, so that the group has lag and missed records
+// there even in partitions without a commit. The shard's leader proposes it when members have subscribed to the
+// topic, or have committed in it. It needs feature level 3.
+//
+// The server does not know a consumer's reset policy. So the records that were there before the group count
+// as missed only once a commit at or below Ends shows that the group reads them.
+//
+// If the members subscribe to the topic for the first time, or return to it, the group has left the tracked topics
+// to which they no longer subscribe. A topic that merely has no subscriber is not left: its consumers may have failed.
 type Track struct {
 	Group string
 	Topic record.TopicID
-	// Starts has the log start offset of each partition, by number.
-	Starts []record.Offset
+	Name  string
+	// Partitions has the bounds of each partition, by number. Only a topic's first Track uses them.
+	Partitions []Bounds
+}
+
+// Bounds are a partition's log start offset and high watermark.
+type Bounds struct{ Start, End record.Offset }
+
+// TrackedTopic is the result of the Track commands for one topic.
+type TrackedTopic struct {
+	Topic record.TopicID
+	Name  string
+	// Partitions is how many the topic had at first. In later ones, missed records count from offset 0.
+	Partitions int32
+	// Left is set while the group's consumers have moved to other topics.
+	Left bool
+}
+
+// relation says whether members subscribe to a tracked topic. The numbers are stored.
+type relation uint8
+
+const (
+	onlyCommitted relation = iota // no member was seen to subscribe
+	subscribedTo
+	movedAway
+)
+
+// trackedTopic is deleted with the topic's last committed offset.
+type trackedTopic struct {
+	name       string
+	relation   relation
+	partitions int32
+	// arrival has the bounds of the first Track, until the group has shown that it reads the records within.
+	arrival []Bounds
 }
 
 // AppendTo implements Command.
 func (c *Track) AppendTo(dst []byte) []byte {
 	dst = codec.AppendUvarint(codec.AppendBytes(append(dst, kindTrack), c.Group), c.Topic)
-	dst = codec.AppendUvarint(dst, uint(len(c.Starts)))
-	for _, start := range c.Starts {
-		dst = codec.AppendVarint(dst, start)
+	return appendBounds(codec.AppendBytes(dst, c.Name), c.Partitions)
+}
+
+func decodeTrack(r *reader) *Track {
+	return &Track{Group: r.name(), Topic: r.topic(), Name: r.name(), Partitions: decodeBounds(r)}
+}
+
+func appendBounds(dst []byte, all []Bounds) []byte {
+	dst = codec.AppendUvarint(dst, uint(len(all)))
+	for _, b := range all {
+		dst = codec.AppendVarint(codec.AppendVarint(dst, b.Start), b.End)
 	}
 	return dst
 }
 
-func decodeTrack(r *reader) *Track {
-	c := &Track{Group: r.name(), Topic: r.topic()}
-	for range r.count(1) {
-		c.Starts = append(c.Starts, r.offset())
+func decodeBounds(r *reader) (all []Bounds) {
+	for range r.count(2) {
+		all = append(all, Bounds{r.offset(), r.offset()})
 	}
-	return c
+	return all
 }
 
-// track gives committed partitions an empty count too, so that Untracked need not look at each partition.
+// appendTo encodes t, which may be nil.
+func (t *trackedTopic) appendTo(dst []byte) []byte {
+	if dst = codec.AppendBool(dst, t != nil); t == nil {
+		return dst
+	}
+	dst = append(codec.AppendBytes(dst, t.name), byte(t.relation))
+	return appendBounds(codec.AppendVarint(dst, t.partitions), t.arrival)
+}
+
+func (s *State) loadTracked(g *group, id record.TopicID, r *reader) {
+	if !r.Bool() {
+		return
+	}
+	t := &trackedTopic{name: r.name(), relation: relation(r.Byte()), partitions: int32(r.Varint(0, math.MaxInt32)), arrival: decodeBounds(r)}
+	if t.relation > movedAway {
+		r.Fail("relation %d to a topic", t.relation)
+	}
+	s.addTracked(g, id, t)
+}
+
+func (s *State) addTracked(g *group, id record.TopicID, t *trackedTopic) {
+	if g.tracked == nil {
+		g.tracked = map[record.TopicID]*trackedTopic{}
+	}
+	g.tracked[id] = t
+	s.topics[id]++
+}
+
 func (s *State) track(c *Track) {
 	g := s.groups[c.Group]
-	if g == nil || g.topics[c.Topic] == nil {
+	if g == nil || g.kind == Share {
 		return
 	}
 	s.touchMissed(g, c.Topic)
-	for i, start := range c.Starts {
-		partition := int32(i)
-		if _, counted := g.missed[c.Topic][partition]; counted {
-			continue
+	if g.tracked[c.Topic] == nil {
+		s.beginTracking(g, c)
+	}
+	t, wanted := g.tracked[c.Topic], g.subscription()
+	if t.relation == subscribedTo || len(g.members) == 0 || !wanted.has(t.name) {
+		return
+	}
+	t.relation = subscribedTo
+	for _, id := range slices.Sorted(maps.Keys(g.tracked)) {
+		switch other := g.tracked[id]; {
+		case other.relation != subscribedTo || wanted.has(other.name):
+		case g.topics[id] == nil:
+			s.untrack(g, id)
+		default:
+			s.touchMissed(g, id)
+			other.relation = movedAway
 		}
-		if g.topics[c.Topic].parts[partition] != nil {
-			start = 0
-		}
-		g.setMissed(c.Topic, partition, missedCount{countedTo: start})
 	}
 }
 
-// Untracked reports whether a group of consumers has committed in only some of a topic's partitions, and
-// needs a Track for the others. A group that has never had a member reads only where it commits.
-func (s *State) Untracked(group string, topic record.TopicID, partitions int) bool {
-	g := s.groups[group]
-	if g == nil || g.protocolType != consumerType || g.topics[topic] == nil {
-		return false
+func (s *State) beginTracking(g *group, c *Track) {
+	s.addTracked(g, c.Topic, &trackedTopic{name: c.Name, partitions: int32(len(c.Partitions)), arrival: c.Partitions})
+	var committed []*offset
+	for i, b := range c.Partitions {
+		_, counted := g.missed[c.Topic][int32(i)]
+		if t := g.topics[c.Topic]; t != nil && t.parts[int32(i)] != nil {
+			committed = append(committed, t.parts[int32(i)])
+		} else if !counted {
+			g.setMissed(c.Topic, int32(i), missedCount{countedTo: b.End})
+		}
 	}
-	return len(g.topics[topic].parts) < partitions && len(g.missed[topic]) < partitions
+	for _, o := range committed {
+		s.noteCommit(g, o)
+	}
+}
+
+// noteCommit makes the records that the group has found at its arrival count, if a commit shows that it reads them.
+func (s *State) noteCommit(g *group, o *offset) {
+	id := o.topic.id
+	t := g.tracked[id]
+	if t == nil || o.partition < 0 || int(o.partition) >= len(t.arrival) {
+		return
+	}
+	if b := t.arrival[o.partition]; b.Start == b.End || o.offset < 0 || o.offset > b.End {
+		return
+	}
+	s.touchMissed(g, id)
+	for i, b := range t.arrival {
+		if m, ok := g.missed[id][int32(i)]; ok && m.count == 0 {
+			g.missed[id][int32(i)] = missedCount{countedTo: min(m.countedTo, b.Start)}
+		}
+	}
+	t.arrival = nil
+}
+
+// untrack forgets a topic, with its counts of missed records.
+func (s *State) untrack(g *group, id record.TopicID) {
+	if g.tracked[id] == nil && g.missed[id] == nil {
+		return
+	}
+	s.touchMissed(g, id)
+	if g.tracked[id] != nil {
+		s.release(id)
+	}
+	delete(g.tracked, id)
+	delete(g.missed, id)
+}
+
+// Untracked reports whether a group of consumers has committed in a topic, and needs a Track for it. A group
+// that has never had a member reads only where it commits.
+func (s *State) Untracked(group string, topic record.TopicID) bool {
+	g := s.groups[group]
+	return g != nil && g.protocolType == consumerType && g.topics[topic] != nil && g.tracked[topic] == nil
+}
+
+// NewSubscriptions returns the sorted names of the topics that need a Track because members subscribe to them.
+func (s *State) NewSubscriptions(group string) []string {
+	g := s.groups[group]
+	if g == nil || g.kind == Share {
+		return nil
+	}
+	wanted, names := g.subscription(), map[string]struct{}{}
+	if maps.Copy(names, wanted.topics); wanted.target != nil {
+		for name := range wanted.target.byName {
+			names[name] = struct{}{}
+		}
+	}
+	for _, t := range g.tracked {
+		if t.relation == subscribedTo {
+			delete(names, t.name)
+		}
+	}
+	return slices.Sorted(maps.Keys(names))
+}
+
+// trackedTopics returns the group's tracked topics, ordered by id.
+func (g *group) trackedTopics() (all []TrackedTopic) {
+	for _, id := range slices.Sorted(maps.Keys(g.tracked)) {
+		t := g.tracked[id]
+		all = append(all, TrackedTopic{id, t.name, t.partitions, t.relation == movedAway})
+	}
+	return all
 }
 
 // AppendCommitted appends the topics in which a client's commit, which has not been applied yet, may store
@@ -94,7 +248,7 @@ func (g *group) missedRecords() (all []MissedRecords) {
 	}
 	for _, id := range slices.Sorted(maps.Keys(g.missed)) {
 		t := g.topics[id]
-		if t == nil { // only in a damaged checkpoint
+		if t == nil { // without any commit, nothing counts as missed
 			continue
 		}
 		for _, partition := range slices.Sorted(maps.Keys(g.missed[id])) {

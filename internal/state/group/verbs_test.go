@@ -122,11 +122,12 @@ var commands = map[string]func(*harness, *args) Command{
 			From: record.Offset(a.number(a.word(3))), To: record.Offset(a.number(a.word(4))),
 		}
 	},
-	// track GROUP TOPIC START,START...
+	// track GROUP TOPIC START-END,START-END...
 	"track": func(_ *harness, a *args) Command {
-		c := &Track{Group: a.word(0), Topic: a.topic(a.word(1))}
-		for start := range strings.SplitSeq(a.word(2), ",") {
-			c.Starts = append(c.Starts, record.Offset(a.number(start)))
+		c := &Track{Group: a.word(0), Topic: a.topic(a.word(1)), Name: a.word(1)}
+		for bounds := range strings.SplitSeq(a.word(2), ",") {
+			start, end, _ := strings.Cut(bounds, "-")
+			c.Partitions = append(c.Partitions, Bounds{record.Offset(a.number(start)), record.Offset(a.number(end))})
 		}
 		return c
 	},
@@ -244,6 +245,9 @@ var questions = map[string]func(*harness, *args){
 			h.printf("%s/%d: %d below %d, at %d", m.Name, m.Partition, m.Count, m.CountedTo, m.At)
 		}
 		h.printf("%d partitions", len(d.Missed))
+		for _, t := range d.Tracked {
+			h.printf("%s is tracked with %d", t.Name, t.Partitions)
+		}
 	},
 	"topics": func(h *harness, _ *args) { h.printf("%v", h.s.Topics()) },
 	"list": func(h *harness, _ *args) {

@@ -104,7 +104,7 @@ func dumpCatalog(c *Catalog) dump {
 
 func dumpShard(s *Partitions) dump {
 	d := dump{}
-	var keys []shardPage
+	keys := []shardPage{{kind: pageAccounting}}
 	if s.revision > 0 {
 		keys = append(keys, shardPage{kind: pageShard})
 	}
@@ -117,6 +117,7 @@ func dumpShard(s *Partitions) dump {
 			keys = append(keys, shardPage{pageSegments, uint64(id), n / segmentsPerPage})
 		}
 		keys = append(keys, shardPage{kind: pageOpen, id: uint64(id)}, shardPage{kind: pageFencing, id: uint64(id)})
+		keys = append(keys, shardPage{kind: pageLedger, id: uint64(id)}, shardPage{kind: pageTrailingGaps, id: uint64(id)})
 		x := &p.txns
 		for n := x.firstAborted / abortedPerPage * abortedPerPage; n < x.firstAborted+uint64(len(x.aborted)); n += abortedPerPage {
 			keys = append(keys, shardPage{pageAborted, uint64(id), n / abortedPerPage})

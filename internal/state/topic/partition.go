@@ -36,6 +36,7 @@ type Partition struct {
 	gaps       *Gaps           // nil before the first Exclude
 	copy       *copyState      // nil unless the partition is or was a mirror
 	ledger     *removal.Ledger // nil if it is empty
+	trailing   *trailingGaps   // nil until a transaction writes after StartAccounting
 
 	deadline.Place // in Partitions.due while it has a deadline
 

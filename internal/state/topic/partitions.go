@@ -41,6 +41,7 @@ type Partitions struct {
 	restoringCopies     map[record.PartitionID]*copyState
 	restoringGaps       map[record.PartitionID]*Gaps
 	restoringGapOffsets map[shardPage]*holeChunk
+	restoringTrailing   map[record.PartitionID]*trailingGaps
 }
 
 // shardTopic is what the partitions of a topic have in common in one shard.
@@ -67,6 +68,7 @@ func NewPartitions() *Partitions {
 		cut:              1,
 
 		restoringCopies:     map[record.PartitionID]*copyState{},
+		restoringTrailing:   map[record.PartitionID]*trailingGaps{},
 		restoringGaps:       map[record.PartitionID]*Gaps{},
 		restoringGapOffsets: map[shardPage]*holeChunk{},
 	}
@@ -210,6 +212,9 @@ func (s *Partitions) drop(d *Definition, fx *Effects) {
 		if p.copy != nil {
 			s.changeCopy(p)
 		}
+		if p.trailing != nil {
+			s.changeTrailing(p)
+		}
 		if p.ledger != nil {
 			s.changeLedger(p)
 		}
@@ -268,6 +273,7 @@ func (s *Partitions) raise(p *Partition, o record.Offset, why removal.Reason, fx
 	p.start = o
 	s.trimHoles(p, was)
 	s.cutGaps(p)
+	s.cutTrailing(p)
 	p.epochs = p.epochs.from(o)
 	s.trimAborted(p)
 	fx.LogStarts = append(fx.LogStarts, LogStart{p.id, o, why})

@@ -39,6 +39,7 @@ const (
 	pageRecoveredEnds = 'e' // where the partitions continued after recoveries; its id is 0
 	pageAccounting    = 'A' // exists after StartAccounting; its id is 0
 	pageLedger        = 'R' // the removals of a partition
+	pageTrailingGaps  = 'T' // the gaps at the ends of a partition's segments
 )
 
 func (k shardPage) appendKey(dst []byte) []byte {
@@ -112,6 +113,8 @@ func (s *Partitions) encodePage(dst []byte, k shardPage) ([]byte, bool) {
 			return dst, false
 		}
 		return p.ledger.AppendTo(dst), true
+	case pageTrailingGaps:
+		return p.trailing.encode(dst)
 	case pageMarks:
 		return p.encodeMarks(dst)
 	}
@@ -190,6 +193,8 @@ func (s *Partitions) RestorePage(key, value []byte) error {
 		s.accounting = true
 	case pageLedger:
 		s.restoringLedgers[record.PartitionID(k.id)] = removal.ReadLedger(&r)
+	case pageTrailingGaps:
+		s.restoringTrailing[record.PartitionID(k.id)] = readTrailingGaps(&r)
 	case pageRecoveredEnds:
 		s.recoveredEnds = readRecoveredEnds(&r)
 	case pageShardTopic:
@@ -229,7 +234,7 @@ func parseShardPage(key []byte) (k shardPage, err error) {
 	length := map[byte]int{
 		pageShard: 1, pageShardTopic: 9, pagePartition: 9, pageSegments: 17, pageFencing: 9, pageOpen: 9, pageAborted: 17,
 		pageHoles: 17, pageMarks: 9, pageGaps: 9, pageGapOffsets: 17, pageCopy: 9, pageRecoveredEnds: 9,
-		pageAccounting: 9, pageLedger: 9,
+		pageAccounting: 9, pageLedger: 9, pageTrailingGaps: 9,
 	}
 	if len(key) == 0 || len(key) != length[key[0]] {
 		return k, fmt.Errorf("%w: %q is not a page of a shard's partitions", codec.ErrMalformed, key)
@@ -312,6 +317,7 @@ func (s *Partitions) Restored() error {
 	}
 	s.adoptHoles()
 	s.adoptGaps()
+	s.adoptTrailing()
 	for _, p := range s.All() {
 		if err := p.restored(); err != nil {
 			return fmt.Errorf("restoring partition %d: %w", p.id, err)

@@ -96,9 +96,10 @@ func (p *Partition) MayWrite(producer int64, epoch int16, transactional bool) er
 	return nil
 }
 
-// Wrote notes that a transactional batch, which MayWrite has passed, was appended
+// Wrote notes that a transactional batch, which MayWrite has passed, was just appended
 // at base.
 func (s *Partitions) Wrote(p *Partition, producer int64, base record.Offset) {
+	s.noteWritten(p, producer, base)
 	if t := p.txns.enlisted[producer]; t.First < 0 {
 		s.touchOpen(p)
 		t.First = base
@@ -126,6 +127,7 @@ func (s *Partitions) End(now record.LogTime, p *Partition, producer int64, commi
 		return
 	}
 	s.noteMarker(p, marker)
+	s.noteEnded(p, producer, commit, marker)
 	i := slices.Index(p.txns.open, t)
 	p.txns.open = slices.Delete(p.txns.open, i, i+1)
 	if p.topic.settings.Compact {

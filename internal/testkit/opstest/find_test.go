@@ -13,7 +13,8 @@ import (
 func TestFind(t *testing.T) {
 	t.Parallel()
 	everywhere(t, map[string]func(*node){
-		"text": findText, "SQS ids": findSQSIDs, "to the end": findToTheEnd, "many partitions": findInManyPartitions,
+		"text": findText, "SQS ids": findSQSIDs, "entry ids": findEntryIDs,
+		"to the end": findToTheEnd, "many partitions": findInManyPartitions,
 		"unsearched": findListsUnsearched, "permissions": findWithPermissions, "refusals": refuseSearches,
 	})
 }
@@ -54,6 +55,17 @@ func unsearchedOf(found apitypes.Search, name string) (all []string) {
 		}
 	}
 	return all
+}
+
+func findEntryIDs(n *node) {
+	for _, id := range []string{"77-0", "77-1", "78-0"} {
+		n.redisCommand("XADD", "entries", id, "value", "at "+id[:2])
+	}
+	n.finds("--id 77-1", "entries 0/1")
+	n.finds("--id 78-0 --in entries", "entries 0/2")
+	n.finds("77 --id 77-0 --in entries", "entries 0/0")
+	n.finds("absent --id 77-0 --in entries")
+	n.finds("--id 77-2 --in entries")
 }
 
 func findText(n *node) {

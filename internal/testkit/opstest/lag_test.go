@@ -3,6 +3,7 @@ package opstest
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/server/config"
+	"github.com/polylog-mq/polylog/internal/state/group"
 )
 
 func TestLagAndHarm(t *testing.T) { //nolint:tparallel // the steps share one node
@@ -86,19 +88,31 @@ func (n *node) commitFirst(name string, as *kmsg.JoinGroupResponse, topic string
 // for at least the given total.
 func (n *node) awaitCounts(name string, partitions int, total int64) {
 	n.t.Helper()
-	n.eventually(name+" has stored its counts", func() bool {
+	n.awaitGroup(name, "has stored its counts", func(g *broker.GroupSurvey) bool {
+		var sum int64
+		for _, m := range g.Missed {
+			sum += m.Count
+		}
+		return len(g.Missed) == partitions && sum >= total
+	})
+}
+
+// awaitTracked waits until the server has noted that a group reads a topic.
+func (n *node) awaitTracked(name, topic string) {
+	n.t.Helper()
+	n.awaitGroup(name, "is tracked in "+topic, func(g *broker.GroupSurvey) bool {
+		return slices.ContainsFunc(g.Tracked, func(t group.TrackedTopic) bool { return t.Name == topic && !t.Left })
+	})
+}
+
+func (n *node) awaitGroup(name, what string, holds func(*broker.GroupSurvey) bool) {
+	n.t.Helper()
+	n.eventually(name+" "+what, func() bool {
 		groups := n.Broker().Groups
 		found, err := broker.AwaitValueContext(n.t.Context(), func(done func([]broker.GroupSurvey, error)) {
 			groups.SurveyGroups(groups.HomeOf(name), name, done)
 		})
-		if err != nil || len(found) == 0 {
-			return false
-		}
-		var sum int64
-		for _, m := range found[0].Missed {
-			sum += m.Count
-		}
-		return len(found[0].Missed) == partitions && sum >= total
+		return err == nil && len(found) > 0 && holds(&found[0])
 	})
 }
 
@@ -110,15 +124,18 @@ func oweUncommittedPartitions(n *node) {
 	}
 	n.cli("topic", "trim", "owed", "--before", "2")
 	_, leave := n.joinAlone("visitor", "owed", 0, 1)
+	n.awaitTracked("visitor", "owed")
 	leave()
 	n.commitFirst("by-hand", &kmsg.JoinGroupResponse{Generation: -1}, "owed", 5)
 	joined, leave := n.joinAlone("stopped", "owed", 0, 1)
+	n.awaitTracked("stopped", "owed")
 	n.commitFirst("stopped", joined, "owed", 5)
 	leave()
 	n.awaitCounts("stopped", 1, 0)
 	n.wantLag("stopped", "", 3)
 	n.wantLag("by-hand", "", 0)
-	n.cli("check", "lag", "visitor", "--max-lag", "0s")
+	n.wantLag("visitor", "", 6)
+	n.reports("lag&max-lag=0s&name=visitor", apitypes.HarmLag, "(lag 6) with no commit in 2")
 	n.cli("check", "losses", "stopped")
 
 	n.cli("topic", "trim", "owed", "--before", "4")
@@ -174,7 +191,7 @@ func (n *node) wantMissed(name, stream string, want int64) {
 		return decoded[apitypes.Group](n, n.api("GET", "/v1/groups/"+name+"?"+form("stream", stream), "")).Missed == want
 	})
 	n.contains(n.cli("group", "describe", name), fmt.Sprintf("missed       %d offsets", want))
-	n.contains(n.page("/group", "name", name, "stream", stream), fmt.Sprintf("Missed %d records", want))
+	n.contains(n.page("/group", "name", name, "stream", stream), fmt.Sprintf("Missed %d record", want))
 	n.reports("losses&name="+name, apitypes.HarmLoss, fmt.Sprintf("has missed %d", want))
 }
 

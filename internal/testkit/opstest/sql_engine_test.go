@@ -94,13 +94,20 @@ func sqlWithState(n *node) {
 
 func sqlReadsCommitted(n *node) {
 	n.runSQL("CREATE STREAM payments (n INT) WITH (KAFKA_TOPIC='payments', VALUE_FORMAT='JSON', PARTITIONS=1)")
-	c, id := n.dial(n.Address("kafka", false)), "payer"
+	n.transact("payments", "aborted", "committed", "open")
+	n.selects("SELECT n FROM payments", "1")
+}
+
+// transact runs transactions that are "aborted", "committed" or left "open". Each writes its number, as {"n":0},
+// to a topic's partition 0. The node must lead all shards.
+func (n *node) transact(topic string, outcomes ...string) {
+	c, id := n.dial(n.Address("kafka", false)), "writer of "+topic
 	producer := askKafka[*kmsg.InitProducerIDResponse](n, c, 2, &kmsg.InitProducerIDRequest{TransactionalID: &id, TransactionTimeoutMillis: 600_000})
-	for sequence, outcome := range []string{"aborted", "committed", "open"} {
+	for sequence, outcome := range outcomes {
 		n.eventually("the transaction has begun", func() bool {
 			return askKafka[*kmsg.AddPartitionsToTxnResponse](n, c, 3, &kmsg.AddPartitionsToTxnRequest{
 				TransactionalID: id, ProducerID: producer.ProducerID, ProducerEpoch: producer.ProducerEpoch,
-				Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: "payments", Partitions: []int32{0}}},
+				Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: topic, Partitions: []int32{0}}},
 			}).Topics[0].Partitions[0].ErrorCode == 0
 		})
 		var b record.Builder
@@ -110,7 +117,7 @@ func sqlReadsCommitted(n *node) {
 		b.Add(record.Record{Timestamp: time.Now().UnixMilli(), Value: []byte(`{"n":` + string(rune('0'+sequence)) + `}`)})
 		batch, err := b.Batch()
 		produced := askKafka[*kmsg.ProduceResponse](n, c, 9, &kmsg.ProduceRequest{TransactionID: &id, Acks: -1, TimeoutMillis: 60_000, Topics: []kmsg.ProduceRequestTopic{
-			{Topic: "payments", Partitions: []kmsg.ProduceRequestTopicPartition{{Records: batch}}},
+			{Topic: topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: batch}}},
 		}})
 		if code := produced.Topics[0].Partitions[0].ErrorCode; err != nil || code != 0 {
 			n.t.Fatalf("producing: %v, error code %d", err, code)
@@ -121,5 +128,4 @@ func sqlReadsCommitted(n *node) {
 			})
 		}
 	}
-	n.selects("SELECT n FROM payments", "1")
 }

@@ -214,14 +214,12 @@ func (c *accountant) receive(q *accountedQueue) {
 	v := []queues.Outcome{queues.Accept, queues.Accept, queues.Reject, queues.ReleaseCounted, queues.ReleaseCounted}[c.w.clients.IntN(5)]
 	c.use(q, func(b *broker.Broker, x *queues.Queue, reply func(func())) {
 		q.blindReceives++
-		began := c.w.clock.Mono()
+		round := x.Round()
 		// got records a delivery, and returns the function that records the result of its outcome.
 		got := func(d *queues.Delivery) func(error) {
 			m := q.message(d.Record.Offset)
 			m.deliveries, m.asked[v] = m.deliveries+1, true
-			if c.w.clock.Mono()-began < time.Second { // a slower one may have been sent again after a lost answer
-				q.blindReceives--
-			}
+			q.blindReceives += int(x.Round()-round) - 1 // each time that it was sent again, an answer may have been lost
 			return func(err error) {
 				c.w.note("%s: outcome %d on offset %d: %v", q.spec.Name, v, d.Lease.Offset, err)
 				reply(func() { m.confirmed[v] = m.confirmed[v] || err == nil })

@@ -15,6 +15,7 @@ import (
 var clockBugs = map[fault.Bug]string{
 	fault.StampBeforeAgreement: "start-with-wrong-clock", fault.RewindWithoutStep: "clocks-behind",
 	fault.RewindSkipsLeases: "clocks-ahead", fault.RewindDropsDelayed: "clocks-ahead", fault.RestoreForgetsOffset: "restored-rewind",
+	fault.StepAfterRewind: "transfer-after-rewind",
 }
 
 const (
@@ -112,6 +113,35 @@ func (w *world) resetClock() {
 			w.fail("resetting the clock: %v", err)
 		}
 	})
+}
+
+// transferAfterRewind corrects all clocks, and makes a node lead that has not yet learnt of that. Its step
+// forward would expire a message that the rewind has dated anew.
+func (w *world) transferAfterRewind() {
+	w.steady = true
+	const ahead = 30 * time.Minute
+	transferred := false
+	w.after(3*time.Second, func() { w.setClocks(ahead) })
+	w.after(7*time.Second, func() { w.checkTTL(10*time.Minute, 15*time.Second, false) })
+	var watch func()
+	watch = func() {
+		if n := w.leader(1); n != nil && n.host.Group(1).TimeOffset() > 0 {
+			w.alive(func(next *node) {
+				if !transferred && next.time.Now().Sub(w.clock.Now()) > ahead/2 {
+					transferred = true
+					w.transfer(next.id)
+				}
+			})
+		}
+		if !transferred {
+			w.after(5*time.Millisecond, watch)
+		}
+	}
+	w.after(10*time.Second, func() {
+		w.setClocks(0)
+		watch()
+	})
+	w.expect("a node with the old time has taken over", func() bool { return transferred })
 }
 
 // rewindUnderLoad lets all clocks run ahead twice under all kinds of clients, which must then finish.

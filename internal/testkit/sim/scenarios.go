@@ -46,6 +46,7 @@ var scenarios = []scenario{
 	{"start-with-clock-behind", timersOnly(3, 15*time.Second), (*world).startWithClockBehind},
 	{"clocks-ahead", timersOnly(3, 70*time.Second), (*world).runAhead},
 	{"single-clock-ahead", timersOnly(1, 70*time.Second), (*world).runAhead},
+	{"transfer-after-rewind", timersOnly(3, 25*time.Second), (*world).transferAfterRewind},
 	{"rewind-under-load", withAllTimers, (*world).rewindUnderLoad},
 	{"clocks-behind", timersOnly(3, 55*time.Second), (*world).runBehind},
 	{"long-stop", timersOnly(3, 55*time.Second), (*world).stopForLong},

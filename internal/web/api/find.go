@@ -15,7 +15,7 @@ func findRoutes() []endpoint {
 		withResult("GET /v1/messages", "Search for messages, newest first, for about two seconds", findMessages,
 			textParam("text", "Words that must all match, in the syntax of the console's filter, or an SQS message id."),
 			textParam("key", "The whole key or routing key."),
-			textParam("id", "A message id of SQS, SNS or AMQP. With in, it can also be PARTITION/OFFSET."),
+			textParam("id", "A message id of SQS, SNS or AMQP, or a Redis entry id. With in, it can also be PARTITION/OFFSET."),
 			textParam("in", "The topic, queue or stream to search. The default is all of the vhost."),
 			numberParam("partition", "The partition of in to search. The default is all."),
 			textParam("since", "Leave out the messages that were written longer ago than this duration, such as 1h."),

@@ -70,7 +70,7 @@ func (h *history) row(g *groupTrack) *groupRow {
 
 // say writes the headline: the groups that need attention, or that all is well.
 func (p *groupsPage) say(all []*groupRow) {
-	var unknown, missed, stalled, silent, behind, idle []string
+	var unknown, missed, stalled, silent, pending, behind, idle []string
 	reading := 0
 	for _, r := range all {
 		if r.Members > 0 {
@@ -83,6 +83,8 @@ func (p *groupsPage) say(all []*groupRow) {
 			missed = append(missed, r.FullName)
 		case r.Verdict.Word == "No commit":
 			silent = append(silent, r.FullName)
+		case r.Verdict.Word == "Unacknowledged":
+			pending = append(pending, r.FullName)
 		case r.Verdict.Mark == "bad":
 			stalled = append(stalled, r.FullName)
 		case r.Verdict.Mark == "warn":
@@ -110,6 +112,9 @@ func (p *groupsPage) say(all []*groupRow) {
 	}
 	if silent != nil {
 		said = append(said, verb(silent, "has committed nothing", "have committed nothing"))
+	}
+	if pending != nil {
+		said = append(said, verb(pending, "has old pending entries", "have old pending entries"))
 	}
 	if behind != nil {
 		said = append(said, verb(behind, "is falling behind", "are falling behind"))
@@ -190,6 +195,8 @@ func (g *groupTrack) judge(p *partTrack) status {
 		return status{Mark: "bad", Word: "Missed records"}
 	case p.NoCommit && p.Lag > 0 && p.Behind < behindTime:
 		return status{Word: "No commit"}
+	case p.Behind < behindTime && g.PendingFor >= pendingTime:
+		return status{Mark: "warn", Word: "Unacknowledged"}
 	case p.Lag == 0 || p.Behind < behindTime:
 		return status{Word: "Keeping up"}
 	case len(g.Members) == 0:
@@ -208,6 +215,9 @@ func (g *groupTrack) explain(v status) (headline, why string) {
 	case "No commit":
 		headline = "No commit yet."
 		why = capital(count(g.Lag, "record")) + " unread. Its consumers have just started, are stuck at their first record, or do not commit."
+	case "Unacknowledged":
+		headline = fmt.Sprintf("An entry has been pending for %s.", span(g.PendingFor))
+		why = fmt.Sprintf("Delivered and not acknowledged: %s. If their consumer is gone, claim them for another.", count(g.Pending, "record"))
 	case "Stalled":
 		p := g.stalled()
 		headline = fmt.Sprintf("Stalled at one record for %s.", span(time.Since(p.Moved)))

@@ -195,6 +195,8 @@ type status struct {
 const (
 	stallTime  = 90 * time.Second // time without a commit while records are waiting
 	behindTime = 20 * time.Second
+	// pendingTime is how long an entry may be pending. It is the default of the health check lag.
+	pendingTime = 5 * time.Minute
 )
 
 // stalled returns the partition on which the group has been stalled longest, or nil if it is
@@ -245,6 +247,9 @@ func (g *groupTrack) progress() status {
 			return status{"", "No commit", "it has just started", 3}
 		}
 		return status{"warn", "No commit", "it has committed nothing", 1}
+	}
+	if g.Behind < behindTime && g.PendingFor >= pendingTime {
+		return status{"warn", "Unacknowledged", "an entry for " + span(g.PendingFor), 1}
 	}
 	if g.Behind < behindTime {
 		return status{"", "Keeping up", "", 4}

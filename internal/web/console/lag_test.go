@@ -45,6 +45,7 @@ func TestGroupVerdicts(t *testing.T) {
 		{"Missed records", "Missed 90 records: deleted before commit.", groupTrack{
 			Group: ops.Group{Missed: 90, Positions: []ops.Position{*overtaken.Position}}, Parts: []*partTrack{overtaken},
 		}},
+		{"Unacknowledged", "pending for 10 min.", groupTrack{Group: ops.Group{Members: members, Pending: 2, PendingFor: 10 * time.Minute}, Parts: []*partTrack{part(0, 0, 0)}}},
 		{"No members", "left 5 min ago", groupTrack{Parts: []*partTrack{part(3, time.Hour, time.Hour)}, Left: now.Add(-5 * time.Minute)}},
 	} {
 		c.g.At, c.g.Kind, c.g.Lag, c.g.Behind = now, ops.Kafka, c.g.Parts[0].Lag, c.g.Parts[0].Behind

@@ -135,6 +135,13 @@ groups:
         annotations:
           summary: "{{ $labels.group }} is {{ $value | humanizeDuration }} behind on {{ $labels.topic }}."
           description: The group's page in the console says whether it is stalled, too slow or has no members.
+      - alert: PolylogGroupNotAcknowledging
+        expr: max by (job, vhost, group, topic) (polylog_group_pending_seconds) > 300
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.group }} has left an entry of {{ $labels.topic }} unacknowledged for {{ $value | humanizeDuration }}."
+          description: Run 'polylog group pending', and claim or acknowledge the entries.
       - alert: PolylogGroupMissedRecords
         expr: sum by (job, vhost, group, topic) (polylog_group_missed_records and polylog_group_missed_age_seconds < 3600) > 0
         labels: {severity: critical}

@@ -85,6 +85,8 @@ func writeEachGroup(s *scrape) {
 	t.ints(gauge, "polylog_group_lag_records", "Lag of a group, in records.", position.lag)
 	t.floats(gauge, "polylog_group_lag_seconds", "How long the group's oldest unread record has waited.", func(p position) float64 { return p.Behind.Seconds() })
 	t.ints(gauge, "polylog_group_pending_records", "Records that were delivered and not acknowledged; 0 for groups that commit offsets.", func(p position) int64 { return p.Pending })
+	newTable(s, slices.DeleteFunc(positionsOf(groups), func(p position) bool { return p.group.Kind != ops.Redis }), byPartition).
+		floats(gauge, "polylog_group_pending_seconds", "How long the oldest pending entry of a Redis group has waited.", func(p position) float64 { return p.group.PendingFor.Seconds() })
 	writeMissed(s, groups, byPartition)
 }
 

@@ -15,18 +15,36 @@ type MissedRecords struct {
 	CountedTo int64  `json:"countedTo"`
 }
 
+// TrackedTopic is a topic to which a group's consumers have come. It then had the given number of Partitions.
+// Left is set if they have since moved to other topics.
+type TrackedTopic struct {
+	Topic      string `json:"topic"`
+	Partitions int32  `json:"partitions"`
+	Left       bool   `json:"left"`
+}
+
 // SetMissedRecords adds the counts to a group in a DescribeGroups response that has GroupDetails.
-func SetMissedRecords(tags *kmsg.Tags, all []MissedRecords) {
+func SetMissedRecords(tags *kmsg.Tags, all []MissedRecords) { setList(tags, missedTag, all) }
+
+// MissedRecordsIn returns the counts that SetMissedRecords has set, if any.
+func MissedRecordsIn(tags *kmsg.Tags) []MissedRecords { return listIn[MissedRecords](tags, missedTag) }
+
+// SetTrackedTopics is like SetMissedRecords, for the group's topics.
+func SetTrackedTopics(tags *kmsg.Tags, all []TrackedTopic) { setList(tags, trackedTag, all) }
+
+// TrackedTopicsIn returns the topics that SetTrackedTopics has set, if any.
+func TrackedTopicsIn(tags *kmsg.Tags) []TrackedTopic { return listIn[TrackedTopic](tags, trackedTag) }
+
+func setList[T any](tags *kmsg.Tags, tag uint32, all []T) {
 	if len(all) > 0 {
 		text, _ := json.Marshal(all) // plain structs always encode
-		tags.Set(missedTag, text)
+		tags.Set(tag, text)
 	}
 }
 
-// MissedRecordsIn returns the counts that SetMissedRecords has set, if any.
-func MissedRecordsIn(tags *kmsg.Tags) (all []MissedRecords) {
+func listIn[T any](tags *kmsg.Tags, wanted uint32) (all []T) {
 	tags.Each(func(tag uint32, text []byte) {
-		if tag == missedTag && json.Unmarshal(text, &all) != nil {
+		if tag == wanted && json.Unmarshal(text, &all) != nil {
 			all = nil
 		}
 	})

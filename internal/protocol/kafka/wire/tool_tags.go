@@ -13,19 +13,32 @@ const (
 	kafkaNamesTag = groupDetailsTag + 2 // in a Metadata request
 	mirrorTag     = groupDetailsTag + 3 // in a Metadata request, and in the topics of its response
 	missedTag     = groupDetailsTag + 4 // in a group of a DescribeGroups response
+	trackedTag    = groupDetailsTag + 5 // in a group of a DescribeGroups response
+	removedEndTag = groupDetailsTag + 6 // in a partition of ListOffsets
 )
 
 // SetAppendTime sets the append time field of a partition of ListOffsets. In a request the value
 // is an offset. In the response it is when the first record at or after that offset was appended,
 // in ms since the Unix epoch, or 0 if there is no such record.
-func SetAppendTime(tags *kmsg.Tags, value int64) {
-	tags.Set(appendTimeTag, binary.BigEndian.AppendUint64(nil, uint64(value)))
-}
+func SetAppendTime(tags *kmsg.Tags, value int64) { setNumber(tags, appendTimeTag, value) }
 
 // AppendTimeIn returns the value that SetAppendTime has set, if any.
-func AppendTimeIn(tags *kmsg.Tags) (value int64, ok bool) {
+func AppendTimeIn(tags *kmsg.Tags) (value int64, ok bool) { return numberIn(tags, appendTimeTag) }
+
+// SetRemovedEnd sets the removed end field of a partition of ListOffsets. A request's value is ignored. In the
+// response it is an offset, at most the log start offset, from which on no committed record was removed.
+func SetRemovedEnd(tags *kmsg.Tags, value int64) { setNumber(tags, removedEndTag, value) }
+
+// RemovedEndIn returns the value that SetRemovedEnd has set, if any.
+func RemovedEndIn(tags *kmsg.Tags) (value int64, ok bool) { return numberIn(tags, removedEndTag) }
+
+func setNumber(tags *kmsg.Tags, tag uint32, value int64) {
+	tags.Set(tag, binary.BigEndian.AppendUint64(nil, uint64(value)))
+}
+
+func numberIn(tags *kmsg.Tags, wanted uint32) (value int64, ok bool) {
 	tags.Each(func(tag uint32, b []byte) {
-		if tag == appendTimeTag && len(b) == 8 {
+		if tag == wanted && len(b) == 8 {
 			value, ok = int64(binary.BigEndian.Uint64(b)), true
 		}
 	})

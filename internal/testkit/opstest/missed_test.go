@@ -1,0 +1,122 @@
+package opstest
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/server/config"
+)
+
+func TestWhatCountsAsMissed(t *testing.T) {
+	t.Parallel()
+	onBoth(t, func(*config.Config) {}, func(n *node) {
+		skipEarlierRecords(n)
+		moveToAnotherTopic(n)
+		addPartitionWhileStopped(n)
+		reportOldPendingEntries(n)
+	})
+}
+
+// wantNoneMissed checks that no front end reports missed records for a consumer group.
+func (n *node) wantNoneMissed(name string) {
+	n.t.Helper()
+	n.eventually(name+" has missed nothing", func() bool {
+		return decoded[apitypes.Group](n, n.api("GET", "/v1/groups/"+name, "")).Missed == 0
+	})
+	n.cli("check", "losses", name)
+	if text := n.cli("group", "describe", name) + n.page("/group", "name", name); strings.Contains(text, "deleted before commit") {
+		n.t.Errorf("%s has missed records:\n%.3000s", name, text)
+	}
+}
+
+// The consumer starts at the end of two partitions, and commits only in the one that gets a record.
+func skipEarlierRecords(n *node) {
+	n.cli("topic", "create", "news", "-p", "2")
+	for p := range 2 {
+		n.produceLines("1\n2\n3\n", "news", "-p", fmt.Sprint(p))
+	}
+	joined, leave := n.joinAlone("latest", "news", 0, 1)
+	n.awaitTracked("latest", "news")
+	n.produceLines("4\n", "news", "-p", "0")
+	n.commitFirst("latest", joined, "news", 4)
+	n.cli("topic", "trim", "news", "--before", "end")
+	n.wantNoneMissed("latest")
+
+	leave()
+	n.produceLines("4\n5\n", "news", "-p", "1")
+	n.cli("topic", "trim", "news", "--before", "end")
+	n.wantMissed("latest", "", 2)
+}
+
+func moveToAnotherTopic(n *node) {
+	read := func(topic string, offset int64) {
+		n.produceLines("1\n", topic)
+		joined, leave := n.joinAlone("mover", topic, 0)
+		n.awaitTracked("mover", topic)
+		n.commitFirst("mover", joined, topic, offset)
+		leave()
+	}
+	read("old", 1)
+	read("new", 1)
+	n.produceLines("2\n3\n", "old")
+	n.cli("topic", "trim", "old", "--before", "end")
+	n.wantNoneMissed("mover")
+
+	read("old", 4)
+	n.awaitCounts("mover", 1, 2)
+	n.wantMissed("mover", "", 2)
+}
+
+func addPartitionWhileStopped(n *node) {
+	n.produceLines("1\n", "growing")
+	joined, leave := n.joinAlone("sleeper", "growing", 0)
+	n.awaitTracked("sleeper", "growing")
+	n.commitFirst("sleeper", joined, "growing", 1)
+	leave()
+	n.cli("topic", "alter", "growing", "-p", "2")
+	n.produceLines("1\n2\n3\n", "growing", "-p", "1")
+	n.cli("topic", "trim", "growing", "--before", "end")
+	n.wantMissed("sleeper", "", 3)
+}
+
+func reportOldPendingEntries(n *node) {
+	n.redisCommand("XGROUP", "CREATE", "tasks", "doers", "0", "MKSTREAM")
+	n.redisCommand("XADD", "tasks", "1-0", "value", "v")
+	n.redisCommand("XREADGROUP", "GROUP", "doers", "gone", "STREAMS", "tasks", ">")
+	n.cli("check", "lag", "doers")
+	n.redisCommand("XCLAIM", "tasks", "doers", "gone", "0", "1-0", "IDLE", "3600000", "JUSTID")
+	n.reports("lag&name=doers", apitypes.HarmLag, "unacknowledged for 1h")
+	n.contains(n.cli("group", "describe", "doers"), "pending for  1h")
+	n.contains(n.page("/group", "name", "doers", "stream", "tasks"), "An entry has been pending for 1 h")
+	if n.Broker().Metadata.Topic("tasks").Partitions[0].Leader() == n.Broker().NodeID() {
+		n.contains(n.api("GET", "/metrics/per-object", ""), `polylog_group_pending_seconds{group="doers",kind="redis",partition="0",topic="tasks",vhost="/"} 3`)
+	}
+	n.redisCommand("XACK", "tasks", "doers", "1-0")
+	n.eventually("the warning has ended", func() bool { return n.health("lag&name=doers").Harm == "" })
+}
+
+func TestMarkersAreNotMissed(t *testing.T) {
+	t.Parallel()
+	n := single(t)
+	n.cli("topic", "create", "ledger")
+	n.transact("ledger", "committed", "aborted")
+	n.eventually("both markers are written", func() bool {
+		bounds, _ := n.Broker().Metadata.Topic("ledger").Partitions[0].LastBounds()
+		return bounds.Stable == 4
+	})
+	n.cli("group", "seek", "complete", "--topic", "ledger", "--to", "1")
+	n.cli("group", "seek", "late", "--topic", "ledger", "--to", "0")
+	n.cli("topic", "trim", "ledger", "--before", "end")
+	n.wantNoneMissed("complete")
+	n.wantMissed("late", "", 1)
+
+	// The second commit follows any count that the first one has caused.
+	n.cli("group", "seek", "complete", "--to", "end")
+	n.cli("group", "seek", "complete", "--to", "end")
+	n.cli("group", "seek", "late", "--to", "end")
+	n.awaitCounts("late", 1, 1)
+	n.wantMissed("late", "", 1)
+	n.wantNoneMissed("complete")
+}
