@@ -194,6 +194,7 @@ func prepare(opts Options) *Server {
 	s := &Server{opts: opts, clock: clusterTime, log: opts.Logger, started: time.Now(), failure: make(chan error, 1), halt: func() {}, haltLinks: func(context.Context) {}, begun: make(chan struct{})}
 	s.meter.Now = clusterTime.Now
 	s.memory = newWatermark(os.ReadFile, s.giveBack, s.cached, s.log)
+	s.memory.mapped = s.mapped
 	return s
 }
 

@@ -1,7 +1,6 @@
 package server
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -34,6 +33,7 @@ type watermark struct {
 	readFile func(string) ([]byte, error)
 	giveBack func()
 	cached   func() int64 // reclaimable bytes, which do not count
+	mapped   func() int64 // bytes of mapped data files, whose resident pages do not count either
 	budget   *budget.Budget
 	log      *slog.Logger
 	total    uint64 // bytes of memory of the machine or container; 0 if unknown
@@ -65,7 +65,7 @@ func (w *watermark) govern(jobs sheddable) {
 }
 
 func newWatermark(readFile func(string) ([]byte, error), giveBack func(), cached func() int64, log *slog.Logger) *watermark {
-	w := &watermark{readFile: readFile, giveBack: giveBack, cached: cached, log: log, total: machineMemory(readFile)}
+	w := &watermark{readFile: readFile, giveBack: giveBack, cached: cached, mapped: func() int64 { return 0 }, log: log, total: machineMemory(readFile)}
 	if n := uint64(containerMemory(readFile)); n > 0 && (w.total == 0 || n < w.total) {
 		w.total = n
 	}
@@ -235,15 +235,14 @@ func (w *watermark) used() (used, cache uint64) {
 	return all - cache, cache
 }
 
-// resident returns the process's resident bytes, or the Go runtime's share if the
+// resident returns the process's resident bytes without mapped data files, or the Go runtime's share if the
 // system does not report them.
 func (w *watermark) resident() uint64 {
 	if text, err := w.readFile("/proc/self/statm"); err == nil {
-		if f := bytes.Fields(text); len(f) > 1 {
-			pages, err := strconv.ParseUint(string(f[1]), 10, 64)
-			if err == nil {
-				return pages * uint64(os.Getpagesize())
-			}
+		var size, resident, ofFiles uint64 // in pages
+		if n, _ := fmt.Sscan(string(text), &size, &resident, &ofFiles); n > 1 {
+			page := uint64(os.Getpagesize())
+			return resident*page - min(min(ofFiles, resident)*page, uint64(w.mapped()))
 		}
 	}
 	sample := []metrics.Sample{{Name: "/memory/classes/total:bytes"}, {Name: "/memory/classes/heap/released:bytes"}}
@@ -281,6 +280,14 @@ func (s *Server) giveBack() {
 func (s *Server) cached() int64 {
 	if st := s.Store(); st != nil {
 		return st.Cached()
+	}
+	return 0
+}
+
+// mapped returns the bytes of the data files that are mapped.
+func (s *Server) mapped() int64 {
+	if st := s.Store(); st != nil {
+		return st.Mapped()
 	}
 	return 0
 }

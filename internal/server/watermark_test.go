@@ -229,3 +229,18 @@ func TestJobsWaitForTheirGarbage(t *testing.T) {
 		}
 	}
 }
+
+// The resident pages of mapped data files are not the server's memory, but those of its program are.
+func TestMappedFilesDoNotCount(t *testing.T) {
+	const mib = 1 << 20
+	statm := func(string) ([]byte, error) {
+		return fmt.Appendf(nil, "999999999 %d %d 1 0 1 0\n", 500*mib/os.Getpagesize(), 420*mib/os.Getpagesize()), nil
+	}
+	w := newWatermark(statm, func() {}, nothingCached, slog.New(slog.DiscardHandler))
+	for mapped, want := range map[int64]uint64{0: 500 * mib, 400 * mib: 100 * mib, 3000 * mib: 80 * mib} {
+		w.mapped = func() int64 { return mapped }
+		if got := w.resident(); got != want {
+			t.Errorf("%d MiB are used with %d MiB mapped", got/mib, mapped/mib)
+		}
+	}
+}

@@ -383,6 +383,7 @@ func (s *Store) commit(c *cut) error {
 func (s *Store) discard(f *file) {
 	s.files.remove(f.id())
 	s.pieces.forget(f)
+	s.mappings.forget(f)
 	f.mu.Lock()
 	x := f.index
 	f.mu.Unlock()

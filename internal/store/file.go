@@ -101,6 +101,9 @@ func (t *fileTable) get(id checkpoint.FileID) *file {
 	return t.byID[id]
 }
 
+// next returns the WAL file after f, or nil.
+func (t *fileTable) next(f *file) *file { return t.get(checkpoint.FileID{Num: f.num + 1}) }
+
 // wal returns the file object of a WAL file, and creates the object if it is missing.
 func (t *fileTable) wal(n wal.FileNum) *file {
 	id := checkpoint.FileID{Num: uint64(n)}

@@ -55,8 +55,15 @@ const (
 	askedCached       = 64               // recent page cache prefetches remembered
 	aheadPieces       = 8                // read-ahead for sequential readers
 	piecesIdleTimeout = 10 * time.Second // idle time after which the piece cache is freed
-	aheadReads        = 2                // concurrent read-ahead goroutines
+	aheadReads        = 2                // the least number of read-ahead goroutines; a large machine has one per four cores
 	findBytes         = 1 << 20          // read size of a search by time
+
+	// Limits of mapped files; see type mappings. Each holds a file open.
+	maxMappings        = 48
+	maxMappedDebt      = 256 << 20
+	mappedYield        = 2 // readers must use 1/mappedYield of what is loaded
+	aheadBlocks        = 6
+	mappingIdleTimeout = time.Minute
 
 	// An import starts a new file when its current file exceeds importBytes bytes or importRuns
 	// runs.

@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 
 	"github.com/polylog-mq/polylog/internal/record"
-	"github.com/polylog-mq/polylog/internal/store/checkpoint"
 	"github.com/polylog-mq/polylog/internal/store/wal"
 )
 
@@ -502,7 +501,7 @@ func (s *Store) queueFollowing(x extent, upTo int64) {
 			if x.f.level > 0 {
 				return
 			}
-			f := s.files.get(checkpoint.FileID{Num: x.f.num + 1})
+			f := s.files.next(x.f)
 			if f == nil {
 				return
 			}
@@ -575,6 +574,8 @@ func (s *Store) runReadAhead(ctx context.Context) {
 			return
 		case x := <-s.pieces.aheadQueue:
 			s.readAhead(x)
+		case ref := <-s.mappings.ahead:
+			s.readBlockAhead(ref)
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/store/cache"
+	"github.com/polylog-mq/polylog/internal/store/mapped"
 )
 
 // Read adds whole batches of a partition to dst, in offset order across all priorities. It
@@ -27,7 +28,7 @@ func (s *Store) Read(dst *Result, p record.PartitionID, from, limit record.Offse
 	}
 	m := dst.mark()
 	for range maxRetries {
-		err := s.read(dst, part, from, limit, maxBytes, minOne)
+		err := s.readGuarded(dst, part, from, limit, maxBytes, minOne)
 		if err == nil {
 			return nil
 		}
@@ -37,6 +38,23 @@ func (s *Store) Read(dst *Result, p record.PartitionID, from, limit record.Offse
 		}
 	}
 	return fmt.Errorf("reading partition %d at offset %d: %w too often", p, from, errGone)
+}
+
+// readGuarded is s.read. If a mapped page turns out to be unreadable, it reads again without
+// mappings, which finds the cause.
+func (s *Store) readGuarded(dst *Result, p *partition, from, limit record.Offset, maxBytes int, minOne bool) error {
+	if !dst.Mapped {
+		return s.read(dst, p, from, limit, maxBytes, minOne)
+	}
+	m := dst.mark()
+	err := mapped.Guard(func() error { return s.read(dst, p, from, limit, maxBytes, minOne) })
+	if !errors.Is(err, mapped.ErrFault) {
+		return err
+	}
+	dst.rewind(m)
+	dst.Mapped = false
+	defer func() { dst.Mapped = true }()
+	return s.read(dst, p, from, limit, maxBytes, minOne)
 }
 
 func (s *Store) read(dst *Result, p *partition, from, limit record.Offset, maxBytes int, minOne bool) error {
@@ -86,7 +104,7 @@ func (s *Store) read(dst *Result, p *partition, from, limit record.Offset, maxBy
 			it.advance()
 		}
 	}
-	if dst.Next = w.next; w.full && !dst.own {
+	if dst.Next = w.next; w.full && !dst.own && w.marks == nil {
 		w.ahead(max(dst.Ahead, min(maxBytes, aheadBytes)))
 	}
 	// The log start offset may have risen above the requested offset during the read. Records
@@ -166,15 +184,18 @@ type walker struct {
 	full        bool
 	missed      bool // some run was not in memory
 
-	// The current window into a file: a private buffer or a shared piece.
+	// The current window into a file: a private buffer, a shared piece or mapped blocks.
 	chunk   []byte
 	chunkAt int64
 	chunkOf *file
-	piece   *piece // nil if the window is a private buffer
+	piece   *piece // set if the window is a piece
 	pinned  bool   // the result pins the piece
 	copies  bool   // copy instead of pinning, because little of the piece is needed
 	untold  int64  // bytes taken from the piece minus bytes announced to acquire
 	joined  int64  // file position where the last buffer's batch ends
+
+	marks *mapped.Marks // set if the window is mapped
+	fresh int64         // bytes of the mapped window that this read has verified
 
 	// The read cache has declined to serve this read in the file w.toldOf, up to position
 	// w.told.
@@ -207,7 +228,8 @@ func (w *walker) open(chunk []byte, f *file, at int64, p *piece) {
 			w.piece.release()
 		}
 	}
-	w.untold = 0
+	w.s.mappings.repay(mappedYield * w.fresh)
+	w.untold, w.marks, w.fresh = 0, nil, 0
 	w.chunk, w.chunkAt, w.chunkOf, w.piece, w.pinned, w.joined = chunk, at, f, p, false, -1
 }
 
@@ -345,10 +367,13 @@ func (w *walker) file(r *located, it *runIter) error {
 	} else {
 		w.s.stats.FileReads.Add(uint64(w.dst.Size - size))
 	}
+	if w.dst.Mapped && w.marks == nil {
+		w.s.mappings.repay(int64(w.dst.Size-size) / worthShare) // so that mapping is tried again in time
+	}
 	return nil
 }
 
-// take verifies a batch, unless another reader of the piece already has, and adds the batch to
+// take verifies a batch, unless another reader of the window already has, and adds the batch to
 // the result if it is in the requested range.
 func (w *walker) take(r *located, it *runIter, pos int64, n int, base record.Offset) error {
 	batch, err := w.view(it, pos, int64(n))
@@ -356,16 +381,14 @@ func (w *walker) take(r *located, it *runIter, pos int64, n int, base record.Off
 		return err
 	}
 	at := int(pos - w.chunkAt)
-	if w.piece == nil || !w.piece.isVerified(at) {
+	if !w.isVerified(pos, n) {
 		if _, err := record.Validate(batch, record.Checks{}); err != nil && !fault.On(fault.SkipChecksum) {
 			if h, err := record.ParseHeader(batch); err == nil && base >= w.from {
 				w.dst.Damaged = DamagedBatch{base, base + record.Offset(h.LastOffsetDelta), n, h.CRC}
 			}
 			return w.s.damage(w.s.pathOf(r.f), pos, err.Error())
 		}
-		if w.piece != nil {
-			w.piece.setVerified(at)
-		}
+		w.setVerified(pos, n)
 	}
 	_, last, err := batchAt(batch, base)
 	if err != nil || !w.want(last, n) {
@@ -373,6 +396,8 @@ func (w *walker) take(r *located, it *runIter, pos int64, n int, base record.Off
 	}
 	w.untold += int64(n)
 	switch {
+	case w.marks != nil:
+		w.dst.addShared(batch, base, r.Epoch)
 	case w.piece == nil:
 		patch(batch, base, r.Epoch)
 		w.dst.addOwn(w.chunk, at, at+n, w.joined == pos)
@@ -385,6 +410,24 @@ func (w *walker) take(r *located, it *runIter, pos int64, n int, base record.Off
 	return nil
 }
 
+// isVerified reports whether the window's batch of n bytes at file position pos has been verified.
+func (w *walker) isVerified(pos int64, n int) bool {
+	if w.marks != nil {
+		return w.marks.Has(pos, n)
+	}
+	return w.piece != nil && w.piece.isVerified(int(pos-w.chunkAt))
+}
+
+func (w *walker) setVerified(pos int64, n int) {
+	switch {
+	case w.marks != nil:
+		w.marks.Add(pos, n)
+		w.fresh += int64(n)
+	case w.piece != nil:
+		w.piece.setVerified(int(pos - w.chunkAt))
+	}
+}
+
 // pin pins the current piece for the result and reports whether that was allowed.
 func (w *walker) pin() bool {
 	if !w.pinned && (!w.dst.Lasting || w.s.pieces.keep()) {
@@ -394,20 +437,22 @@ func (w *walker) pin() bool {
 	return w.pinned
 }
 
-// view returns n bytes at pos of the head run's file, from the current window, the
+// view returns n bytes at pos of the head run's file, from the current window, a mapping, the
 // cache or a private read.
 func (w *walker) view(it *runIter, pos, n int64) ([]byte, error) {
 	f := it.buf[it.pos].f
-	if !w.has(f, pos, n) {
-		if ok := w.share(it, pos, n); !ok {
-			size := max(n, min(it.reach()-pos, int64(w.left)+gapBytes, maxReadSize))
-			b, from, err := w.s.readPiece(f, pos, size)
-			w.dst.reads = append(w.dst.reads, b)
-			if err != nil {
-				return nil, err
-			}
-			w.open(*b, f, from, nil)
+	switch {
+	case w.has(f, pos, n):
+	case w.dst.Mapped && w.enterMapping(it, pos, n):
+	case w.share(it, pos, n):
+	default:
+		size := max(n, min(it.reach()-pos, int64(w.left)+gapBytes, maxReadSize))
+		b, from, err := w.s.readPiece(f, pos, size)
+		w.dst.reads = append(w.dst.reads, b)
+		if err != nil {
+			return nil, err
 		}
+		w.open(*b, f, from, nil)
 	}
 	at := pos - w.chunkAt
 	return w.chunk[at : at+n], nil

@@ -22,13 +22,14 @@ type resting struct {
 	read uint64
 
 	mu     sync.Mutex
-	timers [2]clock.Timer // timers for evictIdleTail and evictIdlePieces
+	timers [3]clock.Timer // timers for evictIdleTail, evictIdlePieces and unmapIdle
 	closed bool
 }
 
 const (
 	timerTail = iota
 	timerPieces
+	timerMappings
 )
 
 // later runs f after d. Closing the store stops the timer, which would otherwise keep

@@ -41,6 +41,9 @@ type Result struct {
 	// Once is set by a caller that will not read as far back again, such as the copy of a replica.
 	// A read from a file then does not enlarge the cache of recent records.
 	Once bool
+	// Mapped, set by the caller, lets Buffers point into mapped files. The caller must pass them only
+	// to system calls, or touch them inside mapped.Guard.
+	Mapped bool
 
 	// Buffers are the batches' bytes in order, shared and immutable.
 	Buffers [][]byte
@@ -70,6 +73,8 @@ type Result struct {
 	chunks []*cache.Chunk // WAL cache chunks pinned until Release
 	quota  *atomic.Int32  // counts pinned chunks, if Lasting is set
 	iters  []runIter
+
+	mappings []heldMapping
 }
 
 // mark is a position in a result to which it can be rolled back.
@@ -101,6 +106,11 @@ func (r *Result) Release() {
 	for _, c := range r.chunks {
 		c.Release()
 	}
+	for _, m := range r.mappings {
+		m.release()
+	}
+	clear(r.mappings)
+	r.mappings = r.mappings[:0]
 	if r.quota != nil {
 		r.quota.Add(-int32(len(r.chunks)))
 		r.quota = nil

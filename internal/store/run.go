@@ -2,6 +2,7 @@ package store
 
 import (
 	"context"
+	"runtime"
 	"sync"
 	"time"
 )
@@ -16,7 +17,7 @@ func (s *Store) Run(ctx context.Context) error {
 	var filler sync.WaitGroup
 	filler.Go(func() { s.wal.RunFill(ctx, s.filled) })
 	filler.Go(func() { s.runCacheGrowth(ctx) })
-	for range aheadReads {
+	for range max(aheadReads, runtime.GOMAXPROCS(0)/4) {
 		filler.Go(func() { s.runReadAhead(ctx) })
 	}
 	if s.o.ScrubRate > 0 {

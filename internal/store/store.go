@@ -105,6 +105,7 @@ type Store struct {
 	reader *segment.Reader
 
 	pieces     pieces
+	mappings   mappings
 	keptChunks atomic.Int32 // chunks pinned by long-lived results
 	resting    resting
 	partitions partitionTable
@@ -182,6 +183,7 @@ func Open(o Options) (*Store, error) {
 		cache:      cache.New(cache.Options{Least: o.TailBytes, FileSize: o.WALFileSize, OffHeap: o.OffHeap}),
 		reader:     segment.NewReader(o.FS, maxHandles, cacheBytes),
 		pieces:     newPieces(o.WALFileSize),
+		mappings:   mappings{byFile: map[*file]*mapping{}, ahead: make(chan blockRef, maxMappings)},
 		partitions: newPartitionTable(),
 		files:      fileTable{byID: map[checkpoint.FileID]*file{}},
 		groups:     map[record.ShardID]*Log{},
@@ -327,6 +329,7 @@ func (s *Store) close() (err error) {
 	}
 	s.cleaning = nil
 	s.rewriting.Unlock()
+	s.mappings.close()
 	if s.wal != nil {
 		err = errors.Join(err, s.wal.Close())
 	}

@@ -6,6 +6,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 	"github.com/polylog-mq/polylog/internal/store"
+	"github.com/polylog-mq/polylog/internal/store/mapped"
 )
 
 // filterDeleted removes individually deleted records from the batches that were added to dst
@@ -16,7 +17,7 @@ func filterDeleted(dst *Result, holes *topic.Holes, since store.Mark, from recor
 		return nil
 	}
 	thinning := record.Thinning{Keep: func(r *record.Record) bool { return !holes.Has(r.Offset) }}
-	err := dst.Replace(since, func(batch []byte) ([]byte, error) {
+	thin := func(batch []byte) ([]byte, error) {
 		h, err := record.ParseHeader(batch)
 		if err != nil || h.Control() || !holes.Within(h.BaseOffset, h.LastOffset()+1) {
 			return nil, err
@@ -29,8 +30,8 @@ func filterDeleted(dst *Result, holes *topic.Holes, since store.Mark, from recor
 			return record.AppendEmpty(nil, batch)
 		}
 		return thinned, nil
-	})
-	if err != nil {
+	}
+	if err := mapped.Guard(func() error { return dst.Replace(since, thin) }); err != nil {
 		return fmt.Errorf("%w: %w", store.ErrDamaged, err)
 	}
 	return nil

@@ -1,6 +1,9 @@
 package shard
 
-import "github.com/polylog-mq/polylog/internal/record"
+import (
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/store/mapped"
+)
 
 // Observer sees the records that pass through a node, for tracing. Its methods are
 // called from many goroutines, including the shards' loops: they must not block, and
@@ -21,9 +24,12 @@ type Observer interface {
 func (p *Partition) NoteFetched(res *Result, from record.Offset) {
 	p.fetched.Add(int64(res.Size))
 	if o := p.shard.node.Observer; o != nil {
-		for _, batch := range res.Batches {
-			o.Fetched(p, batch, from)
-		}
+		_ = mapped.Guard(func() error { // sending the batches fails too
+			for _, batch := range res.Batches {
+				o.Fetched(p, batch, from)
+			}
+			return nil
+		})
 	}
 }
 

@@ -37,7 +37,7 @@ type layer struct {
 var layers = []layer{
 	{folder: "internal/lib", order: []string{"*", "kafkaconfig filterpolicy"}},
 	{folder: "internal/record", order: []string{".", "*"}},
-	{folder: "internal/store", order: []string{"bucket cache", "*", "."}},
+	{folder: "internal/store", order: []string{"bucket cache mapped", "*", "."}},
 	{folder: "internal/replica", order: []string{"."}},
 	{folder: "internal/state", order: []string{"*"}, pure: []string{
 		"internal/record", "internal/record/removal", "internal/lib/page", "internal/lib/codec", "internal/lib/deadline", "internal/lib/fault", "internal/lib/tombstone",
