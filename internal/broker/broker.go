@@ -283,6 +283,12 @@ func (b *Broker) Authorize(who access.Principal, a access.Action, r access.Resou
 // regardless gets ErrBusy.
 func (b *Broker) Accepting(resume func()) bool { return b.node.Accepting(resume) }
 
+// AcceptingAfter is Accepting for a connection that has the given bytes of requests in flight. If they
+// are few, it is not paused for the backlog of others.
+func (b *Broker) AcceptingAfter(inFlight int, resume func()) bool {
+	return b.node.AcceptingAfter(inFlight, resume)
+}
+
 // AwaitAccepting waits until a request may write, or ctx is done. It is for protocols that have no
 // connection to pause.
 func (b *Broker) AwaitAccepting(ctx context.Context) { b.node.AwaitAccepting(ctx) }

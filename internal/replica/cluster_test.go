@@ -264,6 +264,12 @@ func (t nodeTransport) Send(to record.NodeID, m Message) {
 			}
 		}
 		if n := c.nodes[to]; n != nil && !n.down {
+			if m.Buffer != nil { // like the real transport
+				m.Buffer.Release()
+				e := m.Raft.GetEntries()[0]
+				m.Buffer = NewBuffer(len(e.GetData()))
+				e.Data = append(m.Buffer.B[:0], e.GetData()...)
+			}
 			n.host.Receive(from, m)
 		}
 	})

@@ -78,6 +78,7 @@ type Group struct {
 	// appliedEarlier holds the applied index at the last two multiples of lagTicks, the older first.
 	appliedEarlier [2]record.Index
 	sole           sole
+	pooled         pooledEntries
 	reads          reads
 	members        memberChange
 	replicated     replicated
@@ -114,7 +115,7 @@ func (g *Group) start() error {
 	if err != nil {
 		return err
 	}
-	log.applied = &g.applied
+	log.applied, g.pooled = &g.applied, pooledEntries{}
 	_, appliedTerm, _, _ := g.host.store.Applied(g.id)
 	g.log, g.conf, g.last, g.appliedTerm = log, meta.conf, meta.header, appliedTerm
 	g.self, g.durable = cmp.Or(meta.self, MemberOf(g.host.node, 0)), log.log.LastIndex()
@@ -221,6 +222,7 @@ func (g *Group) advance() {
 
 // settle does the work that must wait until Raft has no Ready pending.
 func (g *Group) settle() {
+	g.pooled.release(g.Applied())
 	if g.campaign && g.state == raft.StateFollower && g.alone() && g.Applied() >= g.startIndex {
 		if err := g.node.Campaign(); err == nil {
 			g.loop.touchLater(g)
@@ -308,6 +310,7 @@ func (g *Group) receive(from record.NodeID, m Message) {
 		g.stepRaft(m.Raft)
 	case m.Raft.GetType() == raftpb.MsgApp:
 		g.countFetched(m.Raft)
+		g.received(&m)
 		g.stepRaft(m.Raft)
 	case m.Raft != nil:
 		g.stepRaft(m.Raft)

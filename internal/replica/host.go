@@ -80,6 +80,7 @@ type Host struct {
 	cuts      cutter
 	pages     pageSessions
 	moves     pace
+	backlog   backlog
 	disk      diskWatch
 	repairs   *repairer // nil without a real store
 

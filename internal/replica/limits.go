@@ -37,7 +37,13 @@ const (
 	// Their sizes are multiples of bodyStep.
 	maxSpareBodies = 8 << 20
 	bodyStep       = 64 << 10
-	// poison overwrites recycled buffers in tests (tuning.poison). It is not a valid
+	// A group tracks at most maxPooledEntries entries in a Buffer. A leader uses one only while no follower
+	// lacks more than maxPooledLag entries.
+	maxPooledEntries = 256
+	maxPooledLag     = 12
+	// stepEntries is how many full entries fit into the largest flush.
+	stepEntries = 4
+	// poison overwrites recycled buffers, all of them in tests (tuning.poison). It is not a valid
 	// entry version.
 	poison = 0xDB
 
@@ -191,6 +197,9 @@ type tuning struct {
 	// poison overwrites recycled entry buffers, to expose use after free.
 	poison bool
 }
+
+// lightBytes is the size up to which an entry need not wait for the backlog.
+func (t *tuning) lightBytes() int { return min(t.entryBytes/16, t.worthBytes) }
 
 func defaultTuning() tuning {
 	return tuning{

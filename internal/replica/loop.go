@@ -42,7 +42,7 @@ type loop struct {
 	spare     []event
 	dirty     []*Group
 	again     []*Group // groups to advance in the next step
-	write     *write   // this step's append to the store
+	open      []*write // this step's appends to the store
 	round     round
 	expected  int          // see Loop.Expect
 	unflushed int          // bytes appended since the last flush decision, plus one per append
@@ -286,6 +286,8 @@ type write struct {
 	entries []store.Entry
 	parts   []store.Append // slots and entries in the store's format
 	bytes   int
+	large   unwritten     // its share of the backlog
+	own     int           // the bytes of large that this node appended as a leader
 	began   time.Duration // monotonic time of the append; 0 on a loop without replicated groups
 	err     error
 	done    func(error)
@@ -320,13 +322,16 @@ func (l *loop) newWrite() *write {
 // add queues entries and a hard state (nil: none) of g; responses are
 // delivered once they are durable.
 func (l *loop) add(g *Group, hard *store.HardState, ents []*raftpb.Entry, responses []*raftpb.Message) {
-	w := l.openWrite()
+	bytes := 0
+	for _, e := range ents {
+		bytes += len(e.GetData())
+	}
+	w := l.writeFor(g, bytes)
 	s := slot{g: g, from: len(w.entries), responses: responses}
 	if hard != nil {
 		s.hard, s.hasHard = *hard, true
 	}
 	for _, e := range ents {
-		w.bytes += len(e.GetData())
 		w.entries = append(w.entries, store.Entry{
 			Index: record.Index(e.GetIndex()), Term: record.Term(e.GetTerm()), Kind: uint8(e.GetType()), Data: e.GetData(),
 		})
@@ -336,19 +341,24 @@ func (l *loop) add(g *Group, hard *store.HardState, ents []*raftpb.Entry, respon
 
 // addAlone queues the entry of a group whose only member leads.
 func (l *loop) addAlone(g *Group, e store.Entry) {
-	w := l.openWrite()
+	w := l.writeFor(g, e.Size())
 	s := slot{g: g, from: len(w.entries), alone: e.Index}
-	w.bytes += e.Size()
 	w.entries = append(w.entries, e)
 	w.close(s)
 }
 
-// openWrite returns this step's write, creating it if needed.
-func (l *loop) openWrite() *write {
-	if l.write == nil {
-		l.write = l.newWrite()
+// writeFor returns the write that takes some bytes of a group's entries. A step has one write, unless
+// that would be too large for one flush.
+func (l *loop) writeFor(g *Group, bytes int) *write {
+	n, large := len(l.open), bytes > l.host.tune.lightBytes()
+	if n == 0 || large && l.open[n-1].large.appends > 0 && l.open[n-1].bytes+bytes > l.host.stepBytes() {
+		l.open = append(l.open, l.newWrite())
 	}
-	return l.write
+	w := l.open[len(l.open)-1]
+	if w.bytes += bytes; large {
+		l.host.backlog.appended(w, bytes, g.isLeader)
+	}
+	return w
 }
 
 // close ends a slot with the entries queued so far.
@@ -358,13 +368,20 @@ func (w *write) close(s slot) {
 	s.g.writing, s.g.lastWrite, s.g.lastSlot = s.g.writing+1, w, len(w.slots)-1
 }
 
-// submit gives the step's write to the store.
+// submit gives the step's writes to the store.
 func (l *loop) submit() {
-	w := l.write
-	if w == nil || l.stopped {
+	if len(l.open) == 0 || l.stopped {
 		return
 	}
-	l.write = nil
+	for _, w := range l.open {
+		l.append(w)
+	}
+	clear(l.open)
+	l.open = l.open[:0]
+	l.considerCut()
+}
+
+func (l *loop) append(w *write) {
 	for i := range w.slots {
 		s := &w.slots[i]
 		part := store.Append{Group: s.g.id, Entries: w.entries[s.from:s.to:s.to], Sync: true}
@@ -379,7 +396,6 @@ func (l *loop) submit() {
 		w.began = l.host.clock.Mono()
 	}
 	l.host.store.Append(w.parts, w.done)
-	l.considerCut()
 }
 
 // appended handles a completed write.
@@ -390,6 +406,7 @@ func (l *loop) appended(w *write) {
 		return
 	}
 	l.waited(1)
+	l.host.written(w)
 	for i := range w.slots {
 		s := &w.slots[i]
 		s.g.writing--

@@ -35,6 +35,7 @@ type machine struct {
 	tieredEnd record.Offset
 	// lacksFirst makes a snapshot say that partition 0 is deleted.
 	lacksFirst bool
+	retains    bool // the result of Retains
 
 	leads   []bool         // the self arguments of LeaderChanged
 	due     record.LogTime // the next deadline, 0 for none
@@ -57,6 +58,7 @@ type command struct {
 	partition int
 	body      []byte // a record batch
 	spliced   bool   // body was referenced, not copied
+	lane      uint64
 	done      func(c *command)
 
 	offset  record.Offset
@@ -75,6 +77,10 @@ func newCommand(id uint64, partition, size int) *command {
 	}
 	return &command{id: id, partition: partition, body: body}
 }
+
+func (c *command) Lane() uint64 { return c.lane }
+
+func (m *machine) Retains() bool { return m.retains }
 
 func (c *command) Size() int { return len(c.body) }
 

@@ -18,6 +18,7 @@ import (
 // running node sees, s.disk is the state that survives a crash, and s.queue holds the writes
 // that are in s.now but not yet in s.disk.
 type memStore struct {
+	step     int                               // see StepBytes
 	keepFrom map[record.ShardID]record.LogTime // see KeepTombstones
 
 	now, disk *memState
@@ -223,6 +224,8 @@ func (s *memStore) Flush() bool {
 	}
 	return len(queue) > 0
 }
+
+func (s *memStore) StepBytes() int { return cmp.Or(s.step, 4<<20) }
 
 func (s *memStore) Pending() bool { return len(s.queue) > 0 }
 

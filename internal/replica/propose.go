@@ -26,9 +26,7 @@ type leading struct {
 	isReady  bool // it has also applied all entries of earlier terms
 	time     leaderTime
 
-	queue    []Proposal // the valid proposals are queue[head:]
-	head     int
-	queued   int // bytes in queue
+	queue    proposalQueue
 	waiting  int // unanswered proposals
 	catching []catching
 	held     *batch
@@ -37,6 +35,10 @@ type leading struct {
 	flying   int // bytes in flight
 	stuck    int // ticks spent waiting for an entry to be applied
 	spare    []*batch
+
+	// See backlog.
+	awaitsTurn, hasTurn bool
+	onTurn              func()
 
 	timer    clock.Timer
 	armed    bool
@@ -74,11 +76,12 @@ type batch struct {
 
 func (l *leading) init(g *Group) {
 	l.onTimer = func() { g.loop.call(g, func() { g.armed = false }) }
+	l.onTurn = g.takeTurn
 }
 
 // Propose asks for p to be put into the log. Proposals keep the order of the
 // calls: one is never applied before an earlier one of the same group that
-// succeeds. The outcome comes through p.Done.
+// succeeds, unless that one is Laned. The outcome comes through p.Done.
 func (g *Group) Propose(p Proposal) {
 	if g.bring(p) {
 		signal(g.loop.wake)
@@ -133,8 +136,7 @@ func (g *Group) enqueue(p Proposal) {
 		p.Done(NotLeaderError{g.lead})
 		return
 	}
-	g.queue = append(g.queue, p)
-	g.queued += p.Size()
+	g.queue.push(p, g.host.tune.lightBytes()/2)
 	g.waiting++
 }
 
@@ -145,6 +147,7 @@ func (g *Group) CatchUp(done func()) {
 			done()
 			return
 		}
+		g.queue.endOvertaking()
 		g.catching = append(g.catching, catching{g.waiting, done})
 	})
 	if !ok {
@@ -173,8 +176,8 @@ func (g *Group) passed(n int) {
 // propose gives Raft entries while there is something to propose and room in
 // the window.
 func (g *Group) propose() {
-	if g.loop.round.open {
-		if g.head < len(g.queue) || g.held != nil || g.tickDue {
+	if g.loop.round.open && !g.hasTurn {
+		if !g.queue.empty() || g.held != nil || g.tickDue {
 			g.loop.touchLater(g)
 		}
 		return
@@ -193,46 +196,59 @@ func (g *Group) propose() {
 		g.held = nil
 		if !g.proposeBatch(b) {
 			g.held, g.blocked = b, true
+		} else if g.node != nil && b.size > g.host.tune.lightBytes() {
+			return // the backlog counts the entry only with Raft's next Ready
 		}
 	}
 }
 
-// mayPropose reports whether the window has room for another entry.
+// mayPropose reports whether the leader is free to add entries.
 func (g *Group) mayPropose() bool {
-	t, flying := &g.host.tune, len(g.inFlight)
-	switch {
-	case g.members.asked != nil || g.handing != nil || g.pause.timer != nil || !g.time.started:
-		return false
-	case flying == 0:
-		return true
-	case flying >= t.entriesInFlight || g.flying >= t.bytesInFlight:
-		return false
-	default:
-		return g.queued >= t.worthBytes || !g.alone() && flying < t.smallInFlight
+	return g.members.asked == nil && g.handing == nil && g.pause.timer == nil && g.time.started
+}
+
+// hasRoomForSmall reports whether the window has room for an entry below tuning.worthBytes. Large
+// entries do not count, since they would keep small proposals waiting.
+func (g *Group) hasRoomForSmall() bool {
+	small := 0
+	for _, b := range g.inFlight {
+		if b.size < g.host.tune.worthBytes {
+			small++
+		}
 	}
+	if small == 0 {
+		return len(g.inFlight) <= g.host.tune.entriesInFlight
+	}
+	return !g.alone() && small < g.host.tune.smallInFlight && len(g.inFlight) < g.host.tune.entriesInFlight
+}
+
+// hasRoomForAll reports whether the window has room for an entry of the oldest proposals.
+func (g *Group) hasRoomForAll() bool {
+	t := &g.host.tune
+	if len(g.inFlight) > 0 && g.queue.bytes() < t.worthBytes {
+		return g.hasRoomForSmall()
+	}
+	return len(g.inFlight) < t.entriesInFlight && g.flying < t.bytesInFlight
 }
 
 // gather takes the next entry's proposals from the queue. It returns an empty batch for a tick,
-// and nil if there is nothing to propose.
+// and nil if nothing can be proposed now.
 func (g *Group) gather() *batch {
-	if g.head == len(g.queue) && !g.tickDue {
+	q, light := &g.queue, g.host.tune.lightBytes()
+	if q.empty() && !g.tickDue {
+		return nil
+	}
+	most := min(g.host.tune.entryBytes, g.host.stepBytes())
+	all := g.hasRoomForAll() && (q.bytes() <= light || g.admit(max(min(q.bytes(), most), q.oldest().first().size)))
+	if !all && (q.ordinary.empty() || q.ordinary.bytes > light || !g.hasRoomForSmall()) {
 		return nil
 	}
 	b := g.newBatch()
-	for g.head < len(g.queue) {
-		p := g.queue[g.head]
-		size := p.Size()
-		if len(b.proposals) > 0 && b.bytes+size > g.host.tune.entryBytes {
-			break
-		}
-		g.queue[g.head] = nil
-		g.head++
-		b.proposals = append(b.proposals, p)
-		b.bytes += size
+	if !all || !q.deferred.empty() {
+		q.takeOrdinary(b, light)
 	}
-	g.queued -= b.bytes
-	if g.head == len(g.queue) {
-		g.queue, g.head = g.queue[:0], 0
+	if all {
+		q.takeOldest(b, most)
 	}
 	return b
 }
@@ -242,13 +258,19 @@ func (g *Group) gather() *batch {
 func (g *Group) proposeBatch(b *batch) bool {
 	now, mono := g.logTime()
 	h := g.nextHeader(now)
-	body := h.appendTo(g.newBody(b))
+	var pooled *Buffer
+	body := g.newBody(b)
+	if g.mayPool(b.bytes) {
+		pooled = NewBuffer(b.bytes + maxHeaderSize)
+		body = pooled.B[:0]
+	}
+	body = h.appendTo(body)
 	if b.bulk && g.splicer != nil {
 		body, b.splices = g.splicer.Splice(body, b.splices, now, b.proposals)
 	} else {
 		body = g.sm.Encode(body, now, b.proposals)
 	}
-	if !b.bulk {
+	if !b.bulk && pooled == nil {
 		if g.loop.body = body; cap(body) > 2*g.host.tune.entryBytes {
 			g.loop.body = nil // do not retain an oversized buffer
 		}
@@ -258,12 +280,14 @@ func (g *Group) proposeBatch(b *batch) bool {
 		g.appendAlone(b, body)
 	case g.node == nil:
 		g.appendAlone(b, bytes.Clone(body))
-	default:
-		if err := g.node.Propose(body); errors.Is(err, raft.ErrProposalDropped) {
+	case pooled != nil:
+		if !g.proposeToRaft(placeholder) {
 			return false
-		} else if err != nil {
-			panic(&raftPanic{"proposing: " + err.Error()})
 		}
+		pooled.B = body
+		g.pooled.proposed = append(g.pooled.proposed, pooled)
+	case !g.proposeToRaft(body):
+		return false
 	}
 	b.size = store.Spliced(body, b.splices)
 	g.inFlight = append(g.inFlight, b)
@@ -274,6 +298,15 @@ func (g *Group) proposeBatch(b *batch) bool {
 		g.ticked, g.tickedAt = now, mono
 	}
 	return true
+}
+
+// proposeToRaft returns false if Raft dropped the entry. Raft copies the data.
+func (g *Group) proposeToRaft(data []byte) bool {
+	err := g.node.Propose(data)
+	if err != nil && !errors.Is(err, raft.ErrProposalDropped) {
+		panic(&raftPanic{"proposing: " + err.Error()})
+	}
+	return err == nil
 }
 
 // newBody returns an empty buffer for encoding an entry. Usually that is the loop's
@@ -315,47 +348,6 @@ func (g *Group) reuse(b *batch) {
 	g.loop.bodies.put(b.body)
 	clear(b.splices)
 	b.written = true
-}
-
-// bodies is a pool of entry buffers.
-type bodies struct {
-	free  [][]byte
-	bytes int
-}
-
-// take returns an empty slice of capacity n or more.
-func (s *bodies) take(n int) []byte {
-	best := -1
-	for i, b := range s.free {
-		if cap(b) >= n && (best < 0 || cap(b) < cap(s.free[best])) {
-			best = i
-		}
-	}
-	if best < 0 {
-		return make([]byte, 0, (n+bodyStep-1)/bodyStep*bodyStep)
-	}
-	b, last := s.free[best], len(s.free)-1
-	s.free[best], s.free[last] = s.free[last], nil
-	s.free, s.bytes = s.free[:last], s.bytes-cap(b)
-	return b
-}
-
-// put returns a buffer to the pool, dropping the smallest ones beyond the limit.
-func (s *bodies) put(b []byte) {
-	s.free = append(s.free, b[:0])
-	s.bytes += cap(b)
-	for s.bytes > maxSpareBodies {
-		least := 0
-		for i := range s.free {
-			if cap(s.free[i]) < cap(s.free[least]) {
-				least = i
-			}
-		}
-		last := len(s.free) - 1
-		s.bytes -= cap(s.free[least])
-		s.free[least], s.free[last] = s.free[last], nil
-		s.free = s.free[:last]
-	}
 }
 
 // landed removes and returns the batch of the oldest entry in flight, which has been committed.
@@ -441,13 +433,14 @@ func (g *Group) refuseWaiting(err error) {
 		g.held = nil
 		g.finish(b, err)
 	}
-	queue := g.queue[g.head:]
-	g.queue, g.head, g.queued, g.blocked, g.tickDue = nil, 0, 0, false, false
-	for _, p := range queue {
-		g.release(p.Size())
-		p.Done(err)
+	queue, refused := g.queue, 0
+	g.queue, g.blocked, g.tickDue = proposalQueue{}, false, false
+	for ; !queue.empty(); refused++ {
+		x := queue.pop(queue.oldest())
+		g.release(x.size)
+		x.p.Done(err)
 	}
-	g.passed(len(queue))
+	g.passed(refused)
 }
 
 // endLeadership handles the loss of leadership. Proposals that are in the log fail with

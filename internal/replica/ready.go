@@ -19,6 +19,9 @@ import (
 // Messages to other members are sent at once, in parallel with the write. Acknowledgements and
 // votes are attached to the write, and are sent when it is durable.
 func (g *Group) ready(rd raft.Ready) error {
+	if err := g.pooled.fillPlaceholders(rd.Entries); err != nil {
+		return err
+	}
 	g.observe(&rd)
 	var responses []*raftpb.Message
 	for _, m := range rd.Messages {
@@ -154,7 +157,7 @@ func (g *Group) sendRaft(m *raftpb.Message) {
 		}
 	default:
 	}
-	g.host.send(MemberID(m.GetTo()).Node(), Message{Group: g.id, Raft: m, History: g.historyFor(m)})
+	g.host.send(MemberID(m.GetTo()).Node(), Message{Group: g.id, Raft: m, History: g.historyFor(m), Buffer: g.pooled.share(m)})
 }
 
 // apply applies one committed entry.
@@ -175,6 +178,7 @@ func (g *Group) apply(e *raftpb.Entry) error {
 	g.history.note(mark{index: record.Index(e.GetIndex()), term: g.appliedTerm})
 	g.applied.Store(e.GetIndex())
 	g.log.forget(e.GetIndex())
+	g.noteApplied(e)
 	g.blocked = false
 	if g.isLeader && !g.isReady && g.appliedTerm == g.term {
 		g.takeOver()

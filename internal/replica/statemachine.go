@@ -20,7 +20,7 @@ type StateMachine interface {
 	// Done afterwards). On other members, and once those proposals have been answered with
 	// ErrUnknown, batch is nil. The outcome must be a function of the state and the entry
 	// alone. e.Data is immutable and may be retained, unless all proposals of the entry are
-	// Bulk.
+	// Bulk, or the state machine is a Retainer that says otherwise.
 	Apply(e Entry, batch []Proposal)
 
 	// NextDeadline returns the log time at which the state needs a tick. It is called after
@@ -125,6 +125,14 @@ type Bulk interface {
 	// still be written.
 	Bulk() (spliced int)
 }
+
+// Laned is a Proposal that later proposals may overtake while it waits for the disk, except those of
+// the same lane. Lane must not change; 0 means that nothing may overtake the proposal.
+type Laned interface{ Lane() uint64 }
+
+// Retainer is a StateMachine that keeps no bytes of some entries, so that their memory can be reused.
+// Retains reports whether the latest Apply may have kept any of Entry.Data.
+type Retainer interface{ Retains() bool }
 
 // Splicer is a StateMachine that can reference large parts of proposals instead of
 // copying them; the WAL assembles the entry.

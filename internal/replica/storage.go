@@ -12,6 +12,7 @@ type storage interface {
 	Append(batch []store.Append, done func(error))
 	Flush() bool
 	Pending() bool
+	StepBytes() int
 	HasRoom(entryBytes int) bool
 	TakesEntries() bool
 	TakesVitalEntries() bool

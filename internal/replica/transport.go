@@ -25,6 +25,10 @@ type Message struct {
 	// History may accompany Raft; see Host.AllowHistories. It summarizes the entries that
 	// the sender has applied, and is opaque to the transport.
 	History []byte
+	// Buffer, if set, holds the message's only entry, and the message has one reference to it. A
+	// transport may release that once it has copied the bytes, or pass it on to Host.Receive, but only
+	// once.
+	Buffer *Buffer
 }
 
 // Class is a message's traffic class. A message must never wait behind one of a later class,

@@ -134,6 +134,9 @@ func (s *Store) Flush() bool {
 	return some
 }
 
+// StepBytes returns about the most bytes that one Flush writes, which depends on the disk's speed.
+func (s *Store) StepBytes() int { return s.wal.StepBytes() }
+
 // Pending reports whether Flush has something to write.
 func (s *Store) Pending() bool { return s.wal.Pending() }
 

@@ -51,7 +51,7 @@ func (s *Store) recover() error {
 	s.walFrom.Store(st.WALFrom)
 	var skipped []*wal.CorruptionError
 	if s.wal, err = wal.Open(wal.Options{
-		FS: s.o.FS, Dir: s.walDir(), FileSize: s.o.WALFileSize, From: wal.FileNum(st.WALFrom),
+		FS: s.o.FS, Dir: s.walDir(), FileSize: s.o.WALFileSize, From: wal.FileNum(st.WALFrom), Clock: s.o.Clock,
 		End:    wal.Position{File: wal.FileNum(st.End.File), Offset: st.End.Offset},
 		Accept: func() error { s.plantLoss(); return s.checkLogs(st) },
 		Skip: func(g record.ShardID, i record.Index, damage *wal.CorruptionError) bool {

@@ -20,12 +20,15 @@ type Append struct {
 	// reusing its checksum. That memory must then stay unchanged even after ErrUnknownFate,
 	// because the write may still happen.
 	NoCopy bool
+	// Yields lets later requests overtake the batch while it waits for the disk, except batches that
+	// yield too and go to the same partition. It suits a protocol that promises no other order.
+	Yields bool
 	// Conditions can cause the batch to be skipped or rejected when its entry is applied.
 	Conditions Conditions
 	// Schemas says whether the append may wait for the schema registry.
 	Schemas SchemaCheck
-	// Client is the optional connection that the batch came from. Only AppendAnywhere uses it,
-	// and then clears it.
+	// Client is the optional connection that the batch came from. Only AppendAnywhere and Forward
+	// use it, and then clear it.
 	Client Client
 	// Done is called once the results are set, on the shard's loop, or in Partition.Append if
 	// the batch is rejected at once. It must not block. When Appends are pooled, set Done only
@@ -73,20 +76,35 @@ func (p *Partition) AppendQuietly(a *Append) {
 // AppendAnywhere is AppendQuietly for clients that are unaware of leaders: in a
 // replicated shard, the batch is forwarded to the leader.
 func (p *Partition) AppendAnywhere(a *Append) {
+	if !p.appendInSequence(a) {
+		p.AppendQuietly(a)
+	}
+}
+
+// Forward is AppendAnywhere for a caller that does not call Broker.Help.
+func (p *Partition) Forward(a *Append) {
+	if !p.appendInSequence(a) {
+		p.Append(a)
+	}
+}
+
+// appendInSequence hands a batch to the shard's proposal queue. It returns false if the shard uses none.
+func (p *Partition) appendInSequence(a *Append) bool {
 	s, client := p.shard, a.Client
 	if a.Client = nil; !s.usesProposalQueue() {
-		p.AppendQuietly(a)
-		return
+		return false
 	}
 	if !p.prepareFor(a, true) {
-		return
+		return true
 	}
 	x := &a.proposal
 	x.spliced = false
 	if !x.toQueue {
-		x.targets, x.info = []Target{{Partition: p.id}}, BatchInfo{TTL: -1, Bytes: int64(len(x.batch))}
+		x.onlyTarget[0] = Target{Partition: p.id}
+		x.targets, x.info = x.onlyTarget[:], BatchInfo{TTL: -1, Bytes: int64(len(x.batch))}
 	}
 	s.proposalQueue.submit(&sequencedCommand{pub: x, shard: s, local: x, client: client})
+	return true
 }
 
 // prepare builds an append's proposal, or completes the append with an error.
@@ -154,11 +172,12 @@ type appendProposal struct {
 	partition *Partition // the first target
 	// batch is the data to log: Append.Batch, or a copy recompressed with the topic's
 	// codec.
-	batch   []byte
-	spliced bool            // batch is logged without a copy
-	next    *appendProposal // next append to the same partition in this entry
-	index   int             // its index among the entry's proposals
-	toQueue bool            // see targetQueue
+	batch      []byte
+	spliced    bool            // batch is logged without a copy
+	next       *appendProposal // next append to the same partition in this entry
+	index      int             // its index among the entry's proposals
+	toQueue    bool            // see targetQueue
+	onlyTarget [1]Target       // saves allocating the list of targets
 
 	publishState
 }
@@ -184,6 +203,14 @@ func (p *appendProposal) Bulk() (spliced int) {
 	}
 	sealed, _ := record.Sealed(p.batch)
 	return len(sealed)
+}
+
+// Lane implements replica.Laned.
+func (p *appendProposal) Lane() uint64 {
+	if p.owner == nil || !p.owner.Yields {
+		return 0
+	}
+	return uint64(p.partition.id)
 }
 
 // Done implements replica.Proposal.

@@ -75,6 +75,13 @@ func (b *budget) threshold() int64 {
 // pauses reports whether connections must stop reading.
 func (b *budget) pauses() bool { return b.used.Load() > b.threshold() }
 
+// exempts reports whether a connection with so few bytes in flight may keep reading although others
+// pause. It has not caused the backlog, and would wait for half of it after each request. A debt pauses
+// all connections, and so does a backlog that may soon not fit into one shard.
+func (b *budget) exempts(inFlight int) bool {
+	return inFlight <= exemptBytes && b.threshold() == b.pause && b.used.Load() < b.pause+b.pause/2
+}
+
 // accepting reports whether a connection may keep reading. If it may not, resume() will be
 // called once, when it may continue.
 func (b *budget) accepting(resume func()) bool {

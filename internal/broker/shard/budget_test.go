@@ -96,3 +96,18 @@ func TestAnEmptyBudgetDoesNotEndThePauseForDebt(t *testing.T) {
 	}
 	b.release(10)
 }
+
+func TestBudgetExemptsSmallConnections(t *testing.T) {
+	for _, c := range []struct {
+		used, inFlight int
+		debt           float64
+		exempt         bool
+	}{
+		{600, 100, 0, true}, {600, exemptBytes + 1, 0, false}, {750, 100, 0, false}, {300, 100, 0.75, false}, {0, 100, 1, false},
+	} {
+		b := newBudget(2000, clock.NewVirtual(time.Unix(0, 0)), func() float64 { return c.debt })
+		if b.acquire(c.used); b.exempts(c.inFlight) != c.exempt {
+			t.Errorf("%+v is not so", c)
+		}
+	}
+}

@@ -41,6 +41,8 @@ const (
 	// leader cannot be reached: enough for an election with a split vote.
 	leaderTimeout = 4 * time.Second
 
+	// exemptBytes is the most that a connection may have in flight without being paused for the others.
+	exemptBytes = 4 << 10
 	// ProposalOverhead is the budget charged per proposal in addition to its bytes.
 	ProposalOverhead = 64
 

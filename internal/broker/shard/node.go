@@ -205,6 +205,11 @@ func (n *Node) Closed() bool { return n.closed.Load() }
 // continue; it must not block. A connection that keeps reading regardless gets ErrBusy.
 func (n *Node) Accepting(resume func()) bool { return n.budget.accepting(resume) }
 
+// AcceptingAfter is Accepting for a connection that has the given bytes of requests in flight.
+func (n *Node) AcceptingAfter(inFlight int, resume func()) bool {
+	return !n.budget.pauses() || n.budget.exempts(inFlight) || n.budget.accepting(resume)
+}
+
 // AwaitAccepting is Accepting for a request that is about to write and has a goroutine of its own.
 // It returns when the write may go ahead, when it would be refused, or when ctx is done.
 func (n *Node) AwaitAccepting(ctx context.Context) {

@@ -167,8 +167,11 @@ func (n *Node) members() (all []*Member) {
 // send hands a message to another node.
 func (n *Node) send(to record.NodeID, id record.ShardID, x *peerMessage) bool {
 	l := n.links.Load()
-	return l != nil && (*l).Work(to, 0, uint32(id), x.appendTo(nil, id))
+	return l != nil && (*l).Work(to, 0, uint32(id), x.appendTo(make([]byte, 0, peerHeaderBytes+len(x.body)), id))
 }
+
+// peerHeaderBytes is the usual size of an encoded peerMessage without its body.
+const peerHeaderBytes = 24
 
 // peerMessage is a message between two members of a group: between a proposal queue and the
 // leader, or for AwaitMembers.

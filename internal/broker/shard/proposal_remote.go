@@ -139,6 +139,7 @@ func (p *sequencedCommand) decodePublish() bool {
 		return false
 	}
 	p.pub = &appendProposal{batch: batch, publishState: publishState{info: info}}
+	p.pub.targets = p.pub.onlyTarget[:0]
 	for i := range targets.len() {
 		p.pub.targets = append(p.pub.targets, targets.at(i))
 	}

@@ -66,6 +66,7 @@ type Shard struct {
 	touched  []*Partition
 	chains   []*Partition
 	condsBuf []byte
+	retains  bool // see Retains
 
 	pages Pages
 }
@@ -97,13 +98,16 @@ func newShard(n *Node, id record.ShardID) *Shard {
 
 // Apply implements replica.StateMachine.
 func (s *Shard) Apply(e replica.Entry, batch []replica.Proposal) {
-	s.entry = e
+	s.entry, s.retains = e, false
 	if err := s.apply(&s.entry, batch); err != nil {
 		// Another replica may have applied the entry, so this replica would diverge if it
 		// continued.
 		panic(fmt.Sprintf("shard %d cannot apply entry %d: %v", s.id, e.Index, err))
 	}
 }
+
+// Retains implements replica.Retainer. Appends keep nothing of their entry.
+func (s *Shard) Retains() bool { return s.retains }
 
 func (s *Shard) apply(e *replica.Entry, batch []replica.Proposal) error {
 	s.locals.Begin(batch)
@@ -123,6 +127,7 @@ func (s *Shard) apply(e *replica.Entry, batch []replica.Proposal) error {
 		if !more {
 			break
 		}
+		s.retains = s.retains || kind != KindAppend
 		switch kind {
 		case KindAppend:
 			err = s.applyAppend(e, payload, cmds.pos)

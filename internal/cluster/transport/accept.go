@@ -339,18 +339,19 @@ func (p *Peers) left(v *inboundConn) {
 // read dispatches incoming messages until the connection ends.
 func (v *inboundConn) read(p *Peers) error {
 	r := newReader(v.Conn)
+	r.pools = v.hello.class == entries
 	for {
-		kind, body, err := r.next()
+		in, err := r.next()
 		if err != nil {
 			return err
 		}
-		if kind == frameBeat {
+		if in.kind == frameBeat {
 			if err := v.echo(time.Now()); err != nil {
 				return err
 			}
 			continue
 		}
-		if kind == framePong {
+		if in.kind == framePong {
 			select {
 			case v.alive <- struct{}{}:
 			default:
@@ -358,13 +359,14 @@ func (v *inboundConn) read(p *Peers) error {
 			continue
 		}
 		if v.hello.class == work {
-			p.o.Worker.Received(v.hello.from, v.hello.session, body)
+			p.o.Worker.Received(v.hello.from, v.hello.session, in.body)
 			continue
 		}
-		m, err := decode(body)
+		m, err := decode(in.body)
 		if err != nil {
 			return err
 		}
+		m.Buffer = in.buffer
 		v.past.Note(&m)
 		p.o.Host.Receive(v.hello.from, m)
 	}

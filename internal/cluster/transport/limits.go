@@ -8,6 +8,16 @@ const (
 
 	// maxFrame bounds a frame and, roughly, a single write.
 	maxFrame = 256 << 10
+	// leastSplice is the size from which a part of a message is encrypted from where it is. leastPooled is
+	// the size from which a message with one entry is received into a replica.Buffer.
+	leastSplice = 8 << 10
+	leastPooled = 32 << 10
+	// peekedBytes is how much of such a message is searched for its size.
+	peekedBytes = 256
+	// spareStreams is how many idle streams a queue keeps for reuse, and spareMessages the most room for
+	// messages that each keeps.
+	spareStreams  = 16
+	spareMessages = 64
 	// maxMessage bounds a message: the largest entry plus overhead.
 	maxMessage = 136 << 20
 	// maxPartial bounds the bytes of incomplete messages that a connection buffers.

@@ -134,13 +134,13 @@ func (l *link) carry(ctx context.Context, conn *gathered) error {
 	go func() { stop(listen(conn, pings)) }()
 	beat := time.NewTimer(l.untilBeat(time.Now()))
 	defer beat.Stop()
-	var buffer []byte
+	var out output
 	for ctx.Err() == nil {
-		buffer = l.queue.fill(buffer[:0])
+		l.queue.fill(&out)
 		select {
 		case <-beat.C:
 			beat.Reset(l.untilBeat(time.Now()))
-			buffer = append(buffer, frameBeat)
+			out.small = append(out.small, frameBeat)
 		default:
 		}
 		if l.queue.missed() {
@@ -149,8 +149,8 @@ func (l *link) carry(ctx context.Context, conn *gathered) error {
 			}
 			l.p.dropped(l)
 		}
-		if len(buffer) > 0 {
-			if err := conn.send(buffer); err != nil {
+		if out.size() > 0 {
+			if err := conn.send(&out); err != nil {
 				return err
 			}
 			continue
@@ -158,18 +158,13 @@ func (l *link) carry(ctx context.Context, conn *gathered) error {
 		select {
 		case <-l.queue.wake:
 		case <-pings:
-			if err := conn.send([]byte{framePong}); err != nil {
-				return err
-			}
+			out.small = append(out.small, framePong)
 		case <-beat.C:
 			beat.Reset(l.untilBeat(time.Now()))
 			// Release the buffers only at a heartbeat, not whenever the queue is empty: a busy
 			// link would reallocate them for every entry.
-			buffer = nil
+			out = output{small: []byte{frameBeat}}
 			conn.raw.dropBuffer()
-			if err := conn.send([]byte{frameBeat}); err != nil {
-				return err
-			}
 		case <-ctx.Done():
 		}
 	}
@@ -266,13 +261,14 @@ func (g *gatherer) dropBuffer() {
 	g.buffer = nil
 }
 
-// send writes b, and fails if that takes longer than progressTime. Only one goroutine may call
+// send writes and resets the output, and fails if that takes longer than progressTime. Only one goroutine may call
 // it.
-func (g *gathered) send(b []byte) error {
+func (g *gathered) send(out *output) error {
 	err := g.raw.SetWriteDeadline(time.Now().Add(progressTime))
 	if err == nil {
 		g.raw.gather()
-		_, err = g.Conn.Write(b)
+		err = out.writeTo(g.Conn)
+		out.reset()
 		err = errors.Join(err, g.raw.flush())
 	}
 	if err != nil {

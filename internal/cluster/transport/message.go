@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math"
+	"math/bits"
 
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
@@ -25,9 +26,10 @@ const (
 	messageSnapshot = 2
 )
 
-// encode returns a message as consecutive parts, which alias m.
-func encode(m *replica.Message) (parts [][]byte, size int) {
-	head := codec.AppendUvarint(make([]byte, 4, 128), m.Group)
+// encode returns a message as consecutive parts, which alias m. It uses the memory of the empty slices
+// head and parts, if there is room.
+func encode(m *replica.Message, head []byte, parts [][]byte) (_ [][]byte, size int) {
+	head = codec.AppendUvarint(append(head, 0, 0, 0, 0), m.Group)
 	parts = append(parts, nil)
 	if m.Raft != nil {
 		head = appendRaft(append(head, messageRaft), m.Raft, m.History)
@@ -74,6 +76,31 @@ func decode(b []byte) (m replica.Message, err error) {
 	return m, nil
 }
 
+// entrySize returns the size of a Raft message with one entry, given its first bytes. It returns 0 for
+// any other message, and if the header is incomplete.
+func entrySize(b []byte) int {
+	if len(b) < 4 || uint64(binary.LittleEndian.Uint32(b)) > uint64(len(b)-4) {
+		return 0
+	}
+	end := 4 + int(binary.LittleEndian.Uint32(b))
+	r := codec.NewReader(b[4:end])
+	if r.Uvarint(math.MaxUint32); r.Byte() != messageRaft || raftpb.MessageType(r.Byte()) != raftpb.MsgApp {
+		return 0
+	}
+	has := r.Byte()
+	for range raftNumbers {
+		r.Uvarint(math.MaxUint64)
+	}
+	for range bits.OnesCount8(has & (raftContext | raftHistory | raftSnapshot)) {
+		r.Bytes(math.MaxInt32)
+	}
+	entries, _, _, _ := r.Uvarint(math.MaxInt32), r.Byte(), r.Uvarint(math.MaxUint64), r.Uvarint(math.MaxUint64)
+	if size := r.Uvarint(math.MaxInt32); entries == 1 && r.Close() == nil {
+		return end + int(size)
+	}
+	return 0
+}
+
 // take reads a length from r and cuts that many bytes off data. Length 0 gives nil.
 func take(r *codec.Reader, data *[]byte) []byte {
 	n := r.Uvarint(math.MaxInt32)
@@ -88,6 +115,9 @@ func take(r *codec.Reader, data *[]byte) []byte {
 	*data = (*data)[n:]
 	return b
 }
+
+// raftNumbers is how many numbers follow the flags of a Raft message.
+const raftNumbers = 8
 
 // The flag bits of a Raft message.
 const (
@@ -112,7 +142,7 @@ func appendRaft(dst []byte, m *raftpb.Message, history []byte) []byte {
 		has |= raftHistory
 	}
 	dst = append(dst, byte(m.GetType()), has)
-	for _, v := range [...]uint64{m.GetTo(), m.GetFrom(), m.GetTerm(), m.GetLogTerm(), m.GetIndex(), m.GetCommit(), m.GetVote(), m.GetRejectHint()} {
+	for _, v := range [raftNumbers]uint64{m.GetTo(), m.GetFrom(), m.GetTerm(), m.GetLogTerm(), m.GetIndex(), m.GetCommit(), m.GetVote(), m.GetRejectHint()} {
 		dst = codec.AppendUvarint(dst, v)
 	}
 	if m.Context != nil {
@@ -140,7 +170,7 @@ func readRaft(r *codec.Reader, data *[]byte) (m *raftpb.Message, history []byte)
 	type block struct {
 		m      raftpb.Message
 		kind   raftpb.MessageType
-		values [8]uint64
+		values [raftNumbers]uint64
 		reject bool
 	}
 	b := &block{kind: raftpb.MessageType(r.Byte())}

@@ -49,13 +49,13 @@ func samples() []replica.Message {
 }
 
 func encoded(m *replica.Message) []byte {
-	parts, _ := encode(m)
+	parts, _ := encode(m, nil, nil)
 	return slices.Concat(parts...)
 }
 
 func TestMessagesAreReadBack(t *testing.T) {
 	for i, m := range samples() {
-		parts, size := encode(&m)
+		parts, size := encode(&m, nil, nil)
 		b := slices.Concat(parts...)
 		if len(b) != size {
 			t.Errorf("message %d: %d bytes are said to be %d", i, len(b), size)
@@ -99,8 +99,10 @@ func FuzzDecode(f *testing.F) {
 			}
 		}
 		r := newReader(bytes.NewReader(b))
+		r.pools = true
+		entrySize(b)
 		for {
-			if _, _, err := r.next(); err != nil {
+			if _, err := r.next(); err != nil {
 				break
 			}
 		}
@@ -126,7 +128,10 @@ func TestStreamsTakeTurns(t *testing.T) {
 	}
 	var written bytes.Buffer
 	for !q.empty() {
-		written.Write(q.fill(nil))
+		var out output
+		if q.fill(&out); out.writeTo(&written) != nil {
+			t.Fatal("a buffer failed")
+		}
 	}
 	if q.bytes != 0 || q.messages != 0 || len(q.streams) != 0 {
 		t.Errorf("%d messages, %d bytes and %d streams are left", q.messages, q.bytes, len(q.streams))
@@ -134,7 +139,8 @@ func TestStreamsTakeTurns(t *testing.T) {
 	r := newReader(&written)
 	var order []string
 	for range 5 {
-		_, body, err := r.next()
+		in, err := r.next()
+		body := in.body
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -173,5 +179,50 @@ func TestQueuesAreBounded(t *testing.T) {
 	u.close()
 	if u.add(1, outgoing{body: []byte("x")}) || !u.empty() {
 		t.Error("a closed queue takes messages")
+	}
+}
+
+// Large appends of several groups arrive in pooled memory, and the sender's is released only after
+// the write.
+func TestLargeEntriesArePooled(t *testing.T) {
+	q := newQueue(entries)
+	sent := map[record.ShardID][]byte{}
+	var buffers []*replica.Buffer
+	for i, size := range []int{100, leastPooled, maxFrame - 10, 3*maxFrame + 1, replica.MaxBuffer + 1} {
+		m := samples()[1]
+		m.Group, m.Raft.Entries = record.ShardID(i), m.Raft.Entries[:1]
+		m.Raft.Entries[0].Data = bytes.Repeat([]byte{byte(i + 1)}, size)
+		if sent[m.Group] = encoded(&m); size <= replica.MaxBuffer {
+			m.Buffer = replica.NewBuffer(size)
+			m.Raft.Entries[0].Data = append(m.Buffer.B[:0], m.Raft.Entries[0].Data...)
+			buffers = append(buffers, m.Buffer)
+		}
+		q.add(uint32(i), outgoing{m: m, size: size})
+	}
+	var written bytes.Buffer
+	for out := new(output); !q.empty(); out.reset() {
+		if q.fill(out); out.writeTo(&written) != nil {
+			t.Fatal("a buffer failed")
+		}
+	}
+	for i, b := range buffers {
+		if b.B[0] == byte(i+1) { // Release overwrites that byte
+			t.Errorf("buffer %d is not released", i)
+		}
+	}
+	r := newReader(&written)
+	r.pools = true
+	for range sent {
+		in, err := r.next()
+		m, errDecode := decode(in.body)
+		if err != nil || errDecode != nil || !bytes.Equal(in.body, sent[m.Group]) {
+			t.Fatalf("group %d has received other bytes: %v, %v", m.Group, err, errDecode)
+		}
+		if want := m.Group > 0 && m.Group < 4; (in.buffer != nil) != want {
+			t.Errorf("a message of %d bytes is pooled: %t", len(in.body), !want)
+		}
+	}
+	if r.held != 0 {
+		t.Errorf("%d bytes are held", r.held)
 	}
 }

@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"slices"
 	"sync"
 
 	"github.com/polylog-mq/polylog/internal/lib/codec"
@@ -18,6 +19,7 @@ type queue struct {
 	session  uint64 // of the current connection, 0 if none
 	streams  map[uint32]*stream
 	turns    []*stream // streams with messages to send
+	spare    []*stream
 	messages int
 	bytes    int
 	lost     bool // something was dropped
@@ -26,11 +28,16 @@ type queue struct {
 // stream holds the queued messages of one Raft group or one stream of broker messages.
 type stream struct {
 	id      uint32
-	waiting []outgoing
+	waiting []outgoing // from index first on
+	first   int
 	// sending holds the unsent rest of the first message, once a part of that message has been
 	// sent.
 	sending [][]byte
 	left    int
+
+	// Memory for encoding a usual message.
+	head  [128]byte
+	parts [4][]byte
 }
 
 // outgoing is a queued message: a replica.Message or raw bytes.
@@ -63,17 +70,27 @@ func (q *queue) add(id uint32, o outgoing) bool {
 	}
 	s := q.streams[id]
 	if s == nil {
-		s = &stream{id: id}
-		q.streams[id] = s
+		s = q.newStream(id)
+		q.streams[id], q.turns = s, append(q.turns, s)
 	}
-	if len(s.waiting) == 0 {
-		q.turns = append(q.turns, s)
+	if len(s.waiting) == cap(s.waiting) && s.first > len(s.waiting)/2 {
+		s.waiting, s.first = slices.Delete(s.waiting, 0, s.first), 0
 	}
 	s.waiting = append(s.waiting, o)
 	q.messages++
 	q.bytes += o.size
 	q.signal()
 	return true
+}
+
+func (q *queue) newStream(id uint32) *stream {
+	n := len(q.spare)
+	if n == 0 {
+		return &stream{id: id}
+	}
+	s := q.spare[n-1]
+	s.id, q.spare = id, q.spare[:n-1]
+	return s
 }
 
 // addTo is like q.add, but only for the given session; 0 stands for the current session. It
@@ -103,53 +120,58 @@ const (
 	frameBeat = 3 // periodic heartbeat, also one byte; the peer echoes some, see echoEvery
 )
 
-// fill appends frames from the streams, round-robin, up to about maxFrame bytes.
-func (q *queue) fill(dst []byte) []byte {
+// fill adds frames from the streams, round-robin, up to about maxFrame bytes.
+func (q *queue) fill(dst *output) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	for len(q.turns) > 0 && len(dst) < maxFrame {
+	for len(q.turns) > 0 && dst.size() < maxFrame {
 		s := q.turns[0]
 		q.turns = append(q.turns[:0], q.turns[1:]...)
-		dst = q.frame(dst, s)
-		if len(s.waiting) > 0 {
+		if q.frame(dst, s); s.first < len(s.waiting) {
 			q.turns = append(q.turns, s)
-		} else {
-			delete(q.streams, s.id)
+			continue
+		}
+		delete(q.streams, s.id)
+		if len(q.spare) < spareStreams && cap(s.waiting) <= spareMessages {
+			s.waiting, s.first, q.spare = s.waiting[:0], 0, append(q.spare, s)
 		}
 	}
-	return dst
 }
 
-// frame appends the next frame of a stream.
-func (q *queue) frame(dst []byte, s *stream) []byte {
-	first := &s.waiting[0]
+// frame adds the next frame of a stream.
+func (q *queue) frame(dst *output, s *stream) {
+	first := &s.waiting[s.first]
 	if s.sending == nil {
 		if first.body != nil {
-			s.sending, s.left = [][]byte{first.body}, len(first.body)
+			s.sending, s.left = append(s.parts[:0], first.body), len(first.body)
 		} else {
-			s.sending, s.left = encode(&first.m)
+			s.sending, s.left = encode(&first.m, s.head[:0], s.parts[:0])
 		}
 	}
 	n, kind := min(s.left, maxFrame), byte(frameEnd)
 	if s.left -= n; s.left > 0 {
 		kind = frameMore
 	}
-	dst = codec.AppendUvarint(codec.AppendUvarint(append(dst, kind), s.id), uint(n))
+	dst.small = codec.AppendUvarint(codec.AppendUvarint(append(dst.small, kind), s.id), uint(n))
 	for n > 0 {
 		part := s.sending[0]
 		if len(part) > n {
-			dst, s.sending[0] = append(dst, part[:n]...), part[n:]
+			dst.add(part[:n])
+			s.sending[0] = part[n:]
 			break
 		}
-		dst, s.sending, n = append(dst, part...), s.sending[1:], n-len(part)
+		dst.add(part)
+		s.sending, n = s.sending[1:], n-len(part)
 	}
 	if s.left == 0 {
 		q.messages--
 		q.bytes -= first.size
-		s.waiting[0], s.sending = outgoing{}, nil
-		s.waiting = s.waiting[1:]
+		if first.m.Buffer != nil {
+			dst.finished = append(dst.finished, first.m.Buffer)
+		}
+		*first, s.sending, s.first = outgoing{}, nil, s.first+1
+		clear(s.parts[:])
 	}
-	return dst
 }
 
 // missed reports whether a message was dropped since the previous call.

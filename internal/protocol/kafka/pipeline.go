@@ -269,6 +269,13 @@ func (p *pipeline) stopped() bool {
 	return p.gone || p.ended
 }
 
+// heldBytes returns the size of the calls in flight.
+func (p *pipeline) heldBytes() int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.held
+}
+
 // idle reports whether no call is in flight.
 func (p *pipeline) idle() bool {
 	p.mu.Lock()

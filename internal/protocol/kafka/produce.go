@@ -180,6 +180,7 @@ func (p *produceCall) begin(part *producePart, t *shard.Topic, records []byte) {
 		p.pending.Add(1)
 		part.partition = t.Partitions[part.number]
 		part.Batch, part.Schemas = records, shard.LocalSchemas
+		part.Yields = !h.Transactional() // the marker of an abort must not overtake its batches
 		if t.Validation != nil {
 			part.Schemas = shard.CurrentSchemas
 		}

@@ -13,7 +13,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// Flush writes up to about 4 MiB of queued batches, syncs once if any of them sets Sync, and
+// Flush writes up to about StepBytes of queued batches, syncs once if any of them sets Sync, and
 // calls each batch's Done. It reports whether there were any batches. If there were none, it
 // writes any outstanding durability mark (see KindMark), without a sync.
 func (l *Log) Flush() bool {
@@ -49,20 +49,21 @@ func (l *Log) gather() bool {
 func (l *Log) flushStep() {
 	l.steps.Add(1)
 	l.step, l.pos = l.step[:0], l.pos[:0]
-	sync := false
-	for size := 0; l.done < len(l.work) && size < stepBytes; l.done++ {
+	sync, small, size, began := false, false, 0, l.o.Clock.Mono()
+	for ; l.done < len(l.work) && !l.pace.full(size, l.work[l.done].size); l.done++ {
 		b := l.work[l.done]
 		first := len(l.pos)
 		err := l.write(b)
 		l.step = append(l.step, outcome{b, first, err})
 		sync = sync || b.Sync && err == nil
-		for i := range b.Frames {
-			size += int(FrameSize(b.Frames[i].size()))
-		}
+		size, small = size+b.size, small || b.size < smallBytes
 	}
 	err := l.Err()
 	if err == nil {
 		err = l.commit(sync)
+	}
+	if sync {
+		l.pace.flushed(size, small, began, l.o.Clock.Mono())
 	}
 	for i := range l.step {
 		o := &l.step[i]

@@ -1,6 +1,10 @@
 package wal
 
-import "github.com/polylog-mq/polylog/internal/store/cache"
+import (
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/store/cache"
+)
 
 const (
 	// DefaultFileSize is the size of a file unless chosen otherwise.
@@ -18,7 +22,17 @@ const (
 	// room for frames.
 	MaxGroups = 1024
 
-	stepBytes = 4 << 20 // a flush takes no more batches once it holds this many bytes
+	// For smallMemory after a small batch, a flush should take stepTime, but at least stepLatencies
+	// times as long as the shortest one, or too much of the disk's time would go to latency. Its size
+	// stays between leastStepBytes and stepBytes.
+	stepTime       = 20 * time.Millisecond
+	smallMemory    = time.Second
+	stepLatencies  = 8
+	leastStepBytes = 256 << 10
+	stepBytes      = 4 << 20
+	// A batch below smallBytes is small, and may exceed that size. paceSpan is the window of the moving averages.
+	smallBytes = 64 << 10
+	paceSpan   = 8
 	// When a write is smaller than aheadBelow and goes to disk blocks that were never written,
 	// it is padded with zeros to the next multiple of aheadBytes.
 	aheadBelow = 64 << 10

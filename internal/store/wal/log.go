@@ -13,6 +13,7 @@ import (
 	"github.com/cockroachdb/errors/oserror"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/polylog-mq/polylog/internal/lib/clock"
 	"github.com/polylog-mq/polylog/internal/lib/osfs"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/store/cache"
@@ -59,6 +60,8 @@ type Options struct {
 	// Salt yields the random salt of each file; default crypto/rand. A
 	// simulator injects its own.
 	Salt io.Reader
+	// Clock times the flushes; default clock.System.
+	Clock clock.Clock
 	// Logger defaults to discarding.
 	Logger *slog.Logger
 }
@@ -84,6 +87,9 @@ func (o *Options) defaults() error {
 	}
 	if o.Salt == nil {
 		o.Salt = rand.Reader
+	}
+	if o.Clock == nil {
+		o.Clock = clock.System()
 	}
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
@@ -115,6 +121,7 @@ type Log struct {
 
 	freeMu sync.Mutex // one Free at a time
 	steps  atomic.Uint64
+	pace   pace
 
 	// flushMu serializes flushes and guards the fields below.
 	flushMu  sync.Mutex
@@ -151,16 +158,21 @@ type Batch struct {
 	// has one position per frame, is valid only during the call, and is nil on
 	// error. Done must call neither Flush nor Close; it may call Append.
 	Done func(pos []Position, err error)
+
+	size int // of the frames, in bytes
 }
 
 // Append queues a batch and never blocks. Batches are written, and their Done callbacks called,
 // in the order of Append. A crash may tear a batch: a prefix of its frames may survive without
 // the rest. The queue is unbounded, so the caller must limit how much it appends.
 func (l *Log) Append(b *Batch) {
+	b.size = 0
 	for i := range b.Frames {
-		if f := &b.Frames[i]; len(f.Body) >= sumAhead && len(f.Splices) == 0 {
+		f := &b.Frames[i]
+		if len(f.Body) >= sumAhead && len(f.Splices) == 0 {
 			f.sum = checksum(0, f.Body)
 		}
+		b.size += int(FrameSize(f.size()))
 	}
 	l.mu.Lock()
 	l.queue = append(l.queue, b)
@@ -279,6 +291,16 @@ func (l *Log) ReadAt(n FileNum, p []byte, off int64) (int, error) {
 		err = io.ErrUnexpectedEOF
 	}
 	return got, fmt.Errorf("read %d bytes at offset %d of wal file %d: %w", len(p), off, n, err)
+}
+
+// Pin returns a handle for reading a file, which is not reused before done is called, even if it is
+// freed meanwhile. The caller must not close the handle. Errors: ErrNoFile.
+func (l *Log) Pin(n FileNum) (h vfs.File, done func(), err error) {
+	f, err := l.files.acquire(n)
+	if err != nil {
+		return nil, nil, err
+	}
+	return f.h, func() { l.files.release(f) }, nil
 }
 
 // Prefetch advises the kernel to load a range of a file into the page cache

@@ -53,6 +53,7 @@ func (l *Log) recover(visit func(pos Position, f Frame) error) error {
 	if len(named) == 0 && l.o.From+l.o.End.File > 0 {
 		return l.missing(max(l.o.From, l.o.End.File))
 	}
+	l.pace.reset()
 	l.probe()
 	l.w.direct = l.direct != nil
 	if len(named) == 0 {

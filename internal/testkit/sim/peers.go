@@ -191,7 +191,7 @@ func (t *peers) Send(to record.NodeID, m replica.Message) {
 	}
 	copies := 1
 	if !w.healed && w.net.Float64() < w.o.Duplicate {
-		copies = 2
+		copies, m.Buffer = 2, nil // the reference must not be released twice
 	}
 	for range copies {
 		if w.cut[[2]record.NodeID{n.id, to}] || w.net.Float64() < w.loss {
