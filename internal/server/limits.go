@@ -90,7 +90,7 @@ const (
 	// embeddedFile is the WAL file size of an embedded server. Files are preallocated,
 	// which is slow on an in-memory file system.
 	embeddedFile = 4 << 20
-	// garbageBytes is about how much garbage the heap may hold before it is collected. That
+	// garbageBytes is about how much garbage the heap may hold per two cores before it is collected. That
 	// amount is kept between leastGarbage and mostGarbage percent of the live heap.
 	garbageBytes = 24 << 20
 	leastGarbage = 20

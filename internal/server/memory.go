@@ -46,6 +46,7 @@ func afterCollection(p *pacing) {
 	type mark struct{ _ [64]byte }
 	runtime.AddCleanup(new(mark), func(p *pacing) {
 		live, scan := inUse()
+		scan = max(scan, garbageBytes*uint64(runtime.GOMAXPROCS(0)/2)) // more cores make garbage faster
 		if limit := pacedLimit.Load(); limit > 0 {
 			scan = min(scan, limit/garbageDivisor)
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/listen"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
@@ -163,11 +164,10 @@ func (c *conn) name() string { return c.session.client + " -> " + c.nc.LocalAddr
 
 // tls says how the connection is secured.
 func (c *conn) tls() *TLSInfo {
-	t, ok := c.nc.(*tls.Conn)
+	state, ok := listen.TLSState(c.nc)
 	if !ok {
 		return nil
 	}
-	state := t.ConnectionState()
 	info := &TLSInfo{Version: tls.VersionName(state.Version), Cipher: tls.CipherSuiteName(state.CipherSuite)}
 	if x := c.session.certificate; x != nil {
 		info.Subject, info.Issuer, info.From, info.Until = x.Subject.String(), x.Issuer.String(), x.NotBefore, x.NotAfter

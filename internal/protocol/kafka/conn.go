@@ -2,7 +2,6 @@ package kafka
 
 import (
 	"bufio"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -34,7 +33,7 @@ func (s *Server) newConn(nc net.Conn) *conn {
 		listen.Reset(nc)
 		c.Abort()
 	}
-	if _, c.session.secure = nc.(*tls.Conn); c.session.secure {
+	if _, c.session.secure = listen.TLSState(nc); c.session.secure {
 		c.identify()
 	}
 	c.session.introduce(nc.RemoteAddr().String(), nc.LocalAddr().String())
@@ -234,7 +233,7 @@ func (c *conn) begin(f *wire.Frame) (atOnce bool, err error) {
 // until it does.
 func (c *conn) accepting() bool {
 	c.paused.Store(true)
-	if !c.session.server.opts.Broker.Accepting(c.resume) {
+	if !c.session.server.opts.Broker.AcceptingAfter(c.pipe.heldBytes(), c.resume) {
 		return false
 	}
 	c.paused.Store(false)
@@ -461,7 +460,7 @@ func (c *conn) write() error {
 			return err
 		}
 		memory.Answers.BeginTransfer()
-		n, err := c.part.WriteTo(c.nc)
+		n, err := listen.WriteBuffers(c.nc, &c.part)
 		if memory.Answers.EndTransfer(int(n)); err != nil {
 			return err
 		}

@@ -125,7 +125,7 @@ func handshake(nc net.Conn) error {
 
 // register creates and registers the Conn for a socket, unless Shutdown has begun.
 func (g *Gate[C]) register(nc net.Conn) (c C, ok bool) {
-	c = g.open(nc)
+	c = g.open(established(nc))
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.closing {

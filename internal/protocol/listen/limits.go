@@ -28,6 +28,8 @@ const (
 	// httpWriteStep is how many bytes of an HTTP answer are written at a time, so that the
 	// memory budget sees the client's progress.
 	httpWriteStep = 256 << 10
+	// tlsWriteStep is how many bytes are encrypted before they are sent.
+	tlsWriteStep = 128 << 10
 	// maxEvents is the number of events per epoll_wait.
 	maxEvents = 128
 	// aloneAfter is the number of consecutive polls with only one ready socket after which the

@@ -47,7 +47,7 @@ func (p *poll) control(s *Socket, op int, id uint64) error {
 	e := syscall.EpollEvent{Events: interest, Fd: int32(uint32(id)), Pad: int32(uint32(id >> 32))}
 	var refused, gone error
 	err := p.raw.Control(func(poll uintptr) {
-		gone = s.raw.Control(func(fd uintptr) {
+		gone = s.plain.raw.Control(func(fd uintptr) {
 			refused = os.NewSyscallError("epoll_ctl", syscall.EpollCtl(int(poll), op, int(fd), &e))
 		})
 	})

@@ -110,7 +110,7 @@ func (w *Watch) read(buf []byte, ended, alone bool) {
 	for w.lent {
 		n, err := w.socket.Read(buf)
 		switch {
-		case err != nil, n > 0 && !w.handle(buf[:n], alone):
+		case n > 0 && !w.handle(buf[:n], alone), err != nil, n == 0 && ended: // EOF may follow half a TLS record
 			w.deregisterLocked()
 			w.returned <- struct{}{}
 		case n == 0, n < len(buf) && !ended:

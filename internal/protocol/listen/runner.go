@@ -126,6 +126,10 @@ func (r *Runner) MayLend() bool { return r.watch != nil && r.readsLeft == 0 }
 // closes it, or one of the channels (which may be nil) fires. It returns the bytes read
 // but not handled; the caller owns them.
 func (r *Runner) Lend(closed, wake <-chan struct{}, timeout <-chan time.Time) (left []byte) {
+	if b, ok := r.watch.socket.buffered(); ok {
+		r.readsLeft = keepReads
+		return b
+	}
 	if !r.watch.Lend() {
 		r.watch.Close()
 		r.watch = nil

@@ -8,9 +8,8 @@ import (
 	"unsafe"
 )
 
-// Socket does non-blocking I/O on a TCP connection. One goroutine may read while
-// another writes.
-type Socket struct {
+// plainSocket is a Socket without TLS.
+type plainSocket struct {
 	raw     syscall.RawConn
 	in, out transfer
 }
@@ -25,25 +24,19 @@ type transfer struct {
 	err error
 }
 
-// NewSocket returns nil unless nc is a plain TCP connection with raw access.
-func NewSocket(nc net.Conn) *Socket {
-	t, ok := nc.(*net.TCPConn)
-	if !ok {
-		return nil
-	}
+// newPlainSocket returns nil if the connection gives no raw access.
+func newPlainSocket(t *net.TCPConn) *plainSocket {
 	raw, err := t.SyscallConn()
 	if err != nil {
 		return nil
 	}
-	s := &Socket{raw: raw}
+	s := &plainSocket{raw: raw}
 	s.in.trap, s.out.trap = syscall.SYS_READ, syscall.SYS_WRITE
 	s.in.call, s.out.call = s.in.do, s.out.do
 	return s
 }
 
-// Read reads up to len(b) available bytes without blocking, possibly none. It returns io.EOF
-// once the peer has closed its side. b must not be empty.
-func (s *Socket) Read(b []byte) (int, error) {
+func (s *plainSocket) read(b []byte) (int, error) {
 	n, waits, err := s.in.run(s.raw, b)
 	if n == 0 && err == nil && !waits {
 		return 0, io.EOF
@@ -51,8 +44,7 @@ func (s *Socket) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// Write writes as much of b as there is room for, perhaps nothing.
-func (s *Socket) Write(b []byte) (int, error) {
+func (s *plainSocket) write(b []byte) (int, error) {
 	if len(b) == 0 {
 		return 0, nil
 	}

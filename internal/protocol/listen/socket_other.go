@@ -4,14 +4,10 @@ package listen
 
 import "net"
 
-// Socket is not supported on this platform.
-type Socket struct{}
+// plainSocket is not supported on this platform, so its methods are never called.
+type plainSocket struct{}
 
-// NewSocket returns nil.
-func NewSocket(net.Conn) *Socket { return nil }
+func newPlainSocket(*net.TCPConn) *plainSocket { return nil }
 
-// Read is never called.
-func (*Socket) Read([]byte) (int, error) { return 0, nil }
-
-// Write is never called.
-func (*Socket) Write([]byte) (int, error) { return 0, nil }
+func (*plainSocket) read([]byte) (int, error)  { return 0, nil }
+func (*plainSocket) write([]byte) (int, error) { return 0, nil }

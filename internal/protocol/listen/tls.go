@@ -90,16 +90,12 @@ func Secure(l net.Listener, config *tls.Config) net.Listener {
 	if config == nil {
 		return l
 	}
-	return tls.NewListener(l, config)
+	return tls.NewListener(belowTLSListener{l}, config)
 }
 
 // Certificate returns the client's verified certificate, or nil.
 func Certificate(nc net.Conn) *x509.Certificate {
-	t, ok := nc.(*tls.Conn)
-	if !ok {
-		return nil
-	}
-	if s := t.ConnectionState(); len(s.VerifiedChains) > 0 {
+	if s, _ := TLSState(nc); len(s.VerifiedChains) > 0 {
 		return s.PeerCertificates[0]
 	}
 	return nil

@@ -128,14 +128,14 @@ func (s *session) proposeBatch(a *adding) {
 		b.Append(a.part, &a.Append)
 		return
 	}
-	if a.part.ValidatesSchemas() || s.polled() && s.server.opts.Broker.Replicated(a.part.Shard()) {
+	if a.part.ValidatesSchemas() {
 		s.leavePoller()
 	}
-	if a.NoCopy = true; s.polled() {
-		a.part.Append(&a.Append) // wakes the loop, since the poller must not help
+	a.NoCopy, a.Client = true, s.client()
+	if s.polled() {
+		a.part.Forward(&a.Append) // wakes the loop, since the poller must not help
 		return
 	}
-	a.Client = s.client()
 	a.part.AppendAnywhere(&a.Append)
 }
 

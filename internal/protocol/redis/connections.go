@@ -1,9 +1,10 @@
 package redis
 
 import (
-	"crypto/tls"
 	"strings"
 	"time"
+
+	"github.com/polylog-mq/polylog/internal/protocol/listen"
 )
 
 // ConnectionInfo describes an open connection.
@@ -32,7 +33,7 @@ func (a *about) info() ConnectionInfo {
 func (s *Server) Connections() (all []ConnectionInfo) {
 	for _, c := range s.gate.Open() {
 		info := c.session.about.info()
-		_, info.TLS = c.nc.(*tls.Conn)
+		_, info.TLS = listen.TLSState(c.nc)
 		all = append(all, info)
 	}
 	return all

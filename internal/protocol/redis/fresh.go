@@ -43,15 +43,18 @@ func (s *session) checkAbandoned() bool {
 // beginWrite is called before the session waits for its writes, and endWrite afterwards. If the
 // wait is long, a hidden disconnect is exposed, so that the broker can drop the writes.
 func (s *session) beginWrite() {
-	if s.server.inCluster() {
+	switch {
+	case !s.server.inCluster():
+	case s.holdUpTimer == nil:
 		s.holdUpTimer = s.server.opts.Clock.AfterFunc(shard.AbandonDelay/2, s.peer.exposeHangUp)
+	default:
+		s.holdUpTimer.Reset(shard.AbandonDelay / 2)
 	}
 }
 
 func (s *session) endWrite() {
 	if s.holdUpTimer != nil {
 		s.holdUpTimer.Stop()
-		s.holdUpTimer = nil
 	}
 }
 
@@ -80,9 +83,10 @@ func (s *session) Gone() bool { return s.peer.hungUp() }
 // with its cluster. The connection ends if the client has disconnected.
 func (s *session) admit() error {
 	b := s.server.opts.Broker
-	if s.quiet == silent && !b.Metadata.Interrupted() { // with replies off, a disconnect must not cancel commands
+	if !b.Metadata.Delayed() || s.quiet == silent && !b.Metadata.Interrupted() { // with replies off, a disconnect must not cancel commands
 		return nil
 	}
+	s.leavePoller()
 	return b.AdmitRequest(s.checkAbandoned)
 }
 
@@ -102,7 +106,9 @@ func (s *session) refresh(c *command, args [][]byte) error {
 	if !s.server.inCluster() {
 		return nil
 	}
-	s.leavePoller()
+	if c.name != "xadd" { // only its steps leave the poller by themselves in a cluster
+		s.leavePoller()
+	}
 	// A transaction is admitted as a whole, by its EXEC, unless it is held up halfway.
 	if s.multi.running {
 		previous := s.multi.started

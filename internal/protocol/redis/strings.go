@@ -25,6 +25,9 @@ func (s *session) itemKey(key []byte) item.Key {
 
 // value returns the value that a key holds, nil if there is none.
 func (s *session) value(key []byte) (*item.Item, error) {
+	if s.server.inCluster() {
+		s.leavePoller() // the key's shard may be remote
+	}
 	return s.server.opts.Broker.Items.Item(s.itemKey(key), true)
 }
 
