@@ -74,9 +74,9 @@ func TestOnlyLanesAreOvertaken(t *testing.T) {
 func TestGroupsTakeTurnsAtTheDisk(t *testing.T) {
 	c, l := slowDisk(t, 1, 1, 2, 3)
 	var order []uint64
-	first := l.inLane(1, 0, 30, 200_000, &order)
+	first := l.inLane(1, 0, 30, 250_000, &order)
 	c.settle()
-	later := slices.Concat(l.inLane(2, 0, 3, 200_000, &order), l.inLane(3, 0, 3, 200_000, &order))
+	later := slices.Concat(l.inLane(2, 0, 3, 250_000, &order), l.inLane(3, 0, 3, 250_000, &order))
 	for c.settle(); !settled(later); l.flushOne() {
 		if n := len(l.mem().queue); n != 2 {
 			t.Fatalf("the disk has %d writes to do after %v", n, order)
@@ -93,10 +93,10 @@ func TestGroupsTakeTurnsAtTheDisk(t *testing.T) {
 func TestAnUnusedTurnIsPassedOn(t *testing.T) {
 	c, l := slowDisk(t, 1, 1, 2, 3)
 	var order []uint64
-	first := l.inLane(1, 0, 2, 200_000, &order)
+	first := l.inLane(1, 0, 2, 250_000, &order)
 	c.settle()
-	stopped := l.inLane(2, 0, 1, 200_000, &order)
-	last := l.inLane(3, 0, 1, 200_000, &order)
+	stopped := l.inLane(2, 0, 1, 250_000, &order)
+	last := l.inLane(3, 0, 1, 250_000, &order)
 	c.settle()
 	l.host.Group(2).stop()
 	l.slow = false
