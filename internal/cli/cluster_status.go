@@ -62,7 +62,7 @@ func showCluster(w io.Writer, s *apitypes.Cluster, wide bool) error {
 		return err
 	}
 	fmt.Fprintln(w)
-	t := newTable(w, "SHARD", "LEADER", "VOTERS", "LEARNERS", "BEHIND", "SIZE", "WRITTEN/S", "READ/S", "COMMANDS/S", "BUSIEST PARTITIONS")
+	t := newTable(w, "SHARD", "LEADER", "VOTERS", "LEARNERS", "BEHIND", "SIZE", "WRITTEN/S", "LEADER READ/S", "COMMANDS/S", "BUSIEST PARTITIONS")
 	for _, x := range s.Shards {
 		cells := []any{x.ID, nodeCell(x.Leader), joined(x.Voters), joined(x.Learners), x.Behind, yes(byteSize(int64(x.Bytes)), x.Bytes > 0)}
 		t.row(append(cells, loadCells(x.Load)...)...)

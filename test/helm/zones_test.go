@@ -10,10 +10,11 @@ import (
 func TestProductionValues(t *testing.T) {
 	for values, texts := range map[string]map[string]int{
 		everything + ",scaleDownFrom=5": {
-			`serviceAccountName: "mq-polylog"`: 1, `"role": "arn"`: 1, `"scrape": "true"`: 1, "- name: registry": 2,
+			`serviceAccountName: "mq-polylog"`: 1, `"role": "arn"`: 1, `"scrape": "true"`: 1, `- name: "registry"`: 2,
 			"DoNotSchedule": 1, `name: "prod:mq-polylog:read-nodes"`: 3, `name: "mq-polylog", namespace: "prod"`: 1,
 		},
 		"zones.enabled=true,zones.readNodes=false,zones.spread=preferred": {"ScheduleAnyway": 1, "--cluster-rack": 1, "ClusterRole": 0, "erviceAccount": 0},
+		"imagePullSecrets={reg}":  {`- name: "reg"`: 1},
 		"serviceAccount.name=own": {`serviceAccountName: "own"`: 1, "kind: ServiceAccount": 0, "ClusterRole": 0},
 		// An upgrade with --reuse-values has none of the newer values.
 		"zones=null,serviceAccount=null,podAnnotations=null,imagePullSecrets=null": {"erviceAccount": 0, "zone": 0, "imagePullSecrets": 0},
@@ -38,7 +39,8 @@ func TestUpgradeToZones(t *testing.T) {
 		out, err := helm(t, "template", "mq", chart, "--show-only", "templates/statefulset.yaml", "--set", values)
 		check(t, err)
 		head, _, _ := strings.Cut(out, "\n  template:")
-		return head + out[strings.Index(out, "\n  volumeClaimTemplates:"):]
+		_, claims, _ := strings.Cut(out, "\n  volumeClaimTemplates:")
+		return head + strings.TrimSpace(claims)
 	}
 	if before, after := immutable(values), immutable(everything); before != after {
 		t.Errorf("Kubernetes would refuse to change\n%s\nto\n%s", before, after)

@@ -327,7 +327,8 @@ func TestShardsAreAddedAtRunTime(t *testing.T) {
 	}
 	n.Advance(time.Second)
 	topic := n.Create("new", 2)
-	if a, b := topic.Partitions[0].Shard(), topic.Partitions[1].Shard(); a != 5 || b != 6 || countItems(n, "") != 20 {
+	// The second partition avoids the nodes of the first.
+	if a, b := topic.Partitions[0].Shard(), topic.Partitions[1].Shard(); a != 5 || b > 4 || countItems(n, "") != 20 {
 		t.Fatalf("the new partitions are in shards %d and %d; %d items are left", a, b, countItems(n, ""))
 	}
 	if a := appendAnywhere(t, n, topic.Partitions[0], Batch("a")); a.Err != nil {

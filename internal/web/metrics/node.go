@@ -229,7 +229,7 @@ func writeLoads(s *scrape, status *membership.Status) {
 		}
 	}
 	s.by(gauge, "polylog_shard_written_bytes_per_second", "Log bytes of each shard that this cluster node leads, as a five-minute average.", "shard", written)
-	s.by(gauge, "polylog_shard_read_bytes_per_second", "Record bytes read from each of these shards, as a five-minute average.", "shard", read)
+	s.by(gauge, "polylog_shard_read_bytes_per_second", "Record bytes read from the leader of each of these shards, as a five-minute average.", "shard", read)
 	s.by(gauge, "polylog_shard_commands_per_second", "Commands logged in each of these shards, as a five-minute average.", "shard", commands)
 }
 

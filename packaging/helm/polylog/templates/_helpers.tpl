@@ -58,6 +58,18 @@ spread: {{ $z.spread | default "required" | quote }}
 readNodes: {{ and (eq (toString $z.enabled) "true") (ne (toString $z.readNodes) "false") }}
 {{- end }}
 
+{{/* Helm reads numbers from a values file as floats, which print as 1e+07. */}}
+{{- define "polylog.annotation" -}}
+{{- if and (kindIs "float64" .) (eq (float64 (int64 .)) .) }}{{ int64 . | quote }}{{ else }}{{ quote . }}{{ end -}}
+{{- end }}
+
+{{/* Each entry is a secret's name, or an object with the field name. */}}
+{{- define "polylog.pullSecrets" -}}
+{{- range . }}
+- name: {{ if kindIs "string" . }}{{ quote . }}{{ else }}{{ required "each of imagePullSecrets needs a name" .name | quote }}{{ end }}
+{{- end }}
+{{- end }}
+
 {{- define "polylog.serviceAccount" -}}
 {{- $a := .Values.serviceAccount | default dict -}}
 {{- $create := eq (toString $a.create) "true" -}}

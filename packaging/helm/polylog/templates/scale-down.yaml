@@ -18,7 +18,7 @@ spec:
       restartPolicy: Never
       enableServiceLinks: false
       {{- with .Values.imagePullSecrets }}
-      imagePullSecrets: {{- toYaml . | nindent 8 }}
+      imagePullSecrets: {{- include "polylog.pullSecrets" . | trim | nindent 8 }}
       {{- end }}
       securityContext: {runAsNonRoot: true, runAsUser: 65532, runAsGroup: 65532, seccompProfile: {type: RuntimeDefault}}
       containers:

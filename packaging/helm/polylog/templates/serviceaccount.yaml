@@ -9,7 +9,7 @@ metadata:
   {{- with $account.annotations }}
   annotations:
     {{- range $key, $value := . }}
-    {{ quote $key }}: {{ quote $value }}
+    {{ quote $key }}: {{ include "polylog.annotation" $value }}
     {{- end }}
   {{- end }}
 {{- end }}

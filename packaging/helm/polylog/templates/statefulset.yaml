@@ -24,7 +24,7 @@ spec:
       annotations:
         checksum/settings: {{ include (print $.Template.BasePath "/configmap.yaml") . | sha256sum }}
         {{- range $key, $value := .Values.podAnnotations }}
-        {{ quote $key }}: {{ quote $value }}
+        {{ quote $key }}: {{ include "polylog.annotation" $value }}
         {{- end }}
     spec:
       {{- with (include "polylog.serviceAccount" . | fromYaml).name }}
@@ -34,7 +34,7 @@ spec:
       automountServiceAccountToken: true
       {{- end }}
       {{- with .Values.imagePullSecrets }}
-      imagePullSecrets: {{- toYaml . | nindent 8 }}
+      imagePullSecrets: {{- include "polylog.pullSecrets" . | trim | nindent 8 }}
       {{- end }}
       terminationGracePeriodSeconds: 30
       enableServiceLinks: false # their variables would start with POLYLOG_, like settings
