@@ -47,20 +47,20 @@ func (s *Server) findRack(ctx context.Context) (err error) {
 
 // kubernetesZone asks the API server at an address for a node's zone, as the service account in a folder.
 func kubernetesZone(ctx context.Context, address, account, node string) (string, error) {
-	token, tokenErr := os.ReadFile(filepath.Join(account, "token")) //nolint:gosec // the path is fixed outside tests
-	ca, caErr := os.ReadFile(filepath.Join(account, "ca.crt"))      //nolint:gosec // likewise
+	token, tokenErr := os.ReadFile(filepath.Join(account, "token"))
+	ca, caErr := os.ReadFile(filepath.Join(account, "ca.crt"))
 	if err := errors.Join(tokenErr, caErr); err != nil {
 		return "", fmt.Errorf("reading the service account: %w", err)
 	}
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(ca)
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+address+"/api/v1/nodes/"+url.PathEscape(node), http.NoBody)
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+address+"/api/v1/nodes/"+url.PathEscape(node), http.NoBody) //nolint:gosec // Kubernetes sets the address
 	if err != nil {
 		return "", fmt.Errorf("asking Kubernetes: %w", err)
 	}
 	request.Header.Set("Authorization", "Bearer "+strings.TrimSpace(string(token)))
 	transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}, DisableKeepAlives: true}
-	response, err := (&http.Client{Transport: transport, Timeout: zoneTime}).Do(request)
+	response, err := (&http.Client{Transport: transport, Timeout: zoneTime}).Do(request) //nolint:gosec // likewise
 	if err != nil {
 		return "", fmt.Errorf("asking Kubernetes: %w", err)
 	}

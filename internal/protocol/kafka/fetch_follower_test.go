@@ -112,9 +112,9 @@ func TestLeaderServesAClientThatCannotUseTheFollower(t *testing.T) {
 
 	var sent redirects
 	now := time.Hour
-	for _, seconds := range []time.Duration{0, 1, 2, 4, 8, 16, 32, 32} {
+	for _, seconds := range []int{0, 1, 2, 4, 8, 16, 32, 32} {
 		sent.note(1, 7)
-		if rest := seconds * time.Second; sent.due(1, 7, now) != (rest == 0) || rest > 0 && sent.due(1, 8, now+rest-1) || !sent.due(1, 8, now+rest) {
+		if rest := time.Duration(seconds) * time.Second; sent.due(1, 7, now) != (rest == 0) || rest > 0 && sent.due(1, 8, now+rest-1) || !sent.due(1, 8, now+rest) {
 			t.Errorf("the leader does not serve for %v", rest)
 		}
 		now += time.Hour

@@ -44,8 +44,12 @@ func TestAFlushLeavesOnlyLargeBatches(t *testing.T) {
 		holds, next int
 		full        bool
 	}{
-		{0, 100 << 20, false}, {100, 2 << 20, false}, {900 << 10, 900 << 10, true}, {2 << 20, 100, false},
-		{500 << 10, 500 << 10, false}, {stepBytes, 100, true},
+		{0, 100 << 20, false},
+		{100, 2 << 20, false},
+		{900 << 10, 900 << 10, true},
+		{2 << 20, 100, false},
+		{500 << 10, 500 << 10, false},
+		{stepBytes, 100, true},
 	} {
 		if got := p.full(c.holds, c.next); got != c.full {
 			t.Errorf("%d bytes, then %d: full is %t", c.holds, c.next, got)

@@ -9,7 +9,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/server/config"
 )
 
-func TestWhatCountsAsMissed(t *testing.T) {
+func TestWhatCountsAsMissed(t *testing.T) { //nolint:tparallel // the steps share one node
 	t.Parallel()
 	onBoth(t, func(*config.Config) {}, func(n *node) {
 		skipEarlierRecords(n)
