@@ -73,7 +73,8 @@ func (f Flow) run(parent context.Context, prefix string, onCount, onEnd func()) 
 		})
 		all.Go(func() {
 			err := c.flush()
-			for n := 0; err == nil; {
+			for err == nil {
+				var n int
 				n, err = c.turn()
 				if now := time.Now(); now.After(begin) && now.Before(end) {
 					consumed[i] += int64(n)

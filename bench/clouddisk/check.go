@@ -51,7 +51,7 @@ func Check(dir string) (string, error) {
 		})
 	}
 	all.Wait()
-	if err := errors.Join(append(errs, errAppend, errFill, errSmall, errMedium)...); err != nil {
+	if err := errors.Join(errors.Join(errs...), errAppend, errFill, errSmall, errMedium); err != nil {
 		return "", fmt.Errorf("check the modelled disk: %w", err)
 	}
 	return fmt.Sprintf("Measured on the model: a direct, synced overwrite takes %.2f ms for 4 KiB and %.2f ms for 256 KiB; "+

@@ -90,7 +90,7 @@ func serve(dir string) error {
 	if err := errors.Join(err, errDetach); err != nil {
 		return err
 	}
-	fmt.Println("mounted")
+	fmt.Println("mounted") //nolint:forbidigo // the parent process waits for this line
 	<-ctx.Done()
 	// A server that is still ending keeps a lazily unmounted disk, so serve it until the kernel lets go.
 	if _, err := run("umount", "--lazy", dir); err != nil {

@@ -3,6 +3,7 @@ package helm
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -49,9 +50,9 @@ func TestUpgradeToZones(t *testing.T) {
 	status := "http://" + k.address("mq-polylog-0", "15672") + "/v1/cluster"
 	await(t, http.DefaultClient, status, http.StatusOK, `"health": "ok"`)
 	k.render(values + "," + zoned)
-	for i := len(pods) - 1; i >= 0; i-- {
-		check(t, pods[i].Process.Kill())
-		_ = pods[i].Wait() // it was killed
+	for i, pod := range slices.Backward(pods) {
+		check(t, pod.Process.Kill())
+		_ = pod.Wait() // it was killed
 		k.start(fmt.Sprint("mq-polylog-", i), &k.set.Spec.Template.Spec)
 		await(t, http.DefaultClient, status, http.StatusOK, fmt.Sprintf(`"rack": "zone-%d"`, i))
 	}
