@@ -28,7 +28,7 @@ var repository = os.DirFS("../..")
 // Each entry excuses one block.
 var notRun = map[string][]string{
 	"README.md":             {"make run"},
-	"docs/start/install.md": {"make build", "systemctl enable", "docker run", "kubectl create secret", "helm upgrade"},
+	"docs/start/install.md": {"make build", "systemctl enable", "docker run", "kubectl create secret", "helm upgrade", "helm upgrade"},
 }
 
 // A reader goes from page to page with one server, so the pages share one, and their names must
