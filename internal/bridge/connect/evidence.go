@@ -3,6 +3,7 @@ package connect
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -18,6 +19,10 @@ import (
 
 // entryIDReadBytes is the size of a read that looks for the entry ids of a queue's messages.
 const entryIDReadBytes = 64 << 10
+
+// errReplicaGone interrupts a queue's task, which is about to be closed because its home shard has left the node.
+// Reading from the shard's leader instead would block in a call that the task's context cannot cancel.
+var errReplicaGone = errors.New("the queue's replica has left this node")
 
 // evidence is the part of a task's position that needs feature level 3 (ADR 76).
 type evidence struct {
@@ -133,11 +138,17 @@ func (q *queueRun) addEntryIDs(ctx context.Context, messages []*plugin.SinkRecor
 
 // queueLog returns the queue's log once it reaches an offset. This node may only follow the queue's shard.
 func (q *queueRun) queueLog(ctx context.Context, end record.Offset) (*shard.Log, error) {
-	partition := q.task.queue.Partition()
+	partition, node := q.task.queue.Partition(), q.task.service.broker
+	if node.Remote(partition.Shard()) {
+		return nil, errReplicaGone
+	}
 	log, err := partition.Log()
 	if err != nil || log.LastStable() >= end {
 		return log, err
 	}
-	refusal, err := call(ctx, q.run, func(done func(error)) { q.task.service.broker.ReadBarrier(partition.Shard(), done) })
-	return log, cmp.Or(err, refusal)
+	refusal, err := call(ctx, q.run, func(done func(error)) { node.ReadBarrier(partition.Shard(), done) })
+	if err = cmp.Or(err, refusal); err == nil && node.Remote(partition.Shard()) {
+		return nil, errReplicaGone
+	}
+	return log, err
 }
