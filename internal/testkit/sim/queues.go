@@ -398,8 +398,8 @@ func (w *world) verifyQueues() {
 			case m.dead == 1 && (m.accepted || m.cancelled):
 				w.fail("message %d is settled, and among the dead letters of node %d", id, n.id)
 			// The run does not wait for a leader with a damaged disk, so its dead letters may
-			// still be in transit.
-			case m.rejected && m.dead == 0 && !w.leaderOf(m.queue).damaged:
+			// still be in transit. An earlier receiver's Accept can win against a Reject that is confirmed too.
+			case m.rejected && m.dead == 0 && !m.accepted && m.acceptedLate == 0 && !w.leaderOf(m.queue).damaged:
 				w.fail("message %d is rejected, and not among the dead letters of node %d", id, n.id)
 			case m.acked && !m.accepting && !m.cancelling && m.dead == 0 && !w.leaderOf(m.queue).damaged:
 				w.fail("message %d is lost: it was acknowledged to its publisher", id)
