@@ -13,7 +13,7 @@ import (
 )
 
 // This file chooses the followers from which Kafka consumers fetch, and recalls the consumers of a
-// follower that has died (ADR 82).
+// follower that has failed (ADR 82).
 
 // readReplicas has the followers to which this node has sent consumers.
 type readReplicas struct {
@@ -30,7 +30,7 @@ type readReplica struct {
 type readers struct {
 	// ledAt is when this node last led the shard with that follower as a voter.
 	ledAt time.Time
-	// recalled means that another node has led the shard since the follower died.
+	// recalled means that another node has led the shard since the follower failed.
 	recalled bool
 }
 
@@ -106,7 +106,7 @@ func (m *Manager) takesReaders(shard record.ShardID, id record.NodeID) bool {
 	return own != nil && other != nil && (own.Loopback || !other.Loopback) && m.hears(id)
 }
 
-// recallReaders hands over each shard whose consumers were sent to a follower that has since died.
+// recallReaders hands over each shard whose consumers were sent to a follower that has since failed.
 // franz-go leaves that follower only for a new leader epoch, and librdkafka only for another leader.
 // So that they notice, this node does not count as steady, and gets no shard back, until the follower
 // returns or readerLease has passed.
