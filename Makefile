@@ -43,6 +43,10 @@ export CGO_ENABLED ?= 0
 run: build ## start a server with the defaults
 	./bin/polylog serve
 
+demo: build ## a temporary server with a small shop's traffic on all protocols; PORTS=20000 moves it to 20000-20006
+	cd examples && $(GO) build -o ../bin/demo ./demo
+	@./bin/demo $(if $(PORTS),-ports $(PORTS))
+
 build: ## the one static binary, in bin/
 	@test -e bin/polylog || echo "building bin/polylog: the first time this takes minutes"
 	$(GO) build -ldflags '$(LDFLAGS)' -o bin/polylog ./cmd/polylog
