@@ -3,6 +3,7 @@ package ops
 import (
 	"context"
 	"fmt"
+	"strings"
 	"sync"
 	"time"
 
@@ -11,7 +12,7 @@ import (
 )
 
 // queryWatch remembers since when each lagging query has been at its position. A query that is
-// far behind but moves, as in a backfill, is not stuck.
+// far behind but moves, as in a backfill, is not stuck. The same goes for the watermark of a query with a sql.Hold.
 type queryWatch struct {
 	mu   sync.Mutex
 	seen map[queryPosition]time.Time
@@ -20,6 +21,8 @@ type queryWatch struct {
 type queryPosition struct {
 	tenant, id string
 	offsets    int64 // the sum over the source partitions
+	held       bool
+	watermark  int64
 }
 
 // checkQueries warns of persistent queries that have failed, are stuck, or may have wrong results.
@@ -28,12 +31,21 @@ func checkQueries(ctx context.Context, c *checkup) report {
 }
 
 // check counts a running query as stuck if it has had lag and the same position in checks that
-// are at least patience apart.
+// are at least patience apart, and as held back if it has had a sql.Hold with the same watermark.
 func (w *queryWatch) check(queries []sql.TenantQuery, now time.Time, patience time.Duration) report {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	var found []finding
+	var late []string
 	seen, running := map[queryPosition]time.Time{}, 0
+	stays := func(at queryPosition) (time.Duration, bool) {
+		since, known := w.seen[at]
+		if !known {
+			since = now
+		}
+		seen[at] = since
+		return now.Sub(since).Round(time.Second), known && now.Sub(since) >= patience
+	}
 	for _, q := range queries {
 		name := q.ID
 		if q.Tenant != "" {
@@ -45,6 +57,14 @@ func (w *queryWatch) check(queries []sql.TenantQuery, now time.Time, patience ti
 				f.harm = loss
 			}
 			found = append(found, f)
+		}
+		if q.LateRows > 0 && len(late) < maxFindings {
+			late = append(late, fmt.Sprintf("; late rows of %s: %d", name, q.LateRows))
+		}
+		if q.Hold != nil && q.State == sql.Running {
+			if d, long := stays(queryPosition{tenant: q.Tenant, id: q.ID, held: true, watermark: q.Hold.Watermark}); long {
+				found = append(found, finding{harm: stoppedFlow, text: fmt.Sprintf("%s has been held back for %s: %s", name, d, q.Hold.Reason)})
+			}
 		}
 		switch {
 		case q.State == sql.Failed:
@@ -60,12 +80,8 @@ func (w *queryWatch) check(queries []sql.TenantQuery, now time.Time, patience ti
 			for _, p := range q.Status.Partitions {
 				at.offsets += int64(p.Next)
 			}
-			since, known := w.seen[at]
-			if !known {
-				since = now
-			}
-			if seen[at] = since; known && now.Sub(since) >= patience {
-				found = append(found, finding{harm: stoppedFlow, text: fmt.Sprintf("%s has been stuck for %s with a lag of %d", name, now.Sub(since).Round(time.Second), q.Status.Lag)})
+			if d, long := stays(at); long {
+				found = append(found, finding{harm: stoppedFlow, text: fmt.Sprintf("%s has been stuck for %s with a lag of %d", name, d, q.Status.Lag)})
 			}
 			fallthrough
 		default:
@@ -73,7 +89,7 @@ func (w *queryWatch) check(queries []sql.TenantQuery, now time.Time, patience ti
 		}
 	}
 	w.seen = seen
-	r := reportFindings(found, fmt.Sprintf("%d running, %d paused", running, len(queries)-running))
+	r := reportFindings(found, fmt.Sprintf("%d running, %d paused", running, len(queries)-running)+strings.Join(late, ""))
 	if r.status != ok {
 		r.message += "; see SHOW QUERIES EXTENDED"
 	}

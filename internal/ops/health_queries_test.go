@@ -39,3 +39,26 @@ func TestCheckQueries(t *testing.T) {
 		t.Errorf("a query with a warning: %+v", r)
 	}
 }
+
+func TestCheckQueriesThatAreHeldBack(t *testing.T) {
+	var w queryWatch
+	hold := func(watermark int64) *sql.Hold { return &sql.Hold{Watermark: watermark, Reason: "the reason"} }
+	for _, step := range []struct {
+		minute       int
+		hold         *sql.Hold
+		status, text string
+	}{
+		{0, hold(1), ok, "1 running, 0 paused; late rows of Q: 2"},
+		{10, hold(2), ok, "1 running"}, // its watermark moves
+		{14, hold(2), ok, "1 running"},
+		{16, hold(2), warning, "Q has been held back for 6m0s: the reason"},
+		{17, nil, ok, "1 running"},
+		{30, hold(2), ok, "1 running"},
+	} {
+		q := &sql.Query{ID: "Q", State: sql.Running, Hold: step.hold, LateRows: 2, Status: &sql.Status{}}
+		r := w.check([]sql.TenantQuery{{Query: q}}, time.Unix(0, 0).Add(time.Duration(step.minute)*time.Minute), 5*time.Minute)
+		if r.status != step.status || !strings.Contains(r.message, step.text) {
+			t.Errorf("minute %d: %s, %q; want %s, %q", step.minute, r.status, r.message, step.status, step.text)
+		}
+	}
+}

@@ -54,11 +54,6 @@ func waitsForTime(p *plan.Plan) bool {
 	return p != nil && (p.Mode == plan.Persistent || p.Mode == plan.Push) && exec.UsesTime(p)
 }
 
-// combinesHistory reports whether a plan, which may be nil, has joins or windows over history. They wait for no writer.
-func combinesHistory(p *plan.Plan) bool {
-	return p != nil && p.Mode == plan.History && slices.ContainsFunc(p.Stages, func(s *plan.Stage) bool { return s.Join != nil || s.Window() != nil })
-}
-
 // upgradeWarning returns a Query.Warning if a query cannot follow the writers of its sources yet, or else "".
 func (e *Engine) upgradeWarning(tenant string, p *plan.Plan) string {
 	if e.opts.Tasks.ChainsAreExact() || !waitsForTime(p) {
@@ -77,7 +72,7 @@ func (e *Engine) upgradeWarning(tenant string, p *plan.Plan) string {
 // askHeldWarning passes done a Query.Warning if stopped writers hold a query back, or else "". It names only
 // the writers that sees accepts. done is called as by job.Asker.Ask.
 func (e *Engine) askHeldWarning(d *definitions, p *plan.Plan, sources []record.TopicID, sees func(*storedQuery) bool, done func(string)) {
-	if !waitsForTime(p) && !combinesHistory(p) {
+	if !waitsForTime(p) && (p == nil || p.Mode != plan.History) {
 		done("")
 		return
 	}
@@ -98,7 +93,7 @@ func (e *Engine) askHeldWarning(d *definitions, p *plan.Plan, sources []record.T
 		case stopped == "":
 			done("")
 		case p.Mode == plan.History:
-			done("its windows and joins lack the unread input of " + stopped + ": RESUME that query, run FLUSH, and try again")
+			done("its results lack the unread input of " + stopped + ": RESUME that query, run FLUSH, and try again")
 		default:
 			done("its windows, joins and ordered aggregates wait for the unread input of " + stopped + ": RESUME or TERMINATE that query")
 		}
@@ -118,7 +113,7 @@ func (c *caller) heldWarning(ctx context.Context, p *plan.Plan) string {
 
 // chainWarnings returns the warnings for a new query that reads what other queries write.
 func (c *caller) chainWarnings(ctx context.Context, d *definitions, p *plan.Plan) (warnings []string) {
-	if warnings = d.orderWarnings(p); !exec.UsesTime(p) && !combinesHistory(p) {
+	if warnings = d.orderWarnings(p); !exec.UsesTime(p) && p.Mode != plan.History {
 		return warnings
 	}
 	for _, w := range []string{c.engine.upgradeWarning(c.tenant, p), c.heldWarning(ctx, p)} {
@@ -126,7 +121,7 @@ func (c *caller) chainWarnings(ctx context.Context, d *definitions, p *plan.Plan
 			warnings = append(warnings, "The query runs, but "+w+".")
 		}
 	}
-	return slices.Compact(append(warnings, c.delayWarnings(d, p)...))
+	return slices.Compact(slices.Concat(warnings, c.delayWarnings(d, p), c.lagWarnings(ctx, d, p)))
 }
 
 // delayWarnings names the queries above a new one that are never idle, where that holds back the rows of other
@@ -135,26 +130,13 @@ func (c *caller) delayWarnings(d *definitions, p *plan.Plan) (warnings []string)
 	if !waitsForTime(p) || !exec.Delays(p) {
 		return nil
 	}
-	matters := exec.HasIdleTimeout(p) || len(p.Sources()) > 1
-	for reached, i := []*plan.Plan{p}, 0; i < len(reached); i++ {
-		for _, source := range reached[i].Sources() {
-			writers := d.writersOf(source.Topic)
-			matters = matters || len(writers) > 1
-			for _, q := range writers {
-				above := q.spec.Plan
-				if slices.Contains(reached, above) {
-					continue
-				}
-				if reached = append(reached, above); !exec.Delays(above) || exec.HasIdleTimeout(above) {
-					continue
-				}
-				name := "a query of another user"
-				if c.seesQuery(q) {
-					name = "the query " + q.Name
-				}
-				warnings = append(warnings, "The query's results wait for as long as "+name+" gets no input, because that query has EMIT FINAL or "+
-					"an outer join with a grace period. To avoid this, create that query WITH (IDLE_TIMEOUT='10 SECONDS').")
-			}
+	merged := func(s *plan.Source) bool { return len(d.writersOf(s.Topic)) > 1 }
+	matters := exec.HasIdleTimeout(p) || len(p.Sources()) > 1 || slices.ContainsFunc(p.Sources(), merged)
+	for _, q := range d.queriesAbove(p) {
+		above := q.spec.Plan
+		if matters = matters || slices.ContainsFunc(above.Sources(), merged); exec.Delays(above) && !exec.HasIdleTimeout(above) {
+			warnings = append(warnings, "The query's results wait for as long as "+mention(q, c.seesQuery)+" gets no input, because that query has "+
+				"EMIT FINAL or an outer join with a grace period. To avoid this, create that query WITH (IDLE_TIMEOUT='10 SECONDS').")
 		}
 	}
 	if !matters {

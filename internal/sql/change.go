@@ -285,6 +285,8 @@ func (c *change) relationChange(jobCommand job.Command) (_ *relation.Change, err
 		sink = p.Plan.Sink.Topic
 	} else if p.Drop != nil && c.writtenID(c.known, p.Drop.Topic, "") != 0 {
 		sink = p.Drop.Topic
+	} else if p.Relation != nil && c.imported.written {
+		sink = p.Relation.Topic
 	}
 	switch {
 	case !ok:

@@ -30,6 +30,8 @@ type Exported struct {
 	// ValueColumns has, for each stream or table that has gained columns since the query was
 	// created, the number of value columns that the query knows.
 	ValueColumns map[string]int `json:"value_columns,omitempty"`
+	// Written says that a query which is gone has written the stream's topic, so its partitions are not in time order.
+	Written bool `json:"written,omitempty"`
 }
 
 // Described is an exported statement with what it defines.
@@ -76,7 +78,7 @@ func (e *Engine) ExportDescribed(tenant string) (all []Described, _ error) {
 			x.Statement = fmt.Sprintf("CREATE TYPE %s AS %s;", syntax.FormatName(r.Name), r.named)
 			all = append(all, Described{Exported: x, Name: r.Name, IsType: true})
 		case !missing[r.Name] && !r.builtIn():
-			x.Statement = declaration(r.declared)
+			x.Statement, x.Written = declaration(r.declared), e.hadWriter(tenant, d, r.declared)
 			all = append(all, Described{Exported: x, Name: r.Name, IsTable: r.declared.Table})
 		}
 	}

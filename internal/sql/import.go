@@ -17,9 +17,10 @@ type imported struct {
 	// owner replaces the session's principal as the owner of what the statement creates.
 	owner  *job.Owner
 	paused bool
-	// types and valueColumns are those of Exported.
+	// types, valueColumns and written are those of Exported.
 	types        map[string]*types.Type
 	valueColumns map[string]int
+	written      bool
 }
 
 // Import executes an exported statement with the rights of the session's principal, and sets its
@@ -53,7 +54,7 @@ func (s *Session) Import(ctx context.Context, x Exported, owner access.Principal
 	if err != nil {
 		return err
 	}
-	s.imported = imported{new(metadata.OwnerOf(owner)), x.Paused, named, x.ValueColumns}
+	s.imported = imported{new(metadata.OwnerOf(owner)), x.Paused, named, x.ValueColumns, x.Written}
 	if x.OwnerDeleted {
 		s.imported.owner = &job.Owner{Name: x.Owner, Stored: true, Deleted: true}
 	}

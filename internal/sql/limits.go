@@ -46,6 +46,9 @@ const (
 	minLatePercent = 10
 	// It also warns once minBurstRows were late in bursts, however small their share of all its input is.
 	minBurstRows = 30
+	// A query over history warns of a writer whose lag is minWriterLag records, and minWriterLagPercent of those it has read.
+	minWriterLag        = 10_000
+	minWriterLagPercent = 1
 	// lossInterval is how often SELECTs ask for the status of a query that writes their source, and lossTimeout
 	// bounds their wait for it.
 	lossInterval = time.Second

@@ -16,36 +16,74 @@ import (
 
 // lossWarning returns a Query.Warning if the query has more losses than a user has accepted, or else "".
 func (q *storedQuery) lossWarning(d *definitions, total task.Losses) string {
-	var causes []string
-	if n := total.Unwritable - q.spec.Accepted.Unwritable; n > 0 {
-		causes = append(causes, fmt.Sprintf("results are missing, because they could not be written (unwritable %d)", n))
+	var causes, fixes []string
+	report := func(n int64, cause, fix string) {
+		if n <= 0 {
+			return
+		}
+		if causes = append(causes, fmt.Sprintf(cause, n)); !slices.Contains(fixes, fix) {
+			fixes = append(fixes, fix)
+		}
 	}
-	if n := total.Miscomputed - q.spec.Accepted.Miscomputed; n > 0 {
-		causes = append(causes, fmt.Sprintf("results are wrong or NULL, because an aggregate or an integer has overflowed (miscomputed %d)", n))
+	const (
+		seeLog     = "correct the cause that the processing log shows"
+		tableFirst = "set polylog.join.table.first to join the current rows"
+	)
+	accepted := &q.spec.Accepted
+	report(total.Unwritable-accepted.Unwritable, "results are missing, because they could not be written (unwritable %d)", seeLog)
+	report(total.Miscomputed-accepted.Miscomputed, "results are wrong or NULL, because an aggregate or an integer has overflowed (miscomputed %d)", seeLog)
+	report(total.Removed-accepted.Removed, "results are missing, because records were deleted before the query read them (removed %d)",
+		"raise the source's retention")
+	if fix := q.lateFix(total); fix != "" {
+		report(total.Late-accepted.Late, "results are missing or wrong, because %d rows were late for a window or a join"+
+			fmt.Sprintf(" (%d records read)", total.Read-accepted.Read), fix)
 	}
-	var fixes []string
-	if causes != nil {
-		fixes = append(fixes, "correct the cause that the processing log shows")
+	if n := total.Unordered - accepted.Unordered; n > 0 && d.isLookedUp(q.spec.Plan.Sink.Topic) {
+		report(n, "past rows can be wrong for the streams that are joined with them, because rows came after later rows of their key (%d times)",
+			"join a subquery instead of the table, or finish loading old records")
 	}
-	late, read := total.Late-q.spec.Accepted.Late, total.Read-q.spec.Accepted.Read
-	if late >= minLateRows && late*100 >= read*minLatePercent || total.LateInBursts-q.spec.Accepted.LateInBursts >= minBurstRows {
-		causes = append(causes, fmt.Sprintf("results are missing or wrong, because %d rows were late for a window or a join (%d records read)", late, read))
-		fixes = append(fixes, "finish loading old records, or raise GRACE PERIOD or polylog.idle.ms,")
-	}
-	if n := total.Unordered - q.spec.Accepted.Unordered; n > 0 && d.isLookedUp(q.spec.Plan.Sink.Topic) {
-		causes = append(causes, fmt.Sprintf("past rows can be wrong for the streams that are joined with them, because at least %d rows came after "+
-			"later rows of their key", n))
-		fixes = append(fixes, "join a subquery instead of the table, or finish loading old records")
-	}
-	if n := total.Overtaken - q.spec.Accepted.Overtaken; n > 0 {
-		causes = append(causes, fmt.Sprintf("results can be wrong, because at least %d rows of its subquery came after later rows of the stream "+
-			"were joined", n))
-		fixes = append(fixes, "produce the records of one join key in time order and to one partition, or finish loading old records")
-	}
+	report(total.Overtaken-accepted.Overtaken, "results can be wrong, because at least %d rows of its subquery came after later rows of the stream were joined",
+		"produce the records of one join key in time order and to one partition, or finish loading old records")
+	report(total.MissedPast-accepted.MissedPast, "results can be wrong, because records were too far out of time order for its join to know the "+
+		"table's past rows (%d times)", "produce the records in time order, or "+tableFirst)
+	report(total.Compacted-accepted.Compacted, "results can be missing or wrong, because compaction may have removed the table's rows for %d "+
+		"records of the stream", "raise min.compaction.lag.ms of the table's topic, or "+tableFirst)
 	if causes == nil {
 		return ""
 	}
-	return strings.Join(causes, ", and ") + ": " + strings.Join(fixes, ", ") + " and " + q.remedy()
+	return strings.Join(causes, ", and ") + ": " + strings.Join(fixes, ", ") + ", and " + q.remedy()
+}
+
+// lateFix returns what to do about a query's late rows, or "" if they are the stragglers that its GRACE PERIOD is
+// meant to drop.
+func (q *storedQuery) lateFix(total task.Losses) string {
+	accepted := &q.spec.Accepted
+	late, read := total.Late-accepted.Late, total.Read-accepted.Read
+	switch {
+	case total.LateAhead > accepted.LateAhead:
+		return "correct the clock that dated an earlier record in the future"
+	case late >= minLateRows && late*100 >= read*minLatePercent || total.LateInBursts-accepted.LateInBursts >= minBurstRows:
+		return "finish loading old records, or raise GRACE PERIOD or polylog.idle.ms"
+	case q.lacksGrace:
+		return "say with GRACE PERIOD how late a row may be"
+	}
+	return ""
+}
+
+// namesGrace reports whether a statement has a GRACE PERIOD. Its plan does not tell one from the default.
+func namesGrace(statement string) bool {
+	switch tree, _ := syntax.Parse(statement); s := tree.(type) { // it was parsed before it was stored
+	case *syntax.Create:
+		return hasGrace(s.Query)
+	case *syntax.InsertSelect:
+		return hasGrace(s.Query)
+	}
+	return false
+}
+
+func hasGrace(q *syntax.Query) bool {
+	return q != nil && (q.Window != nil && q.Window.Grace != nil || hasGrace(q.From.Query) || slices.ContainsFunc(q.Union, hasGrace) ||
+		slices.ContainsFunc(q.Joins, func(j syntax.Join) bool { return j.Within != nil && j.Within.Grace != nil || hasGrace(j.Source.Query) }))
 }
 
 // remedy ends a warning about a query's results.
@@ -69,12 +107,7 @@ func (q *storedQuery) noteLosses(d *definitions, s *job.Status) {
 	c := &q.losses
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.seen = task.Losses{
-		Unwritable: max(c.seen.Unwritable, now.Unwritable), Miscomputed: max(c.seen.Miscomputed, now.Miscomputed),
-		Late: max(c.seen.Late, now.Late), Read: max(c.seen.Read, now.Read),
-		LateInBursts: max(c.seen.LateInBursts, now.LateInBursts), Unordered: max(c.seen.Unordered, now.Unordered),
-		Overtaken: max(c.seen.Overtaken, now.Overtaken),
-	}
+	c.seen = c.seen.Max(now)
 	c.warning = q.lossWarning(d, c.seen)
 }
 
@@ -82,6 +115,13 @@ func (c *lossCache) latestWarning() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.warning
+}
+
+// lateRows returns Query.LateRows, as of the latest status.
+func (q *storedQuery) lateRows() int64 {
+	q.losses.mu.Lock()
+	defer q.losses.mu.Unlock()
+	return max(q.losses.seen.Late-q.spec.Accepted.Late, 0)
 }
 
 // claimRefresh reports whether the caller should ask for a new status.

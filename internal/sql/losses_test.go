@@ -33,14 +33,14 @@ func TestTruncatedNumberIsReportedButNotBad(t *testing.T) {
 }
 
 // awaitWarning repeats a SELECT until it has renewed the cached status, and warns.
-func (n *node) awaitWarning(text string) {
+func (n *node) awaitWarning(text string) []string {
 	n.t.Helper()
 	ctx, cancel := context.WithTimeout(n.t.Context(), time.Minute)
 	defer cancel()
 	for {
 		rows := n.query(text)
 		if rows.Close(); len(rows.Warnings) > 0 {
-			return
+			return rows.Warnings
 		}
 		check(n.t, n.engine.sleep(ctx, retryInterval))
 	}

@@ -18,8 +18,9 @@ func (d *definitions) orderWarnings(p *plan.Plan) (warnings []string) {
 	for _, q := range d.joinedTables(p) {
 		table := q.spec.Plan
 		if !table.Settings.EveryChange {
-			warn("The query that writes %s merges the changes of a key, so the join can miss the row that the table "+
-				"had at a record's time. To keep every change, create the table after SET 'cache.max.bytes.buffering'='0'.", table.Sink.Relation)
+			warn("The query that writes %s merges the changes of a key until a persistent query joins it, and takes its input as it comes, so "+
+				"the join can miss the row that the table had at a record's time. To keep every change, create the table after "+
+				"SET 'cache.max.bytes.buffering'='0'.", table.Sink.Relation)
 		}
 		if d.combinesOutOfOrder(table) {
 			warn("The query that writes %s does not get its rows in time order after a pause or in a backfill, so the join can find "+
@@ -47,13 +48,7 @@ func (d *definitions) orderWarnings(p *plan.Plan) (warnings []string) {
 
 // joinedTables returns the queries that write the tables whose past rows a plan looks up, and the tables that those are derived from.
 func (d *definitions) joinedTables(p *plan.Plan) (writers []*storedQuery) {
-	var sources []*plan.Source
-	for _, stage := range p.Stages {
-		if stage.Join != nil && stage.Join.Kind == plan.StreamTable && !p.Settings.TableFirst {
-			sources = append(sources, p.SourcesOf(stage.Inputs[1])...)
-		}
-	}
-	for ; len(sources) > 0; sources = sources[1:] {
+	for sources := p.LookedUpSources(); len(sources) > 0; sources = sources[1:] {
 		for _, q := range d.writersOf(sources[0].Topic) {
 			if q.spec.Plan.Sink.Table && !slices.Contains(writers, q) {
 				writers, sources = append(writers, q), append(sources, q.spec.Plan.Sources()...)

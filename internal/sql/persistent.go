@@ -25,7 +25,9 @@ type storedQuery struct {
 	spec     task.Spec
 	err      error
 	planText func() string
-	losses   lossCache
+	// lacksGrace means that the query has WINDOW or WITHIN, and that its author has not said how late a row may be.
+	lacksGrace bool
+	losses     lossCache
 }
 
 func decodeQuery(j *job.Job) *storedQuery {
@@ -33,7 +35,8 @@ func decodeQuery(j *job.Job) *storedQuery {
 	if err != nil {
 		return &storedQuery{Job: j, err: err}
 	}
-	return &storedQuery{Job: j, spec: *spec, planText: sync.OnceValue(spec.Plan.Explain)}
+	lacksGrace := spec.Plan.HasWindows() && !namesGrace(spec.Statement)
+	return &storedQuery{Job: j, spec: *spec, planText: sync.OnceValue(spec.Plan.Explain), lacksGrace: lacksGrace}
 }
 
 // checkQuery refuses a persistent query for the reasons that the planner cannot know.

@@ -32,15 +32,24 @@ import (
 //
 // The bytes of a copy are specified in docs/format/sql-jobs.md.
 
+// copyRevision changes with the bytes of a copy, so that no release reads those of another.
+const copyRevision = 2
+
 // currentRows returns what a pull query reads, once the copy has every record that this node has.
-// It adds the bad records that it meets on the way to skipped.
+// It adds to skipped the bad records that hide a row from the query, and those without a key that it meets on the way.
 func (r *running) currentRows(source *plan.Source, skipped *exec.Counters) (local.Topics, error) {
 	if slices.ContainsFunc(source.Read, func(read plan.Read) bool { return read.Part == plan.PartOffset }) {
 		return nil, errorf(Invalid, nil, "a pull query cannot read ROWOFFSET: add EMIT CHANGES, or remove the column")
 	}
 	t := r.logs.topics[source.Topic]
-	rows := &tableRows{logs: r.logs, ranges: keyRanges(source)}
-	feeder := &tableFeeder{running: r, source: source, skipped: skipped}
+	skip := func(bad exec.Problem) {
+		if skipped[bad.Reason]++; bad.Err != nil {
+			bad.Topic = source.Topic
+			r.report(bad)
+		}
+	}
+	rows := &tableRows{logs: r.logs, ranges: keyRanges(source), skip: skip}
+	feeder := &tableFeeder{running: r, source: source, skip: skip}
 	err := r.retry(func() (err error) {
 		if feeder.decoder, err = exec.NewTableDecoder(source, r.logs); errors.Is(err, format.ErrNotYet) {
 			return exec.ErrNotYet
@@ -69,7 +78,7 @@ type tableFeeder struct {
 	*running
 	source  *plan.Source
 	decoder *exec.TableDecoder
-	skipped *exec.Counters
+	skip    func(exec.Problem)
 
 	// several is set if the topic has more than one partition. Only then do its copies need tombstones.
 	several bool
@@ -83,7 +92,7 @@ func (f *tableFeeder) catchUp(t *shard.Topic, partition int) (*tablePartition, e
 	}
 	f.several = len(t.Partitions) > 1
 	// Tables that decode one topic differently find different records bad, so they need different copies.
-	definition := []any{f.source.Layout, f.several, f.source.Placement, format.DecoderRevision}
+	definition := []any{f.source.Layout, f.several, f.source.Placement, format.DecoderRevision, copyRevision}
 	if ts := f.source.Timestamp; ts != nil {
 		definition = append(definition, f.source.Read[ts.Column], ts.Format)
 	}
@@ -154,34 +163,34 @@ func (f *tableFeeder) apply(c *store.Copy, partition int, r *record.Record) erro
 	if errors.Is(bad.Err, format.ErrNotYet) {
 		return bad.Err
 	}
-	if bad.Err != nil {
-		bad.Topic, bad.Partition, bad.Offset = f.source.Topic, int32(partition), r.Offset
-		f.report(bad)
-	}
-	if bad.Err != nil || key == nil {
-		f.skipped[bad.Reason]++
-	}
 	switch {
 	case key == nil:
+		bad.Partition, bad.Offset = int32(partition), r.Offset
+		f.skip(bad)
 		return nil
+	case bad.Err != nil:
+		f.value = codec.AppendVarint(codec.AppendVarint(f.value[:0], ^r.Offset), r.Timestamp)
+		f.value = append(append(f.value, byte(bad.Reason)), bad.Err.Error()...)
 	case tombstone && !f.several:
 		c.Apply(int64(r.Offset), key, nil)
 		return nil
-	}
-	f.value = codec.AppendVarint(codec.AppendVarint(f.value[:0], r.Offset), r.Timestamp)
-	if !tombstone {
-		f.value = appendStoredRecord(f.value, r)
+	default:
+		if f.value = codec.AppendVarint(codec.AppendVarint(f.value[:0], r.Offset), r.Timestamp); !tombstone {
+			f.value = appendStoredRecord(f.value, r)
+		}
 	}
 	c.Apply(int64(r.Offset), key, f.value)
 	return nil
 }
 
-// cutVersion splits a value of a copy into the record's offset, its timestamp, and the stored record,
-// which is empty for a tombstone.
-func cutVersion(value []byte) (offset record.Offset, timestamp int64, stored []byte) {
+// readEntry decodes a value of a partition's copy. The entry aliases the value, and has no key.
+func readEntry(value []byte, partition int) (e tableEntry) {
 	in := codec.NewReader(value)
-	offset, timestamp = record.Offset(in.Varint(0, math.MaxInt64)), in.Varint(math.MinInt64, math.MaxInt64)
-	return offset, timestamp, value[len(value)-in.Len():]
+	offset := record.Offset(in.Varint(math.MinInt64, math.MaxInt64))
+	e.offset, e.bad = max(offset, ^offset), offset < 0
+	e.claim = exec.Claim{Time: in.Varint(math.MinInt64, math.MaxInt64), Partition: int64(partition)}
+	e.stored = value[len(value)-in.Len():]
+	return e
 }
 
 func appendStoredRecord(b []byte, r *record.Record) []byte {
@@ -222,6 +231,8 @@ type tableRows struct {
 	cursors []tableCursor
 	builder record.Builder
 	record  record.Record
+	// skip is called with each bad record that stands where a row would be.
+	skip func(exec.Problem)
 }
 
 const tableEnd = math.MaxInt64 / 2
@@ -269,7 +280,7 @@ func (t *tableRows) Read(_ string, partition int, from record.Offset, maxBytes i
 		}
 		for _, e := range entries {
 			if room -= len(e.key) + len(e.stored); len(e.stored) > 0 && (len(t.cursors) == 1 || e.claim.Partition == int64(partition)) {
-				t.add(e.claim.Time, e.stored)
+				t.add(&e)
 			}
 		}
 		p.resume = resume
@@ -290,10 +301,13 @@ func (t *tableRows) Read(_ string, partition int, from record.Offset, maxBytes i
 	return from + record.Offset(max(t.builder.Count(), 1)), nil
 }
 
-// tableEntry is the last record of a key in one partition. stored is empty for a tombstone.
+// tableEntry is the last record of a key in one partition. stored is empty for a tombstone, and has the reason
+// and the error of a bad record.
 type tableEntry struct {
 	key, stored []byte
 	claim       exec.Claim
+	offset      record.Offset
+	bad         bool
 }
 
 // scan returns the deciding entry of each of a range's first keys, in order. It reads about share bytes
@@ -309,8 +323,9 @@ func (t *tableRows) scan(r keyRange, share int) (entries []tableEntry, resume []
 				return false
 			}
 			room -= len(key) + len(value) + int(unsafe.Sizeof(tableEntry{}))
-			if offset, timestamp, stored := cutVersion(value); offset >= p.logStart {
-				entries = append(entries, tableEntry{arena.Copy(key), arena.Copy(stored), exec.Claim{Time: timestamp, Partition: int64(i)}})
+			if e := readEntry(value, i); e.offset >= p.logStart {
+				e.key, e.stored = arena.Copy(key), arena.Copy(e.stored)
+				entries = append(entries, e)
 			}
 			return true
 		})
@@ -323,10 +338,14 @@ func (t *tableRows) scan(r keyRange, share int) (entries []tableEntry, resume []
 	return slices.CompactFunc(entries, func(a, b tableEntry) bool { return bytes.Equal(a.key, b.key) }), resume, nil
 }
 
-// add adds a stored record to the batch.
-func (t *tableRows) add(timestamp int64, stored []byte) {
-	in, r, n := codec.NewReader(stored), &t.record, len(stored)
-	r.Timestamp = timestamp
+// add adds a stored record to the batch, unless it is bad.
+func (t *tableRows) add(e *tableEntry) {
+	if e.bad {
+		t.skip(exec.Problem{Reason: exec.Counter(e.stored[0]), Err: errors.New(string(e.stored[1:])), Partition: int32(e.claim.Partition), Offset: e.offset})
+		return
+	}
+	in, r, n := codec.NewReader(e.stored), &t.record, len(e.stored)
+	r.Timestamp = e.claim.Time
 	r.Key, r.Value = notNull(in.Bytes(n)), notNull(in.Bytes(n))
 	r.Headers.Reset()
 	for in.Len() > 0 && in.Err() == nil {

@@ -118,13 +118,21 @@ func TestPullReportsBadRecords(t *testing.T) {
 	n := startNode(t, plentyOfMemory)
 	n.run("CREATE TABLE p (k STRING PRIMARY KEY, v INT) WITH (KAFKA_TOPIC='p', PARTITIONS=1, VALUE_FORMAT='JSON')")
 	n.put("p", n.engine.now(), `z={"v":1}`, `a={"v":2}`, "a=oops")
-	rows := n.query("SELECT * FROM p")
-	if got := drain(rows); !slices.Equal(got, []string{`"z" 1`}) {
-		t.Errorf("the rows are %q", got)
+	wantBad := func(query, rows string, count int64) {
+		t.Helper()
+		r := n.query(query)
+		equal(t, drain(r), rows)
+		if got := r.LastProblem(); strings.Contains(got, `topic "p", partition 0, offset 2`) != (count > 0) || r.Counters()[exec.Undecodable] != count {
+			t.Errorf("%s: the problem is %q, and the counters are %v", query, got, r.Counters())
+		}
 	}
-	if got := rows.LastProblem(); !strings.Contains(got, "offset 2") || rows.Counters()[exec.Undecodable] != 1 {
-		t.Errorf("the problem is %q, and the counters are %v", got, rows.Counters())
+	for range 2 {
+		wantBad("SELECT * FROM p", `["z" 1]`, 1)
+		wantBad("SELECT * FROM p WHERE k = 'a'", "[]", 1)
+		wantBad("SELECT * FROM p WHERE k = 'z'", `["z" 1]`, 0)
 	}
+	n.put("p", n.engine.now(), `a={"v":3}`)
+	wantBad("SELECT * FROM p", `["a" 3 "z" 1]`, 0)
 }
 
 func TestPushQueryFromLatestAgreesWithPull(t *testing.T) {

@@ -52,7 +52,7 @@ func (e *Engine) acceptResults(ctx context.Context, q *storedQuery) (warned bool
 		q.noteLosses(e.definitions(q.Tenant), status)
 		losses, err = task.LossesOf(q.spec.Plan, status)
 	}
-	switch lost := q.losses.latestWarning() != ""; {
+	switch lost := q.losses.latestWarning() != "" || q.lateRows() > 0; {
 	case !lost && e.recoveryWarning(q) == "":
 		return false, nil
 	case err != nil && (lost || q.spec.Accepted != task.Losses{}): // a recovery can lower the counters

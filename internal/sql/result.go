@@ -148,6 +148,11 @@ type Query struct {
 	Warning string
 	// Lost is set if the Warning is about results that are missing or wrong.
 	Lost bool
+	// LateRows counts the rows that were late for a window or a join since a user last accepted the results, even if
+	// they are too few for a Warning. It and Hold come with a persistent query's Status.
+	LateRows int64
+	// Hold is nil unless the query's results wait for a writer that keeps rows back.
+	Hold *Hold
 	// Owner is the user with whose rights the query runs, or "" for an anonymous client.
 	Owner   string
 	Created time.Time

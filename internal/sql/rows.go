@@ -33,7 +33,7 @@ type Rows struct {
 	query   *local.Query
 	// merger is nil unless the query merges changes.
 	merger *merger
-	// skipped counts the bad records that a pull query met while it brought the table's copy up to date.
+	// skipped counts the bad records that a pull query met in the table's copy, or while it brought that up to date.
 	skipped exec.Counters
 	// The rows of batch have their values in values, and the values have their bytes in arena.
 	batch  []exec.Row

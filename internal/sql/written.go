@@ -8,6 +8,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/sql/plan"
 	"github.com/polylog-mq/polylog/internal/state/job"
 	"github.com/polylog-mq/polylog/internal/state/relation"
 )
@@ -47,6 +48,12 @@ func (c *caller) writtenID(d *definitions, topic, sink string) record.TopicID {
 		return t.ID
 	}
 	return 0
+}
+
+// hadWriter returns Exported.Written.
+func (e *Engine) hadWriter(tenant string, d *definitions, r *plan.Relation) bool {
+	t := e.broker.Metadata.TopicOf(tenant, r.Topic)
+	return !r.Table && t != nil && (r.Derived || r.Written == t.ID) && len(d.writersOf(r.Topic)) == 0
 }
 
 // markWritten adds to a change the other streams and tables over a query's topic that lack plan.Relation.Written.

@@ -42,7 +42,7 @@ func (s *inboxes) confirm(wanted int64) int64 {
 	if s.clock.idleSince != Never { // this watermark never stops moving
 		interval = sendersClockSleep
 	}
-	if now < f.startedAt+interval {
+	if now < f.startedAt+interval && !s.c.config.ClockStands {
 		f.dueAt = f.startedAt + interval
 	} else {
 		f.pending, f.goal, f.awaited, f.ends, f.startedAt = true, wanted, s.resumption.ends.nextBarrier(), nil, now

@@ -28,9 +28,9 @@ type taskContext struct {
 	// Arena after each call of the operator. Sequence is the operator's own.
 	functions function.Context
 	counters  Counters
+	incidents Incidents
 	bursts    bursts
-	// countsDisorder is the stage's CountsDisorder.
-	countsDisorder bool
+	order     orderWatch
 
 	// out collects the operator's results for next, and arena holds their bytes.
 	out   *batch

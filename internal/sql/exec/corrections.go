@@ -26,6 +26,12 @@ func (c *taskContext) missedPast(err error) {
 	c.env.Report(Problem{Reason: PartlyLate, Err: err})
 }
 
+// missedCorrection is missedPast for a record that is too far out of order.
+func (c *taskContext) missedCorrection() {
+	c.missedPast(errTooLateToCorrect)
+	c.incidents[MissedPast]++
+}
+
 // hasCorrections reports whether a stage's operator keeps timelines.
 func hasCorrections(s *plan.Stage) bool {
 	if s.Join != nil || len(s.Steps) == 0 {
@@ -136,14 +142,14 @@ func (t *timelines) periods(key, current []byte, from, until int64) (all []perio
 		return nil
 	}
 	if t.trim(from); from < t.forgotten || !t.split(key, current, from) {
-		t.c.missedPast(errTooLateToCorrect)
+		t.c.missedCorrection()
 		return nil
 	}
 	t.split(key, current, until)
 	next, _, _ := t.seek(key, current, until)
 	for number := next.earlier; ; {
 		if number < t.first || len(all) > maxCorrectedVersions {
-			t.c.missedPast(errTooLateToCorrect)
+			t.c.missedCorrection()
 			return nil
 		}
 		version := t.load(number)
@@ -244,7 +250,7 @@ func (o *latestRows) competeAgain(b *batch, row int, r lastRecord, current []byt
 		if version.until < r.time {
 			return
 		} else if searched == maxCorrectedVersions {
-			o.c.missedPast(errTooLateToCorrect)
+			o.c.missedCorrection()
 			return
 		}
 		other, columns := cutTimelineRow(version.row)
@@ -258,7 +264,7 @@ func (o *latestRows) competeAgain(b *batch, row int, r lastRecord, current []byt
 		number, replacedAt[other.Partition] = version.earlier, min(end, other.time)
 	}
 	if r.time < o.recent.forgotten {
-		o.c.missedPast(errTooLateToCorrect)
+		o.c.missedCorrection()
 	}
 }
 

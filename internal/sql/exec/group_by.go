@@ -105,9 +105,8 @@ func (o *groupBy) change(b *batch, retracted, added int, before []byte, time int
 		return nil
 	}
 	o.load(before)
-	if o.time = max(o.time, time); o.c.countsDisorder && b.time[max(retracted, added)] < o.time {
-		o.c.countDisorder()
-	}
+	o.time = max(o.time, time)
+	o.c.checkOrder(b.time[max(retracted, added)], o.time)
 	if before != nil && retracted >= 0 {
 		o.apply(b, retracted, -1, o)
 	}

@@ -34,6 +34,8 @@ type sessions struct {
 	width  int64
 	// Sessions that end before open have closed. No timer before fired is left.
 	open, fired int64
+	// closed has, in a persistent query, the first time that is beyond the gap of a key's closed sessions.
+	closed keyTimes
 
 	current          int64 // the ID of the session that a row is being added to
 	idKey, timer, of []byte
@@ -89,7 +91,7 @@ func (o *sessions) add(b *batch, row int) {
 	}
 	switch {
 	case merged.end < open:
-		o.c.countLate(Late, row)
+		o.c.countLate(Late, row, b.watermark[row])
 		return
 	case len(near) == 0 && o.lists.entriesFrom(open) >= maxOpenSessions:
 		o.c.failed(errTooManySessions)
@@ -101,7 +103,10 @@ func (o *sessions) add(b *batch, row int) {
 		o.load(before)
 	}
 	if time-o.gap < open && (len(near) == 0 || time < near[0].start) { // it may belong to a session that has closed
-		o.c.count(PartlyLate)
+		if o.c.count(PartlyLate); o.touchesClosed(key, time, open) {
+			o.c.incidents[MissedSession]++
+			o.c.noteLate(row, b.watermark[row])
+		}
 	}
 	o.current = merged.id
 	o.apply(b, row, +1, o)
@@ -122,6 +127,13 @@ func (o *sessions) add(b *batch, row int) {
 		return
 	}
 	o.lists.replace(near, merged)
+}
+
+// touchesClosed reports whether a time is known to be within the gap of a closed session of the key whose list is open.
+func (o *sessions) touchesClosed(key []byte, time, open int64) bool {
+	var buffer [1]session
+	first := o.lists.find(buffer[:0], max(time-o.gap, 0), time) // its timer may not have fired yet
+	return len(first) > 0 && first[0].end < open || o.closed.hasPassed(key, time)
 }
 
 // emitChange emits the deletion of the sessions that the current one replaces, and then that one.
@@ -276,6 +288,9 @@ func (o *sessions) fire(timer []byte) (removed int, done bool) {
 		o.setKey(key)
 		o.setWindow(closing[0].start, time)
 		o.emitPut(nil, record.Headers{})
+	}
+	if o.c.plan.Sink != nil {
+		o.closed.note(key, addTime(time, o.gap)+1)
 	}
 	o.lists.replace(closing)
 	return removed, true

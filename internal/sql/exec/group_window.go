@@ -108,9 +108,9 @@ func (o *windows) process(_ int, b *batch) (taken int, err error) {
 			open--
 		}
 		if open == 0 {
-			o.c.countLate(Late, row)
+			o.c.countLate(Late, row, watermark)
 		} else if open < total {
-			o.c.count(PartlyLate)
+			o.c.countLate(PartlyLate, row, watermark)
 		}
 		if o.rest, updates = (windowRange{open, last}), updates+int(open); !o.updateRest(b, row) {
 			saved := savedRow{time: time, key: b.key[row], headers: b.headers[row], values: appendValues(nil, b.columns, row)}

@@ -3,6 +3,7 @@ package exec
 import (
 	"encoding/binary"
 
+	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/sql/store"
 )
 
@@ -84,7 +85,13 @@ func (o *foreignKeyJoin) changeLeft(b *batch, row int) {
 		o.referrers.Put(key, o.ownKey, o.encodeRow(b, row, columns[o.LeftKeys:]))
 	}
 	match := o.match(o.right, key)
-	o.c.emit(o.resultKind(match), max(b.time[row], decodeRow(o.sides[rightSide], match)), b.headers[row], o.result)
+	o.emitResult(match, b.time[row], decodeRow(o.sides[rightSide], match), b.headers[row])
+}
+
+// emitResult emits the result of a change with a timestamp, given that of the row on the other side.
+func (o *foreignKeyJoin) emitResult(match []byte, time, otherTime int64, headers record.Headers) {
+	o.c.checkOrder(time, otherTime)
+	o.c.emit(o.resultKind(match), max(time, otherTime), headers, o.result)
 }
 
 // resultKind returns the kind of a left row's result, given its right row or no bytes.
@@ -131,7 +138,7 @@ func (o *foreignKeyJoin) updateReferrers(change *savedRow, period []byte) {
 		if o.work++; o.Corrections {
 			o.correctReferrer(change, until, o.resultKind(match), ownKey, stored)
 		} else {
-			o.c.emit(o.resultKind(match), max(change.time, decodeRow(left[o.LeftKeys:], stored)), change.headers, o.result)
+			o.emitResult(match, change.time, decodeRow(left[o.LeftKeys:], stored), change.headers)
 		}
 	}
 	o.next = 0

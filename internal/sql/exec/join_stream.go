@@ -142,9 +142,9 @@ func (o *streamJoin) join(side int, b *batch, index int) {
 	o.rest.from = max(o.rest.from, o.oldest())
 	matched := o.rest.from <= o.rest.to && o.emitMatches(&row)
 	if late && (kept || matched || o.outer[side]) {
-		o.c.countLate(PartlyLate, index)
+		o.c.countLate(PartlyLate, index, o.watermark)
 	} else if late {
-		o.c.countLate(Late, index)
+		o.c.countLate(Late, index, o.watermark)
 	}
 	switch deadline := addTime(addTime(o.reach[side], o.Grace), row.time); {
 	case o.searching:

@@ -18,8 +18,8 @@ type lookupJoin struct {
 	versions *rowVersions
 	// past is nil without plan.Join.Corrections, and otherwise has the versions.
 	past *timelines
-	// joined is used only with past.
-	joined joinedTimes
+	// joined has the timestamps of the stream's rows, and is used only with past.
+	joined keyTimes
 	// tableTime is the highest timestamp of the table's rows. passed is how far the stream has caught up: the
 	// join has processed the records that the stream had when those rows were read, or has reached their time.
 	tableTime int64
@@ -192,14 +192,32 @@ func (o *lookupJoin) rowAt(key []byte, time int64) []byte {
 	row, steps := o.versions.rowAt(key, current, time)
 	o.work += steps
 	since, _ := cutTime(row)
+	if o.c.plan.Settings.TableFirst || row != nil && since <= time {
+		return row
+	}
+	if o.precedesOldestRow(key, current, time) {
+		o.c.incidents[BeforeOldestRow]++
+	}
 	switch {
-	case o.c.plan.Settings.TableFirst || row != nil && since <= time:
 	case time < o.versions.forgotten:
-		o.c.missedPast(errRowForgotten)
+		if o.c.missedPast(errRowForgotten); row != nil { // most keys without a row never had one
+			o.c.incidents[MissedPast]++
+		}
 	case since > o.passed.time:
 		return nil
 	}
 	return row
+}
+
+// precedesOldestRow reports whether the first record that was read of a key is later than a time, and old enough to
+// have replaced others in a compaction.
+func (o *lookupJoin) precedesOldestRow(key, current []byte, time int64) bool {
+	oldest, _, _ := o.versions.seek(key, current, time)
+	first := oldest.until // of a tombstone, or 0
+	if len(oldest.row) > 0 {
+		first, _ = cutTime(oldest.row)
+	}
+	return oldest.earlier == 0 && time < first && first < o.c.now-compactableAge
 }
 
 // missesOf sets o.slot to that of a key, and returns what is remembered of the key's misses.
@@ -237,7 +255,7 @@ func (o *lookupJoin) change(b *batch, row int) {
 	}
 	if o.past != nil {
 		if o.joined.hasPassed(b.key[row], b.time[row]) {
-			o.c.bursts.counted++
+			o.c.incidents[Overtaken]++
 		}
 		if !o.correct(b, row) {
 			return
@@ -312,9 +330,8 @@ func (o *tableJoin) emitChange(side int, b *batch, row int, before, other []byte
 	if o.setRow(side, b, row); o.hasNullKey() {
 		other = nil
 	}
-	if time = max(time, decodeRow(o.sides[1-side], other)); o.c.countsDisorder && b.time[row] < time {
-		o.c.countDisorder()
-	}
+	time = max(time, decodeRow(o.sides[1-side], other))
+	o.c.checkOrder(b.time[row], time)
 	emit := func(kind rowKind) {
 		if o.Corrections {
 			o.result[o.Keys] = types.Value{Int: until}

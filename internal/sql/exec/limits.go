@@ -83,6 +83,12 @@ const (
 	quietInterval = 500
 	// settleInterval is how long idle senders hold the watermark back once another has resumed with old rows.
 	settleInterval = 1000
+	// clockTolerance is how far a watermark may be ahead of the clock before that counts as the cause of late rows.
+	clockTolerance = 60_000
+	// orderTolerance is how far rows may be out of order, unreported, in a stage that takes them as they come.
+	orderTolerance = 1000
+	// compactableAge is the age from which a table's record is assumed to have replaced others in a compaction.
+	compactableAge = 60_000
 	// retryInterval is how long a task waits after the answer "not yet".
 	retryInterval = 10
 	// clockInterval is the step of a watermark that runs with the clock. While no result is due, a task

@@ -16,6 +16,10 @@ type ranking struct {
 	c    *taskContext
 	step *plan.Rank
 	rows *store.Space
+	// times holds the latest timestamp that has changed a key's ranks, while a join looks up their past.
+	times *store.Space
+	// joined means that the query is persistent, and that this join is one of its own.
+	joined bool
 
 	result          []types.Value // the input's columns, then the rank
 	others          []types.Value // the part of result that is stored
@@ -23,7 +27,8 @@ type ranking struct {
 }
 
 func newRanking(c *taskContext, step *plan.Step) *ranking {
-	o := &ranking{c: c, step: step.Rank, rows: c.state.Space(0), result: make([]types.Value, len(step.Columns))}
+	o := &ranking{c: c, step: step.Rank, rows: c.state.Space(0), times: c.state.Space(1), result: make([]types.Value, len(step.Columns))}
+	o.joined = c.plan.Sink != nil && lacksCorrections(c.plan, c.config.ID.Stage)
 	o.others = o.result[o.step.Keys : len(o.result)-1]
 	return o
 }
@@ -59,7 +64,8 @@ func (o *ranking) number(b *batch, row int) {
 // insert gives a row its rank, and moves the rows after it down by one.
 func (o *ranking) insert(b *batch, row int) {
 	limit := o.step.Limit
-	if !o.precedes(b, row, limit) {
+	ranked := o.precedes(b, row, limit)
+	if o.checkOrder(b.key[row], b.time[row], ranked); !ranked {
 		return
 	}
 	rank := 1 + sort.Search(limit-1, func(i int) bool { return o.precedes(b, row, i+1) })
@@ -77,6 +83,23 @@ func (o *ranking) insert(b *batch, row int) {
 		readValues(o.others, o.row)
 		o.emit(rowPut, b, row, rank)
 		o.row, o.moved = o.moved, o.row
+	}
+}
+
+// checkOrder reports a row that comes after a later change of its key's ranks. Even if it gets no rank now, it may
+// have deserved one until that change.
+func (o *ranking) checkOrder(key []byte, time int64, ranked bool) {
+	if !o.joined && !o.c.order.active() || !o.c.hasLevel3() {
+		return
+	}
+	switch latest, _ := cutTime(storedRow(o.times, key)); {
+	case time < latest && o.joined:
+		o.c.incidents[MissedPast]++
+	case time < latest:
+		o.c.checkOrder(time, latest)
+	case ranked:
+		o.row = binary.AppendUvarint(o.row[:0], uint64(time))
+		o.times.Put(key, o.row)
 	}
 }
 

@@ -3,6 +3,7 @@ package exec
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/record"
@@ -26,11 +27,14 @@ type source struct {
 	loadEnd record.Offset
 	// chain is nil unless the task takes its time from its topic's writers.
 	chain *chainClock
+	// lookedUp means that the query joins a stream with the past rows of this table.
+	lookedUp bool
 }
 
 func newSource(c *taskContext) (*source, error) {
 	input := c.env.Input(0)
 	s := &source{c: c, cursor: cursor{Input: input}, lost: input.Lost(), limit: c.config.BatchRows, loadEnd: -1}
+	s.lookedUp = c.stage.Source.Table && slices.Contains(c.plan.LookedUpSources(), c.stage.Source)
 	return s, s.openDecoder()
 }
 
@@ -57,7 +61,7 @@ func (s *source) step() (more bool, err error) {
 			return worked, err
 		}
 	}
-	before := in.Next()
+	before, lostBefore := in.Next(), s.lost
 	err = in.fill()
 	if n := in.Lost() - s.lost; n > 0 {
 		s.lost, c.counters[Removed] = s.lost+n, c.counters[Removed]+n
@@ -70,7 +74,10 @@ func (s *source) step() (more bool, err error) {
 		in.at, err = s.process(in.window[:min(len(in.window), s.limit)])
 		c.counters[RecordsIn] += int64(in.at)
 	}
-	in.release()
+	done := int64(in.at)
+	if in.release(); s.lookedUp {
+		c.incidents[TableGap] += int64(in.Next()-before) - (s.lost - lostBefore) - done
+	}
 	c.changed = c.changed || in.Next() != before
 	return more || s.chain != nil && s.chain.backlog.input != nil, err
 }

@@ -61,6 +61,8 @@ type Config struct {
 	Memory int
 	// Level is nil if no other version of the program will read the state.
 	Level Level
+	// ClockStands means that the clock does not advance while the task has work, so that no barrier may wait for it.
+	ClockStands bool
 }
 
 // HasState reports whether the tasks of a stage need Config.State.
@@ -119,7 +121,7 @@ func New(config Config, env Env, position []byte) (_ *Task, err error) {
 	t := &Task{c: taskContext{
 		plan: config.Plan, stage: config.Plan.Stages[config.ID.Stage], env: env, config: &config, state: config.State,
 		functions: function.Context{Arena: &types.Arena{}, Random: config.Random}, outRows: config.BatchRows, mark: unheard(),
-		lambdas: lambdas, stepSize: newStepSize(config.Memory), countsDisorder: CountsDisorder(config.Plan, config.ID.Stage),
+		lambdas: lambdas, stepSize: newStepSize(config.Memory), order: newOrderWatch(config.Plan, config.ID.Stage),
 	}}
 	c := &t.c
 	c.functions.Legacy, c.functions.Warn = c.plan.Legacy(), c.failed

@@ -31,6 +31,9 @@ func ReadWriterMark(position []byte) WriterMark {
 // Processed returns the offset below which the records of a source task have had their effects, or -1.
 func (m *WriterMark) Processed(source TaskID) record.Offset { return m.mark.offset(source) }
 
+// Highest returns the highest timestamp that a source task has passed on. It is negative if there is none.
+func (m *WriterMark) Highest() int64 { return m.mark.progress }
+
 // Blank reports whether the mark has neither a time nor a row's timestamp.
 func (m *WriterMark) Blank() bool { return m.mark.time == noTime && m.mark.progress == noTime }
 
@@ -55,10 +58,25 @@ func (r *Round) SetTime(before, after []WriterMark, now int64) {
 func InFuture(time, now int64) bool { return time > now+maxClockLead.Milliseconds() }
 
 // Delays reports whether a query keeps rows until its watermark has passed them: see delayer.
-func Delays(p *plan.Plan) bool {
-	return slices.ContainsFunc(p.Stages, func(s *plan.Stage) bool {
-		return s.Window() != nil && s.Steps[0].Aggregate.Final || s.Join != nil && s.Join.Deferred && (s.Join.LeftOuter || s.Join.RightOuter)
-	})
+func Delays(p *plan.Plan) bool { return slices.ContainsFunc(p.Stages, StageDelays) }
+
+// StageDelays is Delays for one stage.
+func StageDelays(s *plan.Stage) bool {
+	return s.Window() != nil && s.Steps[0].Aggregate.Final || s.Join != nil && s.Join.Deferred && (s.Join.LeftOuter || s.Join.RightOuter)
+}
+
+// AddDelay adds to a time in ms, which is not negative, the most by which a query's results lag behind its input.
+func AddDelay(time int64, p *plan.Plan) int64 {
+	for _, s := range p.Stages {
+		switch {
+		case !StageDelays(s):
+		case s.Join != nil:
+			time = addTime(addTime(time, max(s.Join.Before, s.Join.After)), s.Join.Grace)
+		default:
+			time = addTime(addTime(time, s.Window().Size), s.Window().Grace)
+		}
+	}
+	return time
 }
 
 // HasIdleTimeout reports whether a query's watermark runs with the clock while its input is idle.

@@ -119,7 +119,7 @@ func (f *flow) addWorker(stage int) *worker {
 	w := &worker{flow: f, stage: f.plan.Stages[stage], config: exec.Config{
 		Plan: f.plan, ID: exec.TaskID{Stage: stage, Index: len(f.stages[stage])},
 		Limit: f.limit, Schemas: f.Schemas, Random: f.Random, BatchRows: f.tuning.BatchRows, Yield: f.Yield,
-		Memory: int(f.Memory.Limit() / 2),
+		Memory: int(f.Memory.Limit() / 2), ClockStands: f.sink != nil,
 	}}
 	f.stages[stage] = append(f.stages[stage], w)
 	if s := f.sink; s != nil {

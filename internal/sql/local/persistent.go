@@ -22,7 +22,8 @@ type persistentQuery struct {
 	id     string
 	insert bool
 	// paused is also set by an error, until RESUME.
-	paused bool
+	paused  bool
+	writers finishedWriters
 }
 
 var errStuck = errors.New("its tasks wait for each other")
@@ -74,14 +75,14 @@ func (s *Sandbox) run(q *persistentQuery) error {
 		if s.tuning.Shuffle {
 			s.random.Shuffle(len(workers), func(i, j int) { workers[i], workers[j] = workers[j], workers[i] })
 		}
-		active = false
+		active, q.writers.requested = false, false
 		for _, w := range workers {
 			worked, err := s.turn(w)
 			if err != nil {
 				w.close() // RESUME continues from the last commit
 				return err
 			}
-			active = active || worked
+			active = active || worked || q.writers.requested
 		}
 	}
 	if slices.ContainsFunc(workers, (*worker).blocked) {

@@ -220,6 +220,8 @@ func (s *Sandbox) start(r *plan.Result, to *sink) (id string, err error) {
 		return q.id, q.replace(p, to)
 	}
 	q := &persistentQuery{flow: flow{plan: p, Options: s.options(), tuning: s.tuning, sink: to}, insert: r.Relation == nil}
+	q.writers = finishedWriters{flow: &q.flow, topics: s.topics}
+	q.Chain, to.topic.written = &q.writers, true
 	q.id = r.NewQueryID(uint64(s.created), func(id string) bool {
 		_, err := s.query(id)
 		return err == nil

@@ -24,6 +24,8 @@ type memoryTopic struct {
 	partitions     []*memoryLog
 	compacted      bool
 	maxRecordBytes int
+	// written means that the topic is, or was, the sink of a query.
+	written bool
 }
 
 // check returns the reason why a server would refuse a record.

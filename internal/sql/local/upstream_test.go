@@ -107,3 +107,28 @@ func TestWatermarkPassesAnIdleChainOnlyAfterABarrier(t *testing.T) {
 		t.Errorf("the windows have %v rows, want [2]", counts)
 	}
 }
+
+func TestSandboxBackfillsAChain(t *testing.T) {
+	for _, tuning := range tunings {
+		s := newTestSandbox(tuning)
+		execute(t, s, "CREATE STREAM a (id STRING KEY, v BIGINT) WITH (kafka_topic='a', value_format='DELIMITED', partitions=3);")
+		load := func(from, to int64) {
+			for i := from; i < to; i++ {
+				check(t, s.Produce("a", int(i%3), timedRecord(i*500)))
+			}
+		}
+		load(0, 61)
+		execute(t, s, "CREATE STREAM r WITH (partitions=2) AS SELECT * FROM a PARTITION BY v;")
+		id := execute(t, s, `CREATE TABLE t AS SELECT id, COUNT(*) AS n FROM r
+			WINDOW TUMBLING (SIZE 1 SECOND, GRACE PERIOD 0 SECONDS) GROUP BY id EMIT FINAL;`).QueryID
+		for _, windows := range []int64{30, 60} {
+			check(t, s.Flush())
+			counters, err := s.Counters(id)
+			check(t, err)
+			if counters[exec.Late] != 0 || counters[exec.RecordsOut] != windows {
+				t.Errorf("%+v: %d rows were late, and %d of %d windows have closed", tuning, counters[exec.Late], counters[exec.RecordsOut], windows)
+			}
+			load(61, 121)
+		}
+	}
+}

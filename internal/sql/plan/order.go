@@ -31,6 +31,16 @@ func (p *Plan) WritesPastRows() bool {
 	return p.Sink != nil && p.Sink.Table && p.Sink.KeyFormat.Window == "" && p.Settings.EveryChange
 }
 
+// LookedUpSources returns the sources of the tables whose past rows the query joins with a stream.
+func (p *Plan) LookedUpSources() (sources []*Source) {
+	for _, stage := range p.Stages {
+		if stage.Join != nil && stage.Join.Kind == StreamTable && !p.Settings.TableFirst {
+			sources = append(sources, p.SourcesOf(stage.Inputs[1])...)
+		}
+	}
+	return sources
+}
+
 // CombinesRows reports whether a stage computes each row of a table without windows from several input rows.
 func (s *Stage) CombinesRows() bool {
 	if s.Join != nil {

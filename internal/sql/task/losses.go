@@ -1,64 +1,101 @@
 package task
 
 import (
-	"slices"
-
 	"github.com/polylog-mq/polylog/internal/bridge/job"
 	"github.com/polylog-mq/polylog/internal/sql/exec"
 	"github.com/polylog-mq/polylog/internal/sql/plan"
 	jobstate "github.com/polylog-mq/polylog/internal/state/job"
 )
 
-// burstCounter is the number of the job's counter that sums exec.Task.TakeBurstRows. It is no exec.Counter, because
-// it depends on when tasks restart.
-const burstCounter = jobstate.MaxCounters - 1
+// incidentCounter returns the number of the job's counter that sums an incident. Those of exec.Counter begin at the
+// other end.
+func incidentCounter(i exec.Incident) int { return jobstate.MaxCounters - 1 - int(i) }
 
-// Losses holds the counters that mean missing or wrong results although the query's input was good.
+// countIncidents adds the task's incidents to the commit.
+func (t *task) countIncidents() {
+	env, incidents := &t.env, t.exec.TakeIncidents()
+	if incidents[exec.TableGap] > 0 { // transactions leave gaps too
+		if source := env.kind.opts.Broker.Jobs.Topic(env.spec.Sources[env.id.Stage]); source == nil || !source.Settings.Compact {
+			incidents[exec.TableGap] = 0
+		}
+	}
+	for i, n := range incidents {
+		env.job.Count(incidentCounter(exec.Incident(i)), n)
+	}
+}
+
+// incidentsOf returns the committed incidents of one task of a query.
+func incidentsOf(t *job.TaskStatus) (incidents exec.Incidents) {
+	for i := range incidents {
+		if number := incidentCounter(exec.Incident(i)); number < len(t.Counters) {
+			incidents[i] = t.Counters[number]
+		}
+	}
+	return incidents
+}
+
+// Losses holds the counts that mean missing or wrong results although the query's input was good.
 type Losses struct {
 	Unwritable  int64 `json:"unwritable,omitempty"`
 	Miscomputed int64 `json:"miscomputed,omitempty"`
-	// Late counts the rows that were late for a window or a join of streams, and Read all records. Both are 0 in
-	// other queries.
+	// Removed leaves out the records of windowed tables, which are meant to expire.
+	Removed int64 `json:"removed,omitempty"`
+	// Late is the sum of exec.LateRows, and Read counts all records. Both are 0 in a query without WINDOW or WITHIN.
 	Late int64 `json:"late,omitempty"`
 	Read int64 `json:"read,omitempty"`
-	// LateInBursts is the part of Late that was a large share of a task's recent rows.
+	// These count exec.LateInBurst, LateAheadOfClock, OutOfOrder, Overtaken and MissedPast.
 	LateInBursts int64 `json:"lateInBursts,omitempty"`
-	// Unordered counts the rows of the stages of exec.CountsDisorder, and Overtaken those of exec.CountsOvertaken.
-	Unordered int64 `json:"unordered,omitempty"`
-	Overtaken int64 `json:"overtaken,omitempty"`
+	LateAhead    int64 `json:"lateAhead,omitempty"`
+	Unordered    int64 `json:"unordered,omitempty"`
+	Overtaken    int64 `json:"overtaken,omitempty"`
+	MissedPast   int64 `json:"missedPast,omitempty"`
+	// Compacted counts exec.BeforeOldestRow, if a joined table had lost records to compaction before they were read.
+	Compacted int64 `json:"compacted,omitempty"`
+}
+
+// Max returns the higher value of each count.
+func (l Losses) Max(o Losses) Losses {
+	return Losses{
+		Unwritable: max(l.Unwritable, o.Unwritable), Miscomputed: max(l.Miscomputed, o.Miscomputed), Removed: max(l.Removed, o.Removed),
+		Late: max(l.Late, o.Late), Read: max(l.Read, o.Read), LateInBursts: max(l.LateInBursts, o.LateInBursts), LateAhead: max(l.LateAhead, o.LateAhead),
+		Unordered: max(l.Unordered, o.Unordered), Overtaken: max(l.Overtaken, o.Overtaken), MissedPast: max(l.MissedPast, o.MissedPast),
+		Compacted: max(l.Compacted, o.Compacted),
+	}
 }
 
 // LossesOf sums the losses of a query's tasks. If a shard did not answer, it returns that error with the sum of the others.
 // p is the query's plan, and may be nil.
 func LossesOf(p *plan.Plan, s *job.Status) (sum Losses, err error) {
 	windows := p != nil && p.HasWindows()
-	joins := windows && slices.ContainsFunc(p.Stages, func(s *plan.Stage) bool { return s.Join != nil && s.Join.Kind == plan.StreamStream })
+	var incidents exec.Incidents
 	for i := range s.Tasks {
 		t := &s.Tasks[i]
 		if t.Err != nil {
 			err = t.Err
 			continue
 		}
-		counters := CountersOf(t)
+		counters, own, stage := CountersOf(t), incidentsOf(t), IDOf(&s.Job.Tasks[i]).Stage
 		sum.Unwritable += counters[exec.Unwritable]
 		sum.Miscomputed += counters[exec.Miscomputed]
-		if len(t.Counters) > burstCounter && p != nil {
-			switch stage := IDOf(&s.Job.Tasks[i]).Stage; {
-			case exec.CountsDisorder(p, stage):
-				sum.Unordered += t.Counters[burstCounter]
-			case exec.CountsOvertaken(p, stage):
-				sum.Overtaken += t.Counters[burstCounter]
-			default:
-				sum.LateInBursts += t.Counters[burstCounter]
-			}
+		if p != nil && !readsWindows(p.Stages[stage]) {
+			sum.Removed += counters[exec.Removed]
 		}
 		if windows {
-			sum.Late += counters[exec.Late]
+			sum.Late += exec.LateRows(p, stage, &counters, &own)
 			sum.Read += counters[exec.RecordsIn]
 		}
-		if joins { // an outer join pads its late rows instead of dropping them
-			sum.Late += counters[exec.PartlyLate]
+		for incident, n := range own {
+			incidents[incident] += n
 		}
 	}
+	sum.LateInBursts, sum.LateAhead = incidents[exec.LateInBurst], incidents[exec.LateAheadOfClock]
+	sum.Unordered, sum.Overtaken, sum.MissedPast = incidents[exec.OutOfOrder], incidents[exec.Overtaken], incidents[exec.MissedPast]
+	if incidents[exec.TableGap] > 0 {
+		sum.Compacted = incidents[exec.BeforeOldestRow]
+	}
 	return sum, err
+}
+
+func readsWindows(s *plan.Stage) bool {
+	return s.Source != nil && s.Source.Table && s.Source.KeyFormat.Window != ""
 }

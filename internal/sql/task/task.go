@@ -88,6 +88,9 @@ func (t *task) runBatch(now int64) (more bool, err error) {
 	}
 	wasDue, wasFull := env.FlushDue(), t.env.Full()
 	t.exec.SetFlushing(t.flushed || env.FlushAsked())
+	if spec := t.env.spec; spec.Plan.Sink.Table {
+		t.exec.SetLookedUpFrom(t.env.kind.writers().lookedUpFrom(spec.Sink))
+	}
 	status, err := t.exec.Step(now)
 	if err != nil {
 		return false, err
@@ -138,7 +141,7 @@ func (t *task) Checkpoint(dst []byte) ([]byte, error) {
 	for counter, n := range t.exec.TakeCounts() {
 		t.env.job.Count(counter, n)
 	}
-	t.env.job.Count(burstCounter, t.exec.TakeBurstRows())
+	t.countIncidents()
 	if t.state != nil {
 		if err := t.state.commit(); err != nil {
 			return nil, err

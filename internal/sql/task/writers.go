@@ -25,6 +25,8 @@ type writer struct {
 type writerIndex struct {
 	jobs   *jobstate.Snapshot
 	bySink map[record.TopicID][]writer
+	// lookedUp has, for each topic whose past rows a query joins with a stream, the earliest time that matters.
+	lookedUp map[record.TopicID]int64
 }
 
 // writers returns the current index.
@@ -47,6 +49,7 @@ func (k *Kind) writers() *writerIndex {
 			x.bySink[spec.Sink] = append(x.bySink[spec.Sink], w)
 		}
 	}
+	x.findLookups()
 	k.index.Store(x)
 	return x
 }
@@ -87,13 +90,20 @@ func (k *Kind) isStopped(w writer) bool {
 }
 
 // isDerived reports whether a source's stream or table says that a query, which may be gone, has written its topic.
+// For an undeclared topic, any stream or table over it may say so.
 func (k *Kind) isDerived(tenant string, source *plan.Source, topic record.TopicID) bool {
-	stored := k.opts.Broker.Metadata.Jobs().Relations.Get(tenant, relation.Key{Name: source.Relation})
-	if stored == nil {
-		return false
+	says := func(stored *relation.Relation) bool {
+		if stored == nil || stored.Kind == relation.Type {
+			return false
+		}
+		r, err := plan.DecodeRelation(stored.Definition)
+		return err == nil && r.Topic == source.Topic && (r.Derived || r.Written != 0 && r.Written == topic)
 	}
-	r, err := plan.DecodeRelation(stored.Definition)
-	return err == nil && (r.Derived || r.Written != 0 && r.Written == topic)
+	relations := k.opts.Broker.Metadata.Jobs().Relations
+	if source.Undeclared != nil {
+		return slices.ContainsFunc(relations.All(tenant), says)
+	}
+	return says(relations.Get(tenant, relation.Key{Name: source.Relation}))
 }
 
 // writerState is what a survey has learned about a writer.
