@@ -12,6 +12,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/sql"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/group"
+	"github.com/polylog-mq/polylog/internal/state/lease"
 	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/redisstream"
 	"github.com/polylog-mq/polylog/internal/state/topic"
@@ -74,7 +75,7 @@ var sentinels = []struct {
 		broker.ErrNotEmpty, broker.ErrNotQueue, broker.ErrLocked, broker.ErrExclusive,
 		broker.ErrRejected, broker.ErrInvalidRecord, broker.ErrInvalidTimestamp, broker.ErrTooLarge,
 		broker.ErrListTooLarge, broker.ErrTopicExists, broker.ErrChanged, topic.ErrNotDeletable,
-		group.ErrNotEmpty, group.ErrUnknownMember, group.ErrWrongType, group.ErrSubscribed,
+		group.ErrNotEmpty, group.ErrUnknownMember, group.ErrWrongType, group.ErrSubscribed, lease.ErrLettersWait,
 		tiers.ErrNoStorage, tiers.ErrNoMarker, backup.ErrNoBackup, backup.ErrNotPaused, backup.ErrKey, backup.ErrKeysDiffer,
 		backup.ErrDamaged, backup.ErrInspecting, backup.ErrNewerFormat, membership.ErrNotRecovered,
 	}},

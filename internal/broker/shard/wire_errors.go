@@ -58,6 +58,8 @@ var wireErrors = [...]error{
 
 	item.ErrWrongType, item.ErrResultTooLarge, item.ErrSetFull, item.ErrClaimed,
 	item.ErrNotInteger, item.ErrOverflow, item.ErrNotFloat, item.ErrNotFinite,
+
+	lease.ErrLettersWait,
 }
 
 // peerError is an error that occurred on another node.

@@ -9,6 +9,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/codec"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/lease"
+	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // Offset is a share group's progress in a partition.
@@ -107,15 +108,20 @@ func (q *offsetsQuery) Answer(s *shard.Shard, done func(error)) {
 }
 
 // SetShareOffset restarts a share group in a partition at the given offset, or the nearest
-// offset in the log, and discards its locks, delivery counts and archived records there. The
-// caller must ensure that the group exists and has no members. It fails with ErrMirrored if a
-// mirror copies the partition's share groups.
+// offset in the log, and discards its locks and delivery counts there. Below feature level 3 it also
+// discards archived records and waiting dead letters. The caller must ensure that the group exists
+// and has no members. It fails with ErrMirrored if a mirror copies the partition's share groups, and
+// as lease.SeekShare does.
 func (x *Shares) SetShareOffset(client shard.Client, group string, p *shard.Partition, start record.Offset, done func(error)) {
 	if err := x.opts.Definitions.ShareRefusal(group, p.Topic()); err != nil {
 		done(err)
 		return
 	}
-	cmd := &lease.OpenShare{ShareKey: lease.ShareKey{Group: group, Partition: p.ID()}, From: start, Reset: true}
+	key := lease.ShareKey{Group: group, Partition: p.ID()}
+	var cmd lease.ShareCommand = &lease.SeekShare{ShareKey: key, To: start}
+	if x.opts.Node.FeatureLevel() < member.Level3 {
+		cmd = &lease.OpenShare{ShareKey: key, From: start, Reset: true}
+	}
 	x.propose(client, p.Shard(), group, cmd, func(_ any, err error) { done(err) })
 }
 

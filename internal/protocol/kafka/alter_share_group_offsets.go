@@ -11,7 +11,8 @@ import (
 // AlterShareGroupOffsets, key 91, version 0.
 //
 // Resets an empty share group to the given offsets and clears its delivery counts. A missing
-// group is created. An offset outside the log is clamped to it.
+// group is created. An offset outside the log is clamped to it. A partition gets
+// POLICY_VIOLATION if the reset would skip dead letters that have not been sent.
 
 // shareReset is one partition to reset.
 type shareReset struct {

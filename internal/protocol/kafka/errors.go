@@ -206,6 +206,7 @@ var codes = []struct {
 
 	{lease.ErrUnknownShare, errUnknownTopicOrPartition},
 	{lease.ErrTooManyShares, errPolicyViolation},
+	{lease.ErrLettersWait, errPolicyViolation},
 	{lease.ErrNotAcquired, errInvalidRecordState},
 	{errNoRenewals, errInvalidRecordState},
 	{lease.ErrInvalidAcks, errInvalidRequest},

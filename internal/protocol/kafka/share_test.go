@@ -11,6 +11,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/kafkaconfig"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/dynamic"
+	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
@@ -71,6 +72,17 @@ func (r *shareRig) progress() string {
 		GroupID: "g", Topics: []kmsg.DescribeShareGroupOffsetsRequestGroupTopic{{Topic: "t", Partitions: []int32{0}}},
 	}}}).(*kmsg.DescribeShareGroupOffsetsResponse).Groups[0].Topics[0].Partitions[0]
 	return fmt.Sprint(p.StartOffset, p.Lag)
+}
+
+// seek sets the start offset, and returns the error code of the request or else of the partition.
+func (r *shareRig) seek(offset int64) int16 {
+	resp := r.ask(&kmsg.AlterShareGroupOffsetsRequest{GroupID: "g", Topics: []kmsg.AlterShareGroupOffsetsRequestTopic{{
+		Topic: "t", Partitions: []kmsg.AlterShareGroupOffsetsRequestTopicPartition{{StartOffset: offset}},
+	}}}).(*kmsg.AlterShareGroupOffsetsResponse)
+	if resp.ErrorCode != errNone {
+		return resp.ErrorCode
+	}
+	return resp.Topics[0].Partitions[0].ErrorCode
 }
 
 func (r *shareRig) beat(member string, epoch int32) *kmsg.ShareGroupHeartbeatResponse {
@@ -283,6 +295,26 @@ func TestShareDeadLettersAndRedrive(t *testing.T) {
 	r.is(a.take(9), "a1 b1")
 }
 
+func TestShareSeekKeepsDeadLetters(t *testing.T) {
+	r := newShareRig(t, "errors.deadletterqueue.topic.name=dlq.t")
+	r.must(func(done func(error)) { r.broker.RequireLevel(member.Level3, done) })
+	r.batches("abc")
+	a := r.join("a")
+	r.is(a.take(9), "a1 b1 c1")
+	r.is(a.ack(0, 0, reject), errNone)
+	r.beat("a", -1)
+	r.is([]any{r.seek(3), r.progress()}, []any{errPolicyViolation, "0 3"})
+	r.topic("dlq.t", 1, metadata.Config{Name: "errors.deadletterqueue.group.enable", Value: "true"})
+	for p := ""; p != "1 2"; {
+		p = r.progress()
+	}
+	r.is([]any{r.seek(3), r.progress()}, []any{errNone, "3 0"})
+	r.must(func(done func(error)) {
+		r.broker.ShareGroups.RedriveShares(nil, "g", func(_ int64, err error) { done(err) })
+	})
+	r.is(r.join("b").take(9), "a1")
+}
+
 // A queue policy applies to a running share group.
 func TestSharePolicies(t *testing.T) {
 	r := newShareRig(t)
@@ -309,11 +341,6 @@ func TestSharePolicies(t *testing.T) {
 
 func TestShareOffsets(t *testing.T) {
 	r := newShareRig(t, "share.auto.offset.reset=latest")
-	alter := func(offset int64) int16 {
-		return r.ask(&kmsg.AlterShareGroupOffsetsRequest{GroupID: "g", Topics: []kmsg.AlterShareGroupOffsetsRequestTopic{{
-			Topic: "t", Partitions: []kmsg.AlterShareGroupOffsetsRequestTopicPartition{{StartOffset: offset}},
-		}}}).(*kmsg.AlterShareGroupOffsetsResponse).ErrorCode
-	}
 	forget := func() int16 {
 		req := &kmsg.DeleteShareGroupOffsetsRequest{GroupID: "g", Topics: []kmsg.DeleteShareGroupOffsetsRequestTopic{{Topic: "t"}}}
 		return r.ask(req).(*kmsg.DeleteShareGroupOffsetsResponse).ErrorCode
@@ -325,9 +352,9 @@ func TestShareOffsets(t *testing.T) {
 	r.batches("a", "b", "c")
 	r.is(forget(), errGroupIDNotFound)
 	r.is(r.join("a").take(9), "")
-	r.is([]any{alter(0), forget(), drop(), r.progress()}, []any{errNonEmptyGroup, errNonEmptyGroup, errNonEmptyGroup, "4 0"})
+	r.is([]any{r.seek(0), forget(), drop(), r.progress()}, []any{errNonEmptyGroup, errNonEmptyGroup, errNonEmptyGroup, "4 0"})
 	r.beat("a", -1)
-	r.is([]any{alter(2), r.progress(), forget(), r.progress()}, []any{errNone, "2 2", errNone, "-1 -1"})
+	r.is([]any{r.seek(2), r.progress(), forget(), r.progress()}, []any{errNone, "2 2", errNone, "-1 -1"})
 	r.configure("share.auto.offset.reset=by_duration:PT1H")
 	b := r.join("b")
 	r.is(b.take(1), "a1")

@@ -23,6 +23,7 @@ const (
 	shareDrop
 	shareRedrive
 	shareSettleDelivered // SettleLetters with Deliveries
+	shareSeek
 )
 
 // OpenShare creates a share that starts at From, or at the nearest offset within the log. An
@@ -31,6 +32,14 @@ type OpenShare struct {
 	ShareKey
 	From  record.Offset
 	Reset bool
+}
+
+// SeekShare is an OpenShare with Reset that loses no dead letter. The archived records below the new start stay
+// archived, and the command fails with ErrLettersWait if it would skip a dead letter that has not been sent. It needs
+// feature level 3.
+type SeekShare struct {
+	ShareKey
+	To record.Offset
 }
 
 // Exchange is the effect of one member request on one share. Its fields are applied in the
@@ -144,6 +153,11 @@ func (c *OpenShare) AppendTo(dst []byte) []byte {
 	return codec.AppendBool(codec.AppendVarint(dst, c.From), c.Reset)
 }
 
+// AppendTo implements ShareCommand.
+func (c *SeekShare) AppendTo(dst []byte) []byte {
+	return codec.AppendVarint(c.ShareKey.appendTo(append(dst, shareSeek)), c.To)
+}
+
 func (k ShareKey) appendTo(dst []byte) []byte {
 	return codec.AppendUvarint(codec.AppendBytes(dst, k.Group), k.Partition)
 }
@@ -229,6 +243,8 @@ func DecodeShareCommand(b []byte) (c ShareCommand, err error) {
 	switch kind := r.Byte(); kind {
 	case shareOpen:
 		c = &OpenShare{ShareKey: r.shareKey(), From: record.Offset(r.long()), Reset: r.Bool()}
+	case shareSeek:
+		c = &SeekShare{ShareKey: r.shareKey(), To: record.Offset(r.long())}
 	case shareExchange:
 		c = r.exchange()
 	case shareRelease:

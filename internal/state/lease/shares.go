@@ -141,7 +141,7 @@ func (s *Shares) Progress(x *Share) Progress {
 
 // ShareResult is the result of a ShareCommand.
 type ShareResult struct {
-	// Err refuses the whole command: ErrUnknownShare, ErrTooManyShares.
+	// Err refuses the whole command: ErrUnknownShare, ErrTooManyShares, ErrLettersWait.
 	Err error
 	// AckErr is ErrNotAcquired if the acknowledgements were refused, all of them.
 	AckErr   error
@@ -157,6 +157,8 @@ func (s *Shares) Apply(now record.LogTime, c ShareCommand, changed func(*Share))
 	switch c := c.(type) {
 	case *OpenShare:
 		r.Err = s.open(c, changed)
+	case *SeekShare:
+		r.Err = s.seek(c, changed)
 	case *Exchange:
 		r.Err = s.update(s.byID[c.Share], changed, func(x *Share) { r.Acquired, r.AckErr = s.exchange(now, x, c) })
 	case *ReleaseLocks:

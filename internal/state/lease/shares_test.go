@@ -160,9 +160,29 @@ func (m *shareModel) step() {
 		m.records[m.start-modelBase].done, m.records[m.start-modelBase].dead = true, false
 		m.start++
 		m.take(member)
+	case n < 94:
+		m.seek()
 	default:
 		m.checkpoint()
 	}
+}
+
+func (m *shareModel) seek() {
+	span, _ := m.someRange()
+	c, to := &SeekShare{modelKey, span.First}, max(span.First, m.start)-modelBase
+	if slices.ContainsFunc(m.records[:to], func(r modelRecord) bool { return r.deadLettering && !r.done }) {
+		for _, s := range m.replicas {
+			if err := s.Apply(m.now, c, func(*Share) {}).Err; !errors.Is(err, ErrLettersWait) {
+				m.Fatalf("a seek past a waiting dead letter: %v", err)
+			}
+		}
+		return
+	}
+	m.apply(c)
+	for i := range m.records[:to] {
+		m.records[i] = modelRecord{done: true, dead: m.records[i].dead}
+	}
+	clear(m.records[to:])
 }
 
 func (m *shareModel) checkpoint() {
@@ -246,7 +266,7 @@ func FuzzShareCommand(f *testing.F) {
 	take := &Exchange{Share: 2, Member: "a", LockMs: 10, Skip: []Range{{0, 1}}, Take: []Range{{2, 9}, {20, 9000}}}
 	for _, c := range []ShareCommand{
 		take, &OpenShare{modelKey, 5, true}, &ReleaseLocks{2, "a"}, &SettleLetters{2, 1, nil}, &SettleLetters{2, 1, []Delivery{DeliveredTo(9)}}, &RedriveShares{"g"},
-		&DropShares{"g", []record.PartitionID{7}},
+		&DropShares{"g", []record.PartitionID{7}}, &SeekShare{modelKey, 5},
 		&Exchange{Share: 2, Member: "a", Settings: &ShareSettings{}, Acks: []Ack{{Range{2, 3}, AckReject}, {Range{5, 5}, AckRenew}}},
 	} {
 		f.Add(c.AppendTo(nil))
