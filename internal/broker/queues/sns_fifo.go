@@ -34,9 +34,14 @@ func (o *outgoing) publishInOrder(done func(Notified, error)) {
 	if m.Deduplication == nil {
 		m.Deduplication = sqsmessage.ContentID(m.Body)
 	}
-	o.dedupKey = deduplicationKey(o.topic, m)
+	var former [16]byte
+	o.dedupKey = deduplicationKey(o.topic, nil, m.Deduplication)
+	if o.topic.Arguments.SNSAttribute(route.FIFOThroughputScope) == route.ScopeMessageGroup {
+		// The original may have been published while the scope was still the topic.
+		former, o.dedupKey = o.dedupKey, deduplicationKey(o.topic, m.Group, m.Deduplication)
+	}
 	if x.node.FeatureLevel() >= member.Level3 {
-		o.claim(done)
+		o.claim(former, done)
 		return
 	}
 	s := &x.sequencers[o.topic.ID%topicSequencers]
@@ -47,10 +52,10 @@ func (o *outgoing) publishInOrder(done func(Notified, error)) {
 	o.publish(done)
 }
 
-// claim publishes the message under the claim of its key. The checks that may block come first, with a
-// provisional id and number, because the claim is answered on a shard's loop. That loop also gives the messages of
-// one node the same order in all queues.
-func (o *outgoing) claim(done func(Notified, error)) {
+// claim publishes the message under the claim of its key, or of its former key, which may be zero. The checks that may
+// block come first, with a provisional id and number, because the claim is answered on a shard's loop. That loop also
+// gives the messages of one node the same order in all queues.
+func (o *outgoing) claim(former [16]byte, done func(Notified, error)) {
 	o.envelope.SequenceNumber = sequenceNumber(0)
 	forms, _, err := o.build()
 	if err == nil {
@@ -60,10 +65,13 @@ func (o *outgoing) claim(done func(Notified, error)) {
 		done(Notified{}, err)
 		return
 	}
-	o.queues.node.Claim(o.client, o.topic.Name, o.dedupKey, func(c dedup.Claim, err error) {
+	o.queues.node.Claim(o.client, o.topic.Name, o.dedupKey, former, func(c dedup.Claim, err error) {
 		if err != nil {
 			done(Notified{}, err)
 			return
+		}
+		if c.Former {
+			o.dedupKey = former
 		}
 		o.publishClaimed(c, done)
 	})
@@ -99,13 +107,19 @@ func claimedID(key [16]byte, c dedup.Claim) string {
 
 // deduplicationKey returns the key by which queues recognize a repeated message of a FIFO topic. It
 // includes the topic's name and id, so that the messages of another topic, or of a deleted one with
-// the same name, are never taken for repeats.
-func deduplicationKey(topic *route.Exchange, m *sqsmessage.Message) (key [16]byte) {
-	b := binary.AppendUvarint([]byte("\xff"+topic.Name+" "), uint64(topic.ID))
-	if topic.Arguments.SNSAttribute(route.FIFOThroughputScope) == route.ScopeMessageGroup {
-		b = append(b, m.Group...)
+// the same name, are never taken for repeats. group is nil if the scope of the id is the whole topic.
+func deduplicationKey(topic *route.Exchange, group, id []byte) [16]byte {
+	b := append(binary.AppendUvarint([]byte("\xff"+topic.Name+" "), uint64(topic.ID)), group...)
+	sum := sha256.Sum256(append(append(b, ' '), id...)) // ids have no spaces
+	return [16]byte(sum[:16])
+}
+
+// keyOf returns the deduplication key of a form, which is zero for a standard topic. Each dead letter has its own, since
+// one queue may get several.
+func (o *outgoing) keyOf(form *Envelope) [16]byte {
+	if form.missing == "" || !o.topic.FIFO {
+		return o.dedupKey
 	}
-	sum := sha256.Sum256(append(append(b, ' '), m.Deduplication...)) // ids have no spaces
-	copy(key[:], sum[:])
-	return key
+	sum := sha256.Sum256(append(o.dedupKey[:], form.missing...))
+	return [16]byte(sum[:16])
 }

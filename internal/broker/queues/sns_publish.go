@@ -148,9 +148,13 @@ func (x *Queues) selectTargets(topic *route.Exchange, n *Notification) (*outgoin
 
 // build returns the message's forms with its present id and sequence number, and the publishes that they need.
 func (o *outgoing) build() (forms []Envelope, parts []notifyPart, err error) {
-	forms = slices.Clone(o.envelopes)
+	forms = slices.Concat(o.envelopes, o.letters)
 	for i := range forms {
-		forms[i].wrap(o.envelope, &o.message)
+		if forms[i].topic != nil {
+			forms[i].wrap(o.envelope, &o.message)
+		} else {
+			forms[i].Record = withMessageID(o.message.Record(o.envelope.Time), o.envelope.MessageID)
+		}
 	}
 	if forms, err = appendRawForms(forms, o.raw, &o.message, &o.envelope); err != nil {
 		return nil, nil, err
@@ -272,7 +276,7 @@ func (o *outgoing) publishParts(parts []notifyPart, schemas shard.SchemaCheck, d
 	answered := shard.Gather(len(parts), func(err error) { done(result, err) })
 	for i := range parts {
 		r, c := &parts[i].form.Record, parts[i].fence
-		c.DedupKey = o.dedupKey
+		c.DedupKey = o.keyOf(parts[i].form)
 		batch, err := batchOf(*r)
 		if err != nil {
 			answered(err)

@@ -19,7 +19,8 @@ import (
 
 // Selection decides by a message's content which queues of SNS topics receive it, and in which
 // form. A queue receives a message once: as it is if any matching binding is raw, and otherwise
-// wrapped. A Selection is immutable.
+// wrapped. It also receives a dead letter for each missing queue that it stands in for. A Selection
+// is immutable.
 type Selection struct {
 	queues *Queues
 	// plain are the queues that receive every message as it is. No subscription leads to one.
@@ -35,8 +36,15 @@ type Selection struct {
 type subscription struct {
 	*route.Binding
 	topic *route.Exchange
+	recipient
+}
+
+// recipient receives a message at most once.
+type recipient struct {
 	// queue is nil if neither the subscription's queue nor its dead-letter queue can take messages.
 	queue *Queue
+	// missing is the name of the subscription's own queue if queue is its dead-letter queue, and otherwise "".
+	missing string
 }
 
 // selected is the outcome of a Selection for one message.
@@ -45,6 +53,8 @@ type selected struct {
 	// append to both.
 	raw       []*Queue
 	envelopes []Envelope
+	// letters are the dead letters, each for one queue and without its record.
+	letters []Envelope
 	// undelivered are the topics with a subscription that matches the message, but has no queue.
 	undelivered []*route.Exchange
 	// filtered is set if a filter policy has rejected the message.
@@ -57,12 +67,14 @@ func (x *Queues) countUndelivered(topics []*route.Exchange) {
 	}
 }
 
-// Envelope is a message wrapped by one topic, and the queues that receive it.
+// Envelope is a message wrapped by one topic or a dead letter of one subscription, and the queues that receive it.
 type Envelope struct {
 	Record record.Record
 	Queues []*Queue
 
-	topic *route.Exchange
+	// topic is nil if the message is not wrapped. missing is as in recipient.
+	topic   *route.Exchange
+	missing string
 }
 
 // addSelection adds the subscriptions that a lookup in the snapshot has found.
@@ -81,15 +93,18 @@ func (routes *Routes) addSelection(x *Queues, snapshot *route.Snapshot, f *route
 			s.subscriptions = append(s.subscriptions, subscription{Binding: b, topic: source})
 			continue
 		}
-		q := x.ofTopic(t, key)
-		plain, known := isPlain[q]
-		if plain {
+		to := recipient{queue: x.ofTopic(t, key)}
+		if b.Queue != "" && t.Name != b.Queue {
+			to.missing = b.Queue
+		}
+		plain, known := isPlain[to.queue]
+		if plain && to.missing == "" {
 			continue
 		}
 		if s.repeats = s.repeats || known; !known {
-			isPlain[q], routes.Queues = false, append(routes.Queues, q)
+			isPlain[to.queue], routes.Queues = false, append(routes.Queues, to.queue)
 		}
-		s.subscriptions = append(s.subscriptions, subscription{b, source, q})
+		s.subscriptions = append(s.subscriptions, subscription{b, source, to})
 	}
 	if s.repeats {
 		slices.SortStableFunc(s.subscriptions, byPrecedence)
@@ -116,13 +131,13 @@ func (s *Selection) match(attributes []sqsmessage.Attribute, body []byte, client
 	for i := range attributes {
 		m.Attributes[i] = filterpolicy.Attribute{Name: attributes[i].Name, Type: attributes[i].Type, Value: attributes[i].Text()}
 	}
-	var served map[*Queue]bool
+	var served map[recipient]bool
 	if s.repeats {
-		served = map[*Queue]bool{}
+		served = map[recipient]bool{}
 	}
 	to.raw = s.plain
 	for _, sub := range s.subscriptions {
-		if served[sub.queue] {
+		if served[sub.recipient] {
 			continue
 		}
 		if sub.Filter != nil {
@@ -137,7 +152,7 @@ func (s *Selection) match(attributes []sqsmessage.Attribute, body []byte, client
 			}
 		}
 		if s.repeats && sub.queue != nil {
-			served[sub.queue] = true
+			served[sub.recipient] = true
 		}
 		to.add(sub)
 	}
@@ -158,6 +173,12 @@ func (to *selected) add(sub subscription) {
 		if !slices.Contains(to.undelivered, sub.topic) {
 			to.undelivered = append(to.undelivered, sub.topic)
 		}
+	case sub.missing != "":
+		letter := Envelope{Queues: []*Queue{sub.queue}, missing: sub.missing}
+		if sub.Wrapped {
+			letter.topic = sub.topic
+		}
+		to.letters = append(to.letters, letter)
 	case !sub.Wrapped:
 		to.raw = append(to.raw, sub.queue)
 	case n > 0 && to.envelopes[n-1].topic == sub.topic: // a topic's wrapped subscriptions are adjacent
@@ -179,8 +200,8 @@ func (e costlyError) Error() string {
 		filterpolicy.ErrTooCostly, e.topic, e.queue)
 }
 
-// Select returns the queues that receive another protocol's record as it is, and its envelopes for
-// the other queues. The results do not alias the record, and the caller may append to them. The
+// Select returns the queues that receive another protocol's record as it is, and its envelopes and
+// dead letters for the other queues. The results do not alias the record, and the caller may append to them. The
 // error wraps ErrInvalidArgument if the record passes a FIFO topic, is too costly to filter, or is
 // too large to be wrapped.
 func (s *Selection) Select(r *record.Record) (raw []*Queue, envelopes []Envelope, err error) {
@@ -194,15 +215,21 @@ func (s *Selection) Select(r *record.Record) (raw []*Queue, envelopes []Envelope
 	if err != nil {
 		return nil, nil, err
 	}
-	if raw, envelopes = to.raw, to.envelopes; len(raw)+len(envelopes) > 0 { // otherwise the caller counts the record as unroutable
+	if raw, envelopes = to.raw, append(to.envelopes, to.letters...); len(raw)+len(envelopes) > 0 { // otherwise the caller counts the record as unroutable
 		s.queues.countUndelivered(to.undelivered)
 	}
-	if envelopes == nil {
-		return raw, nil, nil
+	var wrapping *route.Exchange
+	for i := range envelopes {
+		if wrapping = cmp.Or(wrapping, envelopes[i].topic); envelopes[i].topic == nil {
+			envelopes[i].Record = r.Clone()
+		}
+	}
+	if wrapping == nil {
+		return raw, envelopes, nil
 	}
 	if size := len(r.Value) + attributesSize(described.Attributes); size > MaxNotification {
 		return nil, nil, invalidNotification("a message of %d bytes is too large for the envelope of the SNS topic '%s', which holds %d: use raw delivery",
-			size, envelopes[0].topic.Name, MaxNotification)
+			size, wrapping.Name, MaxNotification)
 	}
 	m := typedMessage(r)
 	e := sqsmessage.Envelope{Subject: m.Subject, Time: s.queues.node.Clock.Now().UnixMilli()}
@@ -213,22 +240,28 @@ func (s *Selection) Select(r *record.Record) (raw []*Queue, envelopes []Envelope
 		e.MessageID = m.FederatedID
 	}
 	for i := range envelopes {
-		envelopes[i].wrap(e, &m.Message)
+		if envelopes[i].topic != nil {
+			envelopes[i].wrap(e, &m.Message)
+		}
 	}
 	return raw, envelopes, nil
 }
 
 // Unwrapped returns the queues that receive a record which the broker itself moves, and which must
-// be the same record in all of them. It fails as Selection.Select does, and also if a queue wants
+// be the same record, once, in all of them. It fails as Selection.Select does, and also if a queue wants
 // the record wrapped.
 func (routes *Routes) Unwrapped(r *record.Record) ([]*Queue, error) {
 	if routes.Selection == nil {
 		return routes.Queues, nil
 	}
 	raw, envelopes, err := routes.Selection.Select(r)
-	if envelopes != nil {
-		return nil, invalidNotification("the SNS topic '%s' cannot wrap it for the queue '%s': set RawMessageDelivery on that subscription",
-			envelopes[0].topic.Name, envelopes[0].Queues[0].Name())
+	for i := range envelopes {
+		switch topic, q := envelopes[i].topic, envelopes[i].Queues[0]; {
+		case topic != nil:
+			return nil, invalidNotification("the SNS topic '%s' cannot wrap it for the queue '%s': set RawMessageDelivery on that subscription", topic.Name, q.Name())
+		case !slices.Contains(raw, q):
+			raw = append(raw, q)
+		}
 	}
 	return raw, err
 }

@@ -123,7 +123,7 @@ func (s *Shard) appendResult(dst []byte, r partResult) []byte {
 		return codec.AppendVarint(codec.AppendUvarint(dst, t.Revision), t.LogStart)
 	case KindClaim:
 		c := r.result.(dedup.Claim)
-		return codec.AppendBool(codec.AppendVarint(dst, c.Number), c.Fulfilled)
+		return codec.AppendBool(codec.AppendBool(codec.AppendVarint(dst, c.Number), c.Fulfilled), c.Former)
 	case KindMark:
 		return AppendErrors(dst, r.result.([]error))
 	case KindBundle:
@@ -146,7 +146,7 @@ func (s *Shard) readResult(r *codec.Reader) partResult {
 	case KindTopic:
 		x.result = TopicResult{topic.Revision(r.Uvarint(math.MaxUint64)), record.Offset(ReadInt64(r))}
 	case KindClaim:
-		x.result = dedup.Claim{Number: ReadInt64(r), Fulfilled: r.Bool()}
+		x.result = dedup.Claim{Number: ReadInt64(r), Fulfilled: r.Bool(), Former: r.Bool()}
 	case KindMark:
 		x.result = ReadErrors(r)
 	case KindBundle:

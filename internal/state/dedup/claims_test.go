@@ -19,7 +19,8 @@ func TestClaims(t *testing.T) {
 	check("a repeat", keys.Claim(start+2, a), first)
 	keys.Fulfill(start+100, a, first.Number)
 	keys = restoredOnce(t, dumpOnce(keys))
-	check("the last repeat", keys.Claim(start+KeyWindowMs-1, a), Claim{first.Number, true})
+	check("the last repeat", keys.Claim(start+KeyWindowMs-1, a), Claim{Number: first.Number, Fulfilled: true})
+	check("a repeat with a new key", keys.ClaimEither(start+KeyWindowMs-1, Key{3}, a), Claim{first.Number, true, true})
 	for range 2 {
 		check("after the window", keys.Claim(start+KeyWindowMs, a), Claim{Number: (start + KeyWindowMs) * 1000})
 	}
