@@ -47,6 +47,19 @@ func (s inSync) forget(node record.NodeID) {
 	}
 }
 
+// Lags reports whether a shard's leaders have reported on it, and a replica is not in sync. Any goroutine may call it.
+func (m *Manager) Lags(shard record.ShardID, node record.NodeID) bool {
+	return m.reports.lags(shard, node)
+}
+
+func (r *reports) lags(shard record.ShardID, node record.NodeID) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	replicas := r.inSync[shard]
+	_, ok := replicas[node]
+	return replicas != nil && !ok
+}
+
 // lagging returns the replicas of a shard that are not in sync.
 func (r *reports) lagging(shard *ShardStatus) []record.NodeID {
 	r.mu.Lock()

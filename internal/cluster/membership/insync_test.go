@@ -30,6 +30,9 @@ func TestInSync(t *testing.T) {
 		if got := r.lagging(&ShardStatus{ID: 1, Leader: step.leader, Voters: []record.NodeID{1, 2, 3}}); !slices.Equal(got, step.lagging) {
 			t.Errorf("step %d: %v lag, want %v", i, got, step.lagging)
 		}
+		if got := r.lags(1, 3); got != (step.lagging != nil) || r.lags(2, 3) {
+			t.Errorf("step %d: node 3 lags: %t; in a shard without a report: %t", i, got, r.lags(2, 3))
+		}
 	}
 	r.forget(3)
 	if got := r.lagging(&ShardStatus{ID: 1, Leader: 2, Voters: []record.NodeID{1, 2, 3}}); len(got) != 1 {

@@ -58,7 +58,7 @@ func (c *call) reassign(topic string, asked *kmsg.AlterPartitionAssignmentsReque
 		return errInvalidReplicaAssignment, err.Error()
 	}
 	p := t.Partitions[asked.Partition]
-	present := placementOf(p).replicas
+	present := c.server.placementOf(p).replicas
 	switch {
 	case slices.Equal(present, asked.Replicas):
 		return errNone, ""

@@ -6,6 +6,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/protocol/kafka/wire"
+	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
@@ -101,11 +102,19 @@ type placement struct {
 	leader, epoch int32 // -1 if not known
 	// replicas are the voters, empty without a leader. The leader comes first, since tools
 	// treat the first as the preferred leader. Replicas that this node is not connected to are
-	// offline, the others in sync.
+	// offline; the others are in sync unless they lag.
 	replicas, inSync, offline []int32
 }
 
-func placementOf(p *shard.Partition) placement {
+// replicated is the part of a shard.Partition that says where it is kept.
+type replicated interface {
+	Shard() record.ShardID
+	Leadership() (record.NodeID, record.Epoch)
+	Replicas() []record.NodeID
+	Offline(record.NodeID) bool
+}
+
+func (s *Server) placementOf(p replicated) placement {
 	leader, epoch := p.Leadership()
 	x := placement{leader: nodeID(leader), epoch: int32(epoch)}
 	if leader != 0 {
@@ -117,7 +126,7 @@ func placementOf(p *shard.Partition) placement {
 		}
 		if x.replicas = append(x.replicas, nodeID(n)); p.Offline(n) {
 			x.offline = append(x.offline, nodeID(n))
-		} else if leader != 0 {
+		} else if f := s.opts.Followers; leader != 0 && (f == nil || !f.Lags(p.Shard(), n)) {
 			x.inSync = append(x.inSync, nodeID(n))
 		}
 	}

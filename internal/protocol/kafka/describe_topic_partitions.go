@@ -112,7 +112,7 @@ func (d *topicPages) describe(t *shard.Topic, parts []*shard.Partition) kmsg.Des
 	answer.AuthorizedOperations = d.authorizedOperations(access.Topic, t.Name)
 	for _, p := range parts {
 		one := kmsg.NewDescribeTopicPartitionsResponseTopicPartition()
-		at := placementOf(p)
+		at := d.server.placementOf(p)
 		one.Partition, one.LeaderID, one.LeaderEpoch = p.Number(), at.leader, at.epoch
 		if one.LeaderID < 0 {
 			one.ErrorCode = errLeaderNotAvailable

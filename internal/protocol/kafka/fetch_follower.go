@@ -14,9 +14,11 @@ import (
 // applied. In every other case it names the leader as the preferred replica, since franz-go and
 // librdkafka keep asking a follower that answers with an error.
 
-// Followers decides which replicas serve consumers. Its methods may be called from any goroutine,
-// and do not block.
+// Followers knows which replicas are in sync, and decides which serve consumers. Its methods may be
+// called from any goroutine, and do not block.
 type Followers interface {
+	// Lags reports whether a follower is known not to be in sync.
+	Lags(shard record.ShardID, node record.NodeID) bool
 	// ReadReplica returns an in-sync follower in the given rack that listens for the protocol, or 0.
 	// This node leads the shard, and sends a consumer there.
 	ReadReplica(shard record.ShardID, rack, protocol string) record.NodeID

@@ -14,6 +14,8 @@ import (
 // fakeFollowers has node 2 in rack "b".
 type fakeFollowers struct{ lagging atomic.Bool }
 
+func (f *fakeFollowers) Lags(record.ShardID, record.NodeID) bool { return f.lagging.Load() }
+
 func (f *fakeFollowers) ServesReads(record.ShardID) bool { return !f.lagging.Load() }
 
 func (f *fakeFollowers) ReadReplica(_ record.ShardID, rack, _ string) record.NodeID {
@@ -190,4 +192,23 @@ func TestFollowerWaitsForAnOffsetBeyondItsEnd(t *testing.T) {
 		t.Errorf("fetched %v", got)
 	}
 	<-written
+}
+
+// threeReplicas is a partition that node 1 leads, and whose replica on node 3 is offline.
+type threeReplicas struct{}
+
+func (threeReplicas) Shard() record.ShardID                     { return 1 }
+func (threeReplicas) Leadership() (record.NodeID, record.Epoch) { return 1, 7 }
+func (threeReplicas) Replicas() []record.NodeID                 { return []record.NodeID{1, 2, 3} }
+func (threeReplicas) Offline(n record.NodeID) bool              { return n == 3 }
+
+func TestALaggingReplicaIsNotInSync(t *testing.T) {
+	followers := new(fakeFollowers)
+	s := &Server{opts: Options{Followers: followers}}
+	for lags, want := range map[bool]string{false: "[1 2 3] [1 2] [3]", true: "[1 2 3] [1] [3]"} {
+		followers.lagging.Store(lags)
+		if at := s.placementOf(threeReplicas{}); fmt.Sprint(at.replicas, at.inSync, at.offline) != want {
+			t.Errorf("lagging %t: got %+v, want %s", lags, at, want)
+		}
+	}
 }

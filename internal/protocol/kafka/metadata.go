@@ -199,7 +199,7 @@ func (m *metadataCall) describe(t *shard.Topic) kmsg.MetadataResponseTopic {
 	answer.Topic, answer.TopicID, answer.IsInternal = &t.Name, t.UUID, isInternal(t.Name)
 	answer.Partitions = make([]kmsg.MetadataResponseTopicPartition, 0, len(t.Partitions))
 	for _, p := range t.Partitions {
-		answer.Partitions = append(answer.Partitions, describePartition(p))
+		answer.Partitions = append(answer.Partitions, m.describePartition(p))
 	}
 	if t.Mirror.Phase.Closed() && wire.HasMirrorMark(&m.req.UnknownTags) {
 		wire.MarkMirror(&answer.UnknownTags)
@@ -210,10 +210,10 @@ func (m *metadataCall) describe(t *shard.Topic) kmsg.MetadataResponseTopic {
 	return answer
 }
 
-func describePartition(p *shard.Partition) kmsg.MetadataResponseTopicPartition {
+func (m *metadataCall) describePartition(p *shard.Partition) kmsg.MetadataResponseTopicPartition {
 	answer := kmsg.NewMetadataResponseTopicPartition()
 	answer.Partition = p.Number()
-	at := placementOf(p)
+	at := m.server.placementOf(p)
 	answer.Leader, answer.LeaderEpoch = at.leader, at.epoch
 	answer.Replicas, answer.ISR, answer.OfflineReplicas = at.replicas, at.inSync, at.offline
 	if at.leader < 0 {

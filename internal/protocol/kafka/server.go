@@ -52,7 +52,7 @@ type Options struct {
 	// DescribeConfigs.
 	CompactionMemory int64
 	// Rack is the node's rack, or "". With FetchFromFollowers, consumers in other racks are sent to a
-	// replica in theirs. Followers is required if either is set.
+	// replica in theirs. Followers is required if either is set, and in a cluster.
 	Rack               string
 	FetchFromFollowers bool
 	Followers          Followers

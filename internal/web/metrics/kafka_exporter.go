@@ -27,9 +27,9 @@ func writeKafkaExporter(s *scrape) {
 	})
 	parts.floats(gauge, "kafka_topic_partition_leader_is_preferred", "1 while the partition has a leader; every leader is reported as preferred.", func(p partition) float64 { return truth(p.Leader() != 0) })
 	parts.ints(gauge, "kafka_topic_partition_replicas", "Voting replicas.", func(p partition) int64 { return shards[p.Shard()].all })
-	parts.ints(gauge, "kafka_topic_partition_in_sync_replica", "Voting replicas that are reachable.", func(p partition) int64 { return shards[p.Shard()].alive })
-	parts.floats(gauge, "kafka_topic_partition_under_replicated_partition", "1 while a replica cannot be reached.", func(p partition) float64 {
-		return truth(shards[p.Shard()].alive < shards[p.Shard()].all)
+	parts.ints(gauge, "kafka_topic_partition_in_sync_replica", "Voting replicas that are reachable and in sync.", func(p partition) int64 { return shards[p.Shard()].inSync })
+	parts.floats(gauge, "kafka_topic_partition_under_replicated_partition", "1 while a replica lags or cannot be reached.", func(p partition) float64 {
+		return truth(shards[p.Shard()].inSync < shards[p.Shard()].all)
 	})
 
 	groups, _ := s.groups(func(g *ops.Group) bool { return g.Kind == ops.Kafka })

@@ -90,7 +90,7 @@ func writeRedpandaTopics(s *scrape) {
 		return label("redpanda_namespace", "kafka", "redpanda_partition", number(p.Number()), "redpanda_topic", p.topic.Name)
 	})
 	parts.ints(gauge, "redpanda_kafka_max_offset", "Log end offset: the offset of the next record.", partition.end)
-	parts.ints(gauge, "redpanda_kafka_under_replicated_replicas", "Replicas that cannot be reached.", func(p partition) int64 {
-		return shards[p.Shard()].all - shards[p.Shard()].alive
+	parts.ints(gauge, "redpanda_kafka_under_replicated_replicas", "Replicas that lag or cannot be reached.", func(p partition) int64 {
+		return shards[p.Shard()].all - shards[p.Shard()].inSync
 	})
 }

@@ -163,8 +163,8 @@ func sumByTopic(positions []position) (sums []position) {
 	return sums
 }
 
-// replicas counts a shard's voters: all of them, and the reachable ones.
-type replicas struct{ all, alive int64 }
+// replicas counts a shard's voters: all of them, and those that are reachable and in sync.
+type replicas struct{ all, inSync int64 }
 
 // replication returns the replicas of each shard, and how many nodes can be reached.
 func (s *scrape) replication() (shards map[record.ShardID]replicas, nodes int) {
@@ -179,8 +179,8 @@ func (s *scrape) replication() (shards map[record.ShardID]replicas, nodes int) {
 	for _, shard := range status.Shards {
 		r := replicas{all: int64(len(shard.Voters))}
 		for _, id := range shard.Voters {
-			if alive[id] {
-				r.alive++
+			if alive[id] && !slices.Contains(shard.Lagging, id) {
+				r.inSync++
 			}
 		}
 		shards[shard.ID] = r
