@@ -428,7 +428,7 @@ func TestStrict(t *testing.T) {
 			}
 		}
 		in := &sqs.GetQueueAttributesInput{QueueUrl: new("q"), AttributeNames: []types.QueueAttributeName{"SqsManagedSseEnabled"}}
-		if got := must(a.queues.GetQueueAttributes(t.Context(), in))(t).Attributes["SqsManagedSseEnabled"]; got != fmt.Sprint(!strict) {
+		if got := must(a.queues.GetQueueAttributes(t.Context(), in))(t).Attributes["SqsManagedSseEnabled"]; got != "false" {
 			t.Errorf("strict %t: SqsManagedSseEnabled is %s", strict, got)
 		}
 		if strict {

@@ -61,7 +61,7 @@ var queueAttrs = []queueAttr{
 	{name: allowPolicy, valid: isAllowPolicy, canonical: compactJSON},
 	{name: masterKey, valid: func(s string) bool { return len(s) <= 2048 }},
 	{name: reusePeriod, valid: between(60, 86_400), canonical: decimal},
-	{name: managedKey, fallback: "true", valid: oneOf("true", "false"), canonical: strings.ToLower},
+	{name: managedKey, fallback: "false", valid: oneOf("true", "false"), canonical: strings.ToLower}, // Amazon's default is true, but nothing is encrypted
 	{name: fifoQueue, fifo: true, valid: oneOf("true"), canonical: strings.ToLower},
 	{name: contentBased, fallback: "false", fifo: true, valid: oneOf("true", "false"), canonical: strings.ToLower},
 	{name: scope, fallback: "queue", fifo: true, valid: oneOf("queue", perGroup)},
@@ -164,6 +164,8 @@ func (c *Config) matches(all []queueAttribute) error {
 		switch row := attributeOf(a.Name); {
 		case row == nil || row.valid == nil:
 			return errAttributeName.Say("Unknown Attribute %s.", a.Name)
+		case a.Name == managedKey && canonical(a.Name, a.Value) == "true" && c.Attributes[managedKey]+c.Attributes[masterKey] == "":
+			// The request names Amazon's default, which this queue would have there.
 		case canonical(a.Name, a.Value) != have:
 			return errQueueExists.Say("A queue already exists with the same name and a different value for attribute %s", a.Name)
 		}
@@ -247,8 +249,8 @@ func (r *request) tolerateProtections(all []queueAttribute) error {
 	return nil
 }
 
-// shownConfig returns a queue's Config as the caller sees it. A strict server does not claim Amazon's default
-// encryption.
+// shownConfig returns a queue's Config as the caller sees it. A strict server claims no encryption, even if
+// it was set.
 func (r *request) shownConfig(q Queue) *Config {
 	c := q.Config()
 	if r.Strict() {

@@ -187,7 +187,7 @@ func TestQueueAttributes(t *testing.T) {
 	delete(got, "LastModifiedTimestamp")
 	want := map[string]any{
 		"DelaySeconds": "5", "MaximumMessageSize": "1048576", "MessageRetentionPeriod": "345600", "ReceiveMessageWaitTimeSeconds": "0",
-		"VisibilityTimeout": "7", "SqsManagedSseEnabled": "true", "ApproximateNumberOfMessages": "0",
+		"VisibilityTimeout": "7", "SqsManagedSseEnabled": "false", "ApproximateNumberOfMessages": "0",
 		"ApproximateNumberOfMessagesNotVisible": "0", "ApproximateNumberOfMessagesDelayed": "0",
 		"QueueArn":      "arn:aws:sqs:us-east-1:000000000000:jobs",
 		"RedrivePolicy": `{"deadLetterTargetArn":"arn:aws:sqs:us-east-1:000000000000:dead","maxReceiveCount":3}`,

@@ -81,6 +81,8 @@ func TestEncryptionAttributes(t *testing.T) {
 	c := newClient(t, Options{})
 	c.create("jobs")
 	c.create("jobs", reusePeriod, "300")
+	c.create("jobs", managedKey, "true")
+	c.shows(standard, managedKey, "false")
 	c.refused("SetQueueAttributes", `{"QueueUrl":"`+standard+`",`+attributes(masterKey, "k", managedKey, "true")+`}`, "InvalidAttributeName", "one type of server-side encryption")
 	c.set(standard, masterKey, "k")
 	c.shows(standard, masterKey, "k", managedKey, "false", reusePeriod, "300")

@@ -210,6 +210,8 @@ func compare(t *testing.T, path string, found any, write bool) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	// Earlier releases claimed an encryption that nobody had asked for, and that did not exist.
+	list = bytes.ReplaceAll(list, []byte(`"SqsManagedSseEnabled": "true"`), []byte(`"SqsManagedSseEnabled": "false"`))
 	var want, got any
 	if err := errors.Join(json.Unmarshal(list, &want), json.Unmarshal(text, &got)); err != nil {
 		t.Fatal(err)
