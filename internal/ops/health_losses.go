@@ -27,6 +27,9 @@ func checkLosses(ctx context.Context, c *checkup) report {
 		return reportWarning("there is no group or queue %q", c.Name)
 	}
 	found, err := c.queueLosses(ctx)
+	if err == nil {
+		found, err = c.appendMoveLosses(ctx, found)
+	}
 	for i := 0; i < len(groups) && err == nil; i++ {
 		if g := &groups[i]; g.Kind == Share {
 			found, err = c.appendShareLosses(ctx, found, g)

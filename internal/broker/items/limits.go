@@ -12,6 +12,10 @@ const (
 	// size.
 	memoryDivisor = 8
 
+	// A move counts as interrupted from longestMove after its beginning, until its mark expires. Both are in ms.
+	longestMove  = 60_000
+	markLifetime = 3_600_000
+
 	// An iteration reads firstPage items of each shard at first, and doubles that up to maxPage.
 	firstPage = 8
 	maxPage   = 1024

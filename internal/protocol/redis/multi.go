@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/items"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/item"
@@ -42,6 +43,11 @@ type transaction struct {
 	holding bool
 	hold    uint64
 	held    map[string]bool
+	// addsLater is set until the last command that can store a message has run. entriesFrom is a stream whose entries
+	// the bundles acknowledge or delete, or nil. move is set once a removal without a hold may have been committed.
+	addsLater   bool
+	entriesFrom []byte
+	move        *items.Mark
 
 	// guard is the watched key that the running command must find unchanged, and conflict is set if it has not.
 	guard    *watched
@@ -216,7 +222,7 @@ func (s *session) runTransaction(queue []queued) {
 	t.running, t.started = true, s.server.opts.Clock.Mono()
 	var n int // commands in the present step
 	for at := 0; at < len(queue); at += n {
-		n = max(setCommandsAt(queue[at:]), 1)
+		n, t.addsLater = max(setCommandsAt(queue[at:]), 1), at <= lastAddition
 		if t.holding = at+n <= lastAddition; queue[at].command.onSet != nil {
 			s.runSetCommands(queue[at : at+n])
 		} else {
@@ -227,15 +233,21 @@ func (s *session) runTransaction(queue []queued) {
 			s.NullArray()
 			break
 		}
-		if c := queue[at].command; len(t.bundles) > 0 && !c.removesEntries() && !c.isForValues() {
+		switch c := queue[at].command; {
+		case len(t.bundles) == 0:
+		case c.removesEntries():
+			t.entriesFrom = queue[at].args[1]
+		case !c.isForValues():
 			t.keepsBundles = true
 		}
 		if !s.reserveAtOnce(0) {
 			_ = s.memory.Await(s.cost(0)) // the transaction runs to its end even if the client has gone
 		}
 	}
+	t.addsLater = false
 	s.commit()
 	s.endHolds()
+	s.endMove()
 	s.multi = transaction{}
 }
 
@@ -286,6 +298,9 @@ func (s *session) commit() {
 	if t.overtaken && t.halted {
 		err = errSkipped
 	}
+	if t.entriesFrom != nil && t.addsLater && err == nil {
+		err = s.beginMove(t.entriesFrom)
+	}
 	slices.SortStableFunc(t.bundles, func(a, b *shard.Bundle) int { return t.commitRank(a) - t.commitRank(b) })
 	for i, b := range t.bundles {
 		switch {
@@ -297,7 +312,7 @@ func (s *session) commit() {
 			err = s.await(b.Commit)
 		}
 	}
-	t.bundles, t.appended, t.keepsBundles, t.overtaken = nil, nil, false, false
+	t.bundles, t.appended, t.entriesFrom, t.keepsBundles, t.overtaken = nil, nil, nil, false, false
 }
 
 // lockWatchers takes a lock that excludes all other transactions with WATCH, so that two of

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/polylog-mq/polylog/internal/broker/items"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/immutable"
 	"github.com/polylog-mq/polylog/internal/state/access"
@@ -16,6 +17,8 @@ import (
 //
 //   - Members that leave a sorted set go into a hold, from which they return unless the transaction completes.
 //   - Acknowledgements and deletions of stream entries commit after the additions that follow them.
+//
+// Any other such removal is marked as a move until the transaction ends, so that a loss is reported.
 
 // errSkipped fails the acknowledgements and deletions that have waited for an addition in vain.
 var errSkipped = errors.New("not done, because a later command of the transaction has failed")
@@ -90,6 +93,42 @@ func (s *session) endHolds() {
 		if s.await(func(done func(error)) { s.server.opts.Broker.Items.EndHold(s.client(), c, done) }) != nil {
 			return
 		}
+	}
+}
+
+// beginMove marks the transaction as a move from a key, unless it is marked already. After an error the transaction
+// is halted, and the caller must not commit its removal.
+func (s *session) beginMove(from []byte) error {
+	t := &s.multi
+	if t.move != nil {
+		return nil
+	}
+	err := s.await(func(done func(error)) {
+		s.server.opts.Broker.Items.BeginMove(s.client(), s.newHold(), cut(from), func(m *items.Mark, err error) {
+			t.move = m
+			done(err)
+		})
+	})
+	t.noteFailure(err)
+	return err
+}
+
+// beforeDeletion is beginMove if the running command of a transaction precedes an addition.
+func (s *session) beforeDeletion(key []byte) error {
+	if !s.multi.holding {
+		return nil
+	}
+	return s.beginMove(key)
+}
+
+// endMove waits for the writes of a move, and deletes its mark. The reply tells the client of any that have failed, so
+// the mark stays only if the client has gone.
+func (s *session) endMove() {
+	if s.multi.move == nil {
+		return
+	}
+	if s.settle(); !s.abandoned {
+		_ = s.await(func(done func(error)) { s.server.opts.Broker.Items.EndMove(s.multi.move, done) }) // health reports a mark that stays
 	}
 }
 

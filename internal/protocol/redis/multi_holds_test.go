@@ -66,10 +66,15 @@ func (c laterClock) Now() time.Time { return c.Clock.Now().Add(2 * time.Minute) 
 
 // restart returns a client of a node that has started later on a disk.
 func restart(t *testing.T, fs vfs.FS) *client {
+	c, _ := restartBroker(t, fs)
+	return c
+}
+
+func restartBroker(t *testing.T, fs vfs.FS) (*client, *broker.Broker) {
 	b, end := openBroker(t, fs, func(o *broker.Options) { o.Clock = laterClock{clock.System()} })
 	t.Cleanup(end)
 	address, _ := serveOver(t, b, b)
-	return dial(t, address)
+	return dial(t, address), b
 }
 
 // awaitJob waits until the reply to one of the commands shows the job.
@@ -128,6 +133,49 @@ func TestACrashNeverLosesAMessageThatIsBeingMoved(t *testing.T) {
 			c.awaitJob(out.Replace(move.to))
 			if got := c.do(strings.Fields(move.from)...); strings.Contains(got, "job") {
 				t.Errorf("the job is back: %s", got)
+			}
+		})
+	}
+}
+
+// A removal that can neither wait nor be undone is reported if a crash separates it from the addition.
+func TestAnInterruptedMoveIsReported(t *testing.T) {
+	for _, move := range []struct {
+		commands, from, key string
+	}{
+		{"DEL value;XADD out * a job", "GET value", "value"},
+		{"DEL in;XADD out * a job", "XRANGE in - +", "in"},
+		{"XDEL in 1-1;XLEN in;XADD out * a job", "XRANGE in - +", "in"},
+		{"XDEL in 1-1;XADD out * a job", "XRANGE in - +", ""},
+		{"XADD out * a job;DEL value", "GET value", ""},
+	} {
+		t.Run(move.commands, func(t *testing.T) {
+			disk := &crashingDisk{MemFS: vfs.NewCrashableMem()}
+			b, end := openBroker(t, disk)
+			t.Cleanup(end)
+			address, _ := serveOver(t, b, b)
+			c := dial(t, address)
+			c.doAll("INCR level3", "SET value job", "XADD in 1-1 a job", "XADD out 1-1 a other")
+			disk.record(true)
+			c.transact("*", strings.Split(move.commands, ";")...)
+			crashes, losses := disk.record(false), 0
+			for i, fs := range append(crashes, disk.CrashClone(vfs.CrashCloneCfg{})) {
+				t.Run("crash", func(t *testing.T) {
+					c, b := restartBroker(t, fs)
+					lost := !strings.Contains(c.do(strings.Fields(move.from)...)+c.do("XRANGE", "out", "-", "+"), "job")
+					keys, err := broker.AwaitValueContext(t.Context(), b.Items.InterruptedMoves)
+					switch reported := strings.Join(keys, " "); {
+					case err != nil:
+						t.Fatal(err)
+					case lost && reported != move.key, reported != "" && (move.key == "" || i == len(crashes)):
+						t.Errorf("after sync %d of %d, the job is lost: %t; reported: %q", i+1, len(crashes), lost, reported)
+					case lost:
+						losses++
+					}
+				})
+			}
+			if (losses > 0) != (move.key != "") {
+				t.Errorf("%d crashes lose the job", losses)
 			}
 		})
 	}
