@@ -74,8 +74,12 @@ var silentChecks = map[string]func(*node){
 			n.t.Errorf("the queues are %s", list)
 		}
 	},
-	"overview": func(n *node) { n.contains(n.as("guest:guest").api("GET", "/api/overview", ""), `"messages_ready":0`) },
-	"vhosts":   func(n *node) { n.contains(n.as("guest:guest").api("GET", "/api/vhosts", ""), `"messages_ready":0`) },
+	"overview": func(n *node) {
+		n.contains(n.as("guest:guest").api("GET", "/api/overview", ""), `"messages_ready":0`, `"polylog_queues_down":`)
+	},
+	"vhosts": func(n *node) {
+		n.contains(n.as("guest:guest").api("GET", "/api/vhosts", ""), `"messages_ready":0`, `"polylog_queues_down":`)
+	},
 	"metrics": func(n *node) {
 		if page := n.api("GET", "/metrics/kafka", ""); strings.Contains(page, "current_offset{") || !strings.Contains(page, "kafka_topic_partitions{") {
 			n.t.Errorf("the metrics are:\n%s", page)

@@ -41,11 +41,13 @@ func (a *api) overview(q *request) {
 		}
 		for queue := range q.broker.ListQueues(vhost) {
 			objects["queues"]++
-			if !silent.Hides(queue.Partition()) {
-				s := queue.Stats()
-				totals.add(s)
-				objects["consumers"] += int(s.Consumers)
+			if silent.Hides(queue.Partition()) {
+				totals.Down++
+				continue
 			}
+			s := queue.Stats()
+			totals.add(s)
+			objects["consumers"] += int(s.Consumers)
 		}
 	}
 	for _, c := range a.open(q.r) {

@@ -19,6 +19,8 @@ type queueTotals struct {
 	Messages int64 `json:"messages"`
 	Ready    int64 `json:"messages_ready"`
 	Unacked  int64 `json:"messages_unacknowledged"`
+	// Down is the number of queues whose messages are unknown.
+	Down int `json:"polylog_queues_down,omitempty"`
 }
 
 func (t *queueTotals) add(s queues.QueueStats) {

@@ -33,7 +33,9 @@ func (a *api) showVhosts(q *request, names []string) []vhostState {
 		}
 		v := vhostState{Vhost: info, queueTotals: &queueTotals{}}
 		for queue := range q.broker.ListQueues(name) {
-			if !silent.Hides(queue.Partition()) {
+			if silent.Hides(queue.Partition()) {
+				v.Down++
+			} else {
 				v.add(queue.Stats())
 			}
 		}
