@@ -175,11 +175,6 @@ func (d *Definer) DeleteGlobalParameter(ctx context.Context, name string) error 
 	return d.deleteValue(ctx, metadata.ParameterKey{Component: parameter.Global, Name: name})
 }
 
-// SetClusterName names the cluster.
-func (d *Definer) SetClusterName(ctx context.Context, name string) error {
-	return broker.AwaitContext(ctx, func(done func(error)) { d.broker.Metadata.SetClusterName(d.client, name, done) })
-}
-
 // SetLimits gives a vhost or a user exactly these limits; see LimitsOf.
 func (d *Definer) SetLimits(ctx context.Context, component, whose string, limits map[string]json.RawMessage) error {
 	for name := range LimitsOf(d.broker, component, whose) {
@@ -212,6 +207,9 @@ func (d *Definer) ClearLimit(ctx context.Context, k metadata.ParameterKey) error
 }
 
 func (d *Definer) putValue(ctx context.Context, p *metadata.Parameter) (created bool, err error) {
+	if err := d.checkRename(ctx, p.Key, p.Value); err != nil {
+		return false, err
+	}
 	if d.draft != nil {
 		return d.draft.putValue(p)
 	}
@@ -219,6 +217,9 @@ func (d *Definer) putValue(ctx context.Context, p *metadata.Parameter) (created 
 }
 
 func (d *Definer) deleteValue(ctx context.Context, k metadata.ParameterKey) error {
+	if err := d.checkRename(ctx, k, nil); err != nil {
+		return err
+	}
 	if d.draft != nil {
 		return d.draft.deleteValue(k)
 	}

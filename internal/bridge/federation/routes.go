@@ -1,6 +1,7 @@
 package federation
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/polylog-mq/polylog/internal/broker"
@@ -28,4 +29,15 @@ func Routes(ctx context.Context, b *broker.Broker) (list []Route, _ error) {
 		}
 	}
 	return list, ctx.Err()
+}
+
+// FirstExchange returns the federated exchange whose name sorts first, or "" if there is none. Unlike Routes it includes
+// the links that may not run, which keep their queues at the upstream. It works on any node, and fails only if ctx ends.
+func FirstExchange(ctx context.Context, b *broker.Broker) (vhost, name string, _ error) {
+	for k := range New(Options{Broker: b}).wanted(ctx, upstreamsOf(b.Metadata.Parameters())) {
+		if k.queue == nil && (name == "" || cmp.Or(cmp.Compare(k.name, name), cmp.Compare(k.vhost, vhost)) < 0) {
+			vhost, name = k.vhost, k.name
+		}
+	}
+	return vhost, name, ctx.Err()
 }

@@ -81,29 +81,22 @@ func (x *Metadata) UserLimit(user, name string) (n int64, ok bool) {
 	return x.parameters.Load().Limit(ParameterKey{Component: parameter.UserLimits, Tenant: user, Name: name})
 }
 
-// clusterName is the global parameter that names the cluster, as in RabbitMQ.
-const clusterName = "cluster_name"
+// ClusterNameParameter is the global parameter that names the cluster, as in RabbitMQ.
+const ClusterNameParameter = "cluster_name"
 
 // ClusterName returns the configured cluster name, or one derived from the cluster id.
 // Federation identifies servers by it. It takes no lock.
 func (x *Metadata) ClusterName() string {
+	return x.ClusterNameFor(x.parameters.Load().Value(ParameterKey{Component: parameter.Global, Name: ClusterNameParameter}))
+}
+
+// ClusterNameFor returns the name that the cluster has if ClusterNameParameter has a value, which may be nil.
+func (x *Metadata) ClusterNameFor(value []byte) string {
 	var name string
-	v := x.parameters.Load().Value(ParameterKey{Component: parameter.Global, Name: clusterName})
-	if json.Unmarshal(v, &name) != nil || name == "" {
+	if json.Unmarshal(value, &name) != nil || name == "" {
 		return fmt.Sprintf("polylog-%x", x.opts.Cluster[:4])
 	}
 	return name
-}
-
-// SetClusterName names the cluster. Errors as for PutParameter.
-func (x *Metadata) SetClusterName(client shard.Client, name string, done func(error)) {
-	v, err := json.Marshal(name)
-	if err != nil {
-		done(fmt.Errorf("encoding the cluster's name: %w", err))
-		return
-	}
-	p := &Parameter{Key: ParameterKey{Component: parameter.Global, Name: clusterName}, Value: v}
-	x.PutParameter(client, p, func(_ bool, err error) { done(err) })
 }
 
 // proposeParameter proposes a parameter command. Any goroutine may call it.

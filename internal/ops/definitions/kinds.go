@@ -120,7 +120,8 @@ func (k *kindOf[T]) removeEntry(entry any, b *broker.Broker) error {
 
 // kinds lists the kinds of a definitions file in import order. Policies precede queues and exchanges, so they apply
 // from the start. Parameters come last, because vhost limits could refuse imported objects, and shovels and federation
-// links would declare the objects themselves.
+// links would declare the objects themselves. Global parameters precede policies, because a cluster with federated
+// exchanges cannot be renamed.
 var kinds = []kind{
 	&kindOf[User]{
 		traits: traits{part: "users", noun: "user", global: true, fields: "name password_hash hashing_algorithm tags limits password polylog_scram"},
@@ -162,6 +163,10 @@ var kinds = []kind{
 		traits: traits{part: "access_rules", noun: "access rule", global: true, fields: "principal principal_type permission operation resource pattern name host"},
 		list:   func(e *exporting) []ruleInfo { return allRules(e.broker) }, put: (*ruleInfo).definition,
 		key: func(r *ruleInfo) any { return r }, describe: (*ruleInfo).describe, remove: (*ruleInfo).remove,
+	},
+	&kindOf[GlobalParameter]{
+		traits: traits{part: "global_parameters", noun: "global parameter", global: true, inOrder: true, fields: "name value"},
+		list:   func(e *exporting) []GlobalParameter { return GlobalParameters(e.broker) }, put: (*GlobalParameter).definition,
 	},
 	&kindOf[Policy]{
 		traits: traits{part: "policies", noun: "policy", inOrder: true, always: true, fields: "vhost name pattern apply-to definition priority polylog_author"},
@@ -250,10 +255,6 @@ var kinds = []kind{
 		key:      func(p *parameterInfo) any { return []string{p.Vhost, p.Component, p.Name} },
 		describe: func(p *parameterInfo) string { return called("the "+p.Component+" parameter", p.Name, p.Vhost) },
 		remove:   (*parameterInfo).remove,
-	},
-	&kindOf[GlobalParameter]{
-		traits: traits{part: "global_parameters", noun: "global parameter", global: true, inOrder: true, fields: "name value"},
-		list:   func(e *exporting) []GlobalParameter { return GlobalParameters(e.broker) }, put: (*GlobalParameter).definition,
 	},
 }
 

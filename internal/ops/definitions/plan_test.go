@@ -202,8 +202,8 @@ func TestPlanIsEmptyAfterAnImport(t *testing.T) {
 		name, _, _ := strings.Cut(x.What, " '")
 		different = append(different, name)
 	}
-	want := "user, vhost, permission of user, topic permission of user, policy, SNS topic, topic, queue, Kinesis stream, Redis stream, " +
-		"redrive policy of SQS queue, topic settings of, queue settings of, federation-upstream, vhost-limits, operator policy, global parameter"
+	want := "user, vhost, permission of user, topic permission of user, global parameter, policy, SNS topic, topic, queue, Kinesis stream, Redis stream, " +
+		"redrive policy of SQS queue, topic settings of, queue settings of, federation-upstream, vhost-limits, operator policy"
 	if got := strings.Join(different, ", "); got != want || plan.Failed != 0 || len(plan.Missing) != 0 {
 		t.Errorf("the plan of a changed file is %+v", plan)
 	}

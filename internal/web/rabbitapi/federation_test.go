@@ -83,15 +83,27 @@ func TestFederatedExchange(t *testing.T) {
 	eventually(m, "/api/exchanges/up", func(all []object) bool { return len(all) == 8 }) // exchange x and the built-in exchanges
 }
 
-// After a cluster is renamed, no object with its old name remains at the upstream.
-func TestFederationOfRenamedCluster(t *testing.T) {
+// The upstream's queue is named after the cluster, so a new name would lose its messages.
+func TestFederatedClusterKeepsItsName(t *testing.T) {
 	m := upstreamed(t, "")
-	m.ok(201, "PUT", "/api/exchanges/%2F/x", `{"type":"topic"}`)
-	m.ok(201, "PUT", "/api/policies/%2F/p", `{"pattern":"^x$","definition":{"federation-upstream":"u"}}`)
-	for _, name := range []string{"one", "two"} {
-		m.ok(204, "PUT", "/api/cluster-name", `{"name":"`+name+`"}`)
-		eventually(m, "/api/queues/up", func(all []object) bool { return len(all) == 1 && all[0]["name"] == "federation: x -> "+name+":/:x" })
+	const definitions = `{"global_parameters":[{"name":"cluster_name","value":"one"}],"exchanges":[{"vhost":"/","name":"x","type":"topic"}],
+		"policies":[{"vhost":"/","name":"p","pattern":"^x$","definition":{"federation-upstream":"u"}}]}`
+	for range 2 {
+		m.ok(204, "POST", "/api/definitions", definitions)
 	}
+	for _, rename := range [][3]string{
+		{"PUT", "/api/cluster-name", `{"name":"two"}`},
+		{"PUT", "/api/global-parameters/cluster_name", `{"value":"two"}`},
+		{"DELETE", "/api/global-parameters/cluster_name"},
+		{"POST", "/api/definitions", strings.Replace(definitions, "one", "two", 1)},
+	} {
+		if got := m.ok(400, rename[0], rename[1], rename[2]); !strings.Contains(got, "federated exchange 'x'") {
+			t.Errorf("%s: %s", rename, got)
+		}
+	}
+	eventually(m, "/api/queues/up", func(all []object) bool { return len(all) == 1 && all[0]["name"] == "federation: x -> one:/:x" })
+	m.ok(204, "DELETE", "/api/policies/%2F/p", "")
+	m.ok(204, "PUT", "/api/cluster-name", `{"name":"two"}`)
 }
 
 // A federated queue with idle consumers pulls from the upstream queue, whose own consumers have
