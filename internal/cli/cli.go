@@ -294,9 +294,14 @@ func (a *App) connect(ctx context.Context) (*kafkaclient.Client, error) {
 	if a.deletesPermanently {
 		id = metadata.PermanentCommandLineID
 	}
-	return kafkaclient.Connect(ctx, kafkaclient.Options{
+	options := kafkaclient.Options{
 		Brokers: brokers, ClientID: id, Timeout: a.timeout, TLS: secure, User: a.loginFor(brokers), ReadCommitted: a.readCommitted,
-	})
+	}
+	client, err := kafkaclient.Connect(ctx, options)
+	if options.User = a.env(userEnv, ""); options.User != "" && errors.Is(err, kafkaclient.ErrLoginRequired) { // a local server with require-login
+		return kafkaclient.Connect(ctx, options)
+	}
+	return client, err
 }
 
 // addresses validates broker addresses. It skips empty ones, which come from unset shell

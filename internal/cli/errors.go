@@ -17,6 +17,7 @@ const (
 	exitUnreachable = 3   // no server answers
 	exitNotFound    = 4   // the topic or group does not exist
 	exitRefused     = 5   // the server refused
+	exitIncomplete  = 6   // a review has found nothing, but could not check everything
 	exitInterrupted = 130 // Ctrl-C
 )
 

@@ -97,6 +97,7 @@ func (a *App) watchHealth(ctx context.Context, c *adminClient, untilHealthy bool
 
 func (a *App) checkCommand() *cobra.Command {
 	return noun("check", "Run one health check; the exit code is 1 unless it is ok",
+		a.checkProduction(),
 		a.check("ready", "Succeed if the server is ready for clients", nil),
 		a.check("disk", "Succeed if the disk works and has more free space than disk.warn-free", nil),
 		a.check("memory", "Succeed if the server uses less memory than memory.refuse-above", nil),

@@ -42,6 +42,8 @@ type Node interface {
 	Set(key, value string) error
 	// Changed returns the values that Set has changed, by key.
 	Changed() map[string]string
+	// Setup returns the settings and limits that only the production check reads.
+	Setup() Setup
 	// KafkaAllowsWithoutRules returns the setting kafka.allow-without-rules.
 	KafkaAllowsWithoutRules() bool
 	// CreateAccessKey durably stores an access key with its encrypted secret, and then calls

@@ -25,6 +25,7 @@ func startAMQP(s *Server) (service, error) {
 		Broker: s.Broker(), Cluster: &s.calls, Access: s.Broker(), Clock: s.opts.Clock, Logger: s.log,
 		Product: c.Product, Version: c.ProductVersion, Software: "Polylog " + s.opts.Version,
 		LoginFrom: amqp.LoginFrom(c.LoginFrom), MaxMessage: int64(c.MaxMessageSize), Audit: s.audit, Budget: s.Budget(),
+		RequireLogin: s.opts.Config.RequireLogin,
 	})
 	return amqpService{s.amqp}, nil
 }

@@ -64,7 +64,14 @@ func (s *Server) Audit() *audit.Log { return s.audit }
 
 // Caller returns the anonymous sender of an HTTP request; see listen.Caller.
 func (s *Server) Caller(r *http.Request) access.Principal {
-	return listen.Caller(r, s.localHosts()...)
+	return s.applyRequireLogin(listen.Caller(r, s.localHosts()...))
+}
+
+func (s *Server) applyRequireLogin(who access.Principal) access.Principal {
+	if s.opts.Config.RequireLogin {
+		return listen.AsRemote(who)
+	}
+	return who
 }
 
 // localHosts returns the names in the setting local-hosts.

@@ -71,6 +71,7 @@ func (s *Server) startProtocols() error {
 	ops.ServeConnections(s)
 	ops.ServeOperations(s)
 	ops.ServeLinks(s)
+	ops.ServeSetup(s)
 	return nil
 }
 

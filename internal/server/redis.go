@@ -21,7 +21,7 @@ func redisProtocol() *protocol {
 func startRedis(s *Server) (service, error) {
 	return redisService{redis.New(redis.Options{
 		Broker: s.Broker(), Access: s.Broker(), Clock: s.opts.Clock, Logger: s.log, Software: "Polylog " + s.opts.Version,
-		Flush: s.opts.Config.Redis.Flush, Audit: s.audit, Budget: s.Budget(),
+		Flush: s.opts.Config.Redis.Flush, Audit: s.audit, Budget: s.Budget(), RequireLogin: s.opts.Config.RequireLogin,
 	})}, nil
 }
 

@@ -507,7 +507,7 @@ func (s *Server) closing(what string, err error) {
 
 // Trusts reports whether an anonymous client has full access.
 func (s *Server) Trusts(who access.Principal) bool {
-	return access.Policy{Insecure: s.opts.Config.Insecure}.Trusts(who)
+	return access.Policy{Insecure: s.opts.Config.Insecure}.Trusts(s.applyRequireLogin(who))
 }
 
 // Logger returns the server's logger.

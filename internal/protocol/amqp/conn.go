@@ -21,6 +21,9 @@ func (s *Server) newConn(nc net.Conn) *conn {
 	}
 	c.session = newSession(s, nc.RemoteAddr().String(), isLoopback(nc.RemoteAddr()))
 	c.session.certificate, c.session.inProcess = listen.Certificate(nc), isInProcess(nc.RemoteAddr())
+	if s.opts.RequireLogin && !c.session.inProcess {
+		c.session.principal = listen.AsRemote(c.session.principal)
+	}
 	c.session.waitForAlarm, c.session.wakeReader, c.session.connName = c.waitForAlarm, c.interruptRead, c.name
 	c.session.out.wakeWriter, c.session.startHeartbeats, c.session.aborted = c.wakeWriter, c.startHeartbeats, c.aborted
 	c.session.hungUp = func() bool { return listen.AwaitHungUp(nc) }

@@ -30,6 +30,8 @@ type Authorizer interface {
 type Options struct {
 	Broker *broker.Broker
 	Access Authorizer
+	// RequireLogin treats clients on loopback like those of other machines; see listen.AsRemote.
+	RequireLogin bool
 	// Budget bounds the memory of publishes and deliveries. If it is nil, the server creates
 	// its own budget.
 	Budget *budget.Budget

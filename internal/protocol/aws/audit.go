@@ -3,7 +3,6 @@ package aws
 import (
 	"strings"
 
-	"github.com/polylog-mq/polylog/internal/protocol/listen"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/security/audit"
 	"github.com/polylog-mq/polylog/internal/state/access"
@@ -86,7 +85,7 @@ func (x *exchange) audit(err error) {
 // failLogin audits a request whose signature is missing or wrong, and returns err after the
 // login delay. An unknown key id is not logged: it may be a misplaced secret.
 func (x *exchange) failLogin(err error) error {
-	e := audit.Entry{Protocol: protocolName, Who: listen.Caller(x.r), Operation: "signature", Error: AsError(err).Type}
+	e := audit.Entry{Protocol: protocolName, Who: x.s.caller(x.r), Operation: "signature", Error: AsError(err).Type}
 	if keys := x.s.opts.Keys; keys != nil {
 		if key, known := keys.Key(x.call.Key); known {
 			e.Who.Name, e.Target = key.User, "access key '"+x.call.Key+"'"

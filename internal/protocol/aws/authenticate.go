@@ -32,7 +32,7 @@ func (s *Server) authenticate(c *Call, r *http.Request, body []byte) (*signature
 	if err != nil {
 		return nil, err
 	}
-	c.Account, c.Region, c.Caller = DefaultAccount, DefaultRegion, listen.Caller(r, s.opts.LocalHosts...)
+	c.Account, c.Region, c.Caller = DefaultAccount, DefaultRegion, s.caller(r)
 	if sig != nil {
 		c.Region, c.Key = sig.region, sig.key
 	}
@@ -58,6 +58,15 @@ func (s *Server) authenticate(c *Call, r *http.Request, body []byte) (*signature
 	c.Account = AccountOf(key.Tenant)
 	c.Caller = access.Principal{Tenant: key.Tenant, Name: key.User, Host: c.Caller.Host, AccessKey: sig.key}
 	return sig, nil
+}
+
+// caller returns the anonymous sender of a request.
+func (s *Server) caller(r *http.Request) access.Principal {
+	who := listen.Caller(r, s.opts.LocalHosts...)
+	if s.opts.RequireLogin {
+		return listen.AsRemote(who)
+	}
+	return who
 }
 
 // explain extends an access-denied error with the reason why a client without an access key is

@@ -24,6 +24,8 @@ type Options struct {
 	Keys Keys
 	// LocalHosts are further host names under which a client counts as local; see listen.Caller.
 	LocalHosts []string
+	// RequireLogin treats clients on loopback like those of other machines; see listen.AsRemote.
+	RequireLogin bool
 	// Definitions, if not nil, brings the node up to date with its cluster.
 	Definitions Definitions
 	// Clock is used to check the dates of signatures.

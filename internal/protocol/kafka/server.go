@@ -37,6 +37,8 @@ type Options struct {
 	Budget *budget.Budget
 	// Policy decides which unauthenticated clients are trusted.
 	Policy access.Policy
+	// RequireLogin treats clients on loopback like those of other machines; see listen.AsRemote.
+	RequireLogin bool
 	// AllowWithoutRules lets clients that have logged in do everything with a resource that no
 	// rule matches.
 	AllowWithoutRules bool

@@ -86,6 +86,9 @@ func newSession(s *Server, remote, local netip.AddrPort) *session {
 		client:    "/" + remote.Addr().Unmap().String(),
 		local:     netip.AddrPortFrom(local.Addr().Unmap(), local.Port()),
 	}
+	if s.opts.RequireLogin {
+		x.principal = listen.AsRemote(x.principal)
+	}
 	x.memory = s.opts.Budget.Open(remote.String(), nil, func() { x.abort() })
 	x.incoming = x.memory.Requests.NewReservation()
 	return x

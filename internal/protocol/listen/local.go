@@ -42,6 +42,15 @@ func Peer(address string) access.Principal {
 	return access.Principal{Host: ip.String(), Loopback: ip.IsLoopback()}
 }
 
+// AsRemote returns a client without the privileges of this machine, for the setting require-login. It then needs a
+// login, and cannot log in as guest. A TCP proxy leaves no sign by which its clients could be told from local ones.
+func AsRemote(who access.Principal) access.Principal {
+	if who.Loopback || who.NotLocal != "" {
+		who.Loopback, who.NotLocal = false, "with the setting require-login no client counts as local"
+	}
+	return who
+}
+
 func isLocalHost(host string, localHosts []string) bool {
 	is := func(name string) bool { return strings.EqualFold(host, name) }
 	ip, err := netip.ParseAddr(host)

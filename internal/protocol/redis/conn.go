@@ -53,7 +53,11 @@ var (
 func (s *Server) newConn(nc net.Conn) *conn {
 	s.accepted.Add(1)
 	c := &conn{nc: nc, run: listen.NewRunner(s.opts.Broker, maxPolledBytes), room: make(chan struct{}, 1)}
-	c.session = newSession(s, c, listen.Peer(nc.RemoteAddr().String()))
+	who := listen.Peer(nc.RemoteAddr().String())
+	if s.opts.RequireLogin {
+		who = listen.AsRemote(who)
+	}
+	c.session = newSession(s, c, who)
 	c.session.about.address, c.session.about.local = nc.RemoteAddr().String(), nc.LocalAddr().String()
 	c.memory = s.opts.Budget.Open(c.session.about.address, nil, func() {
 		listen.Reset(nc)

@@ -71,6 +71,7 @@ type Config struct {
 	}
 	Definitions    string
 	Insecure       bool
+	RequireLogin   bool
 	LocalHosts     string
 	AllowHosts     string // connect.allow-hosts, which also applies to mirrors
 	LinkAllowHosts string

@@ -219,6 +219,7 @@ func TestRefusals(t *testing.T) {
 		{"no secret", "", nil, []string{"--cluster-seeds=a:1,b:1"}, "--cluster-secret-file"},
 		{"seeds that are none", "", nil, []string{"--cluster-seeds=a:1,,b:1"}, "is not a list of host:port"},
 		{"two ways to join", "", nil, []string{"--cluster-seeds=a:1", "--cluster-secret-file=x", "--cluster-join=x"}, "not by both"},
+		{"a login both required and waived", "", nil, []string{"--require-login", "--insecure"}, "insecure waives every login"},
 		{"who replaces nobody", "", nil, []string{"--cluster-replace=2"}, "only a joining node"},
 		{"half a key", "", nil, []string{"--tier-access-key=a"}, "set both or neither"},
 		{"a role with keys", "", nil, []string{"--tier-credentials=role", "--tier-access-key=a", "--tier-secret-key-file=b"}, "a role needs no keys"},

@@ -154,6 +154,9 @@ func (l *Loaded) check() error {
 	for _, p := range l.protocols() {
 		errs = append(errs, p.check())
 	}
+	if l.RequireLogin && l.Insecure {
+		errs = append(errs, errors.New("require-login: insecure waives every login; turn it off, with --insecure=false if the container image has set it"))
+	}
 	c := &l.Cluster
 	if c.Join != "" && c.Seeds != "" {
 		errs = append(errs, errors.New("cluster.join: a node joins by an invitation or by cluster.seeds, not by both"))

@@ -172,6 +172,10 @@ var nodeSettings = []setting{
 		func(c *Config) any { return &c.Insecure }, nil,
 	},
 	{
+		"require-login", "require a login also from clients on this machine, which may be a TCP proxy or a sidecar, and refuse guest; create an administrator first",
+		func(c *Config) any { return &c.RequireLogin }, nil,
+	},
+	{
 		"local-hosts", "comma-separated host names besides localhost, such as host.docker.internal, that clients on this machine may use for HTTP and Amazon's services without a login",
 		func(c *Config) any { return &c.LocalHosts }, hostNames,
 	},

@@ -107,6 +107,7 @@ var teamRoutes = []teamRoute{
 	{pattern: "DELETE /v1/topics/{name}", name: "a-topic", needs: "c"},
 	{pattern: "DELETE /v1/queues/{name}", name: "a-queue", needs: "c"},
 
+	{pattern: "GET /v1/production-check", needs: "m"},
 	{pattern: "GET /v1/mirrors", needs: "m"},
 	{pattern: "GET /v1/mirrors/{name}", name: "none", needs: "m", status: "404"},
 }

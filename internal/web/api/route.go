@@ -25,6 +25,7 @@ func allRoutes() []endpoint {
 		mirrorRoutes(),
 		nodeRoutes(),
 		openAPIRoutes(),
+		productionRoutes(),
 		queueRoutes(),
 		quotaRoutes(),
 		recoverRoutes(),

@@ -66,6 +66,7 @@ func (q *request) navigation(page string) (all []link) {
 	add(q.all, "cluster", "Cluster", "")
 	add(true, "node", "This node", "")
 	add(true, "connections", "Connections", "")
+	add(q.sees, "production", "Production check", "")
 	add(q.all, "storage", "Object storage", "")
 	add(q.all, "trash", "Trash", "")
 	add(q.all, "definitions", "Export and import", "")

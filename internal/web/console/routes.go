@@ -222,6 +222,7 @@ var routes = []pageRoute{
 	{pattern: "POST /verify-backup", need: administrator, handle: verifyBackup},
 	{pattern: "POST /resume-restored", need: administrator, handle: resumeRestored},
 
+	{pattern: "GET /production", need: monitoring, handle: productionView},
 	{pattern: "GET /node", need: user, handle: nodeView, live: true},
 	{pattern: "GET /connections", need: user, handle: connections, live: true},
 	{pattern: "POST /close", need: user, handle: closeConnection},
