@@ -109,6 +109,25 @@ func TestGapsInAListedPublication(t *testing.T) {
 	w.acknowledge(2)
 }
 
+func TestNewTablesInAListedPublication(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.createTables("old")
+	w.sql("shop", "INSERT INTO old VALUES (2); DELETE FROM old WHERE id = 2")
+	w.must("PUT", "/source/config", w.source("shop", nil))
+	w.awaitEvents("shop.public.old", 1)
+	w.must("PUT", "/source/pause", nil)
+	w.awaitRows("shop", "SELECT count(*) FROM pg_replication_slots WHERE active", "0")
+	w.createTables("kept", "emptied")
+	w.sql("shop", `CREATE TABLE listed (id int PRIMARY KEY); ALTER PUBLICATION shop ADD TABLE listed`)
+	w.sql("shop", "INSERT INTO listed VALUES (1); DELETE FROM listed; DELETE FROM emptied")
+	w.awaitRows("shop", "SELECT sum(n_tup_del) FROM pg_stat_user_tables", "3")
+	w.must("PUT", "/source/resume", nil)
+	w.awaitEvents("shop.public.kept", 1)
+	w.awaitStatus("source", `rows were deleted from the new table \"public.emptied\" before it was published (about 1)`)
+	w.acknowledge(1)
+}
+
 func TestPublicationForAllTables(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -164,7 +183,7 @@ func TestTableFilledWhileItsSchemaIsPublished(t *testing.T) {
 	commitTable := begin("CREATE TABLE late.filled (id int PRIMARY KEY); INSERT INTO late.filled VALUES (1)")
 	commitPublishing()
 	w.whilePaused()
-	w.awaitRows("shop", "SELECT count(*) FROM pg_replication_slots WHERE active", "1")
+	w.awaitStatus("source", "streaming")
 	commitTable()
 	w.whilePaused("CREATE TABLE late.later (id int PRIMARY KEY); INSERT INTO late.later VALUES (1)")
 	for table, op := range map[string]string{"filled": `"op":"r"`, "later": `"op":"c"`} {

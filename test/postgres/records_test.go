@@ -71,7 +71,7 @@ func TestFirstSnapshotOfAnOutboxWarnsOnlyOfAnOverlap(t *testing.T) {
 	w.awaitEvents("outbox.event.order", 1)
 	w.sql("shop", "CREATE TABLE busy"+columns)
 	w.whilePaused()
-	w.awaitRows("shop", "SELECT count(*) FROM pg_replication_slots WHERE active", "1")
+	w.awaitStatus("source", "streaming")
 
 	// Only the row of busy is both in the snapshot and in the rest of the stream.
 	w.must("PUT", "/source/pause", nil)

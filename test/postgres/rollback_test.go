@@ -1,9 +1,12 @@
 package postgres
 
 import (
+	"bytes"
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/polylog-mq/polylog/test/harness"
 )
@@ -198,4 +201,59 @@ func TestSourceAfterAFailover(t *testing.T) {
 	w.must("POST", "/busy/restart", nil)
 	w.sql("shop", "INSERT INTO t VALUES (201)")
 	w.awaitEvents("busy.public.t", 223)
+}
+
+// A snapshot of the disk keeps the timeline, and the new log outgrows the positions. The source "busy" has emitted
+// commits that are lost, and the source "calm" has only read past them.
+func TestSourceAfterADiskRollback(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	for name, database := range map[string]string{"busy": "shop", "calm": "copy"} {
+		w.sql(database, "CREATE TABLE t (id int PRIMARY KEY)")
+		w.must("PUT", "/"+name+"/config", w.source(name, settings{"database.dbname": database}))
+		w.awaitStatus(name, "streaming")
+		w.sql(database, "INSERT INTO t VALUES (0)")
+		w.awaitEvents(name+".public.t", 1)
+	}
+	both := func(action string) {
+		w.must("PUT", "/busy/"+action, nil)
+		w.must("PUT", "/calm/"+action, nil)
+	}
+	both("pause")
+	w.db.CopyToStandby()
+	both("resume")
+	w.sql("shop", "INSERT INTO t SELECT generate_series(1, 20); SELECT pg_switch_wal()")
+	w.awaitEvents("busy.public.t", 21)
+	w.awaitStatus("calm", "streaming")
+	w.db.Stop() // which waits until both have confirmed the whole log
+	both("pause")
+	w.db.RollBack()
+	w.sql("copy", "INSERT INTO t VALUES (1)") // below the position of calm
+	w.sql("shop", "INSERT INTO t SELECT generate_series(101, 150); SELECT pg_switch_wal(); INSERT INTO t SELECT generate_series(151, 200); SELECT pg_switch_wal()")
+	both("resume")
+	w.awaitEvents("calm.public.t", 2)
+	w.awaitStatus("calm", `"healthy":true`)
+	w.awaitStatus("busy", "its log lacks the transaction that was committed at")
+	w.awaitEvents("busy.public.t", 21)
+
+	w.cli("", "connector resume busy --accept-rollback")
+	w.awaitStatus("busy", "streaming")
+	w.sql("shop", "INSERT INTO t VALUES (201)")
+	read(t, w.server, "busy.public.t", func(topics map[string][]*kgo.Record) error {
+		all := topics["busy.public.t"]
+		if len(all) < 21+101+100+1 || !bytes.Contains(all[len(all)-1].Value, []byte(`"id":201`)) { // the snapshot, and the new log's changes
+			return fmt.Errorf("the topic has %d events", len(all))
+		}
+		return nil
+	})
+
+	// A crash takes the slots back too, and loses nothing.
+	w.db.Crash()
+	w.db.Restart()
+	w.sql("copy", "INSERT INTO t VALUES (2)")
+	w.awaitEvents("calm.public.t", 3)
+	w.awaitStatus("calm", `"healthy":true`)
+	w.must("POST", "/busy/restart", nil)
+	w.awaitStatus("busy", "streaming")
+	w.awaitStatus("busy", `"unacknowledged_losses","number":1,`)
 }

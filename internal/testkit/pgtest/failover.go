@@ -7,8 +7,8 @@ import (
 	"path/filepath"
 )
 
-// CopyToStandby restarts the server, and meanwhile copies it for FailOver. The copy gets no later change. It has the
-// replication slots, as with failover slots.
+// CopyToStandby restarts the server, and meanwhile copies it for FailOver or RollBack. The copy gets no later change. It
+// has the replication slots, as with failover slots.
 func (s *Server) CopyToStandby() {
 	s.t.Helper()
 	s.Stop()
@@ -23,10 +23,22 @@ func (s *Server) CopyToStandby() {
 // FailOver ends the server, and promotes the copy at the same address. That begins a new timeline.
 func (s *Server) FailOver() {
 	s.t.Helper()
-	s.Crash()
-	s.check(os.RemoveAll(s.Data()))
-	s.check(os.Rename(filepath.Join(s.dir, "standby"), s.Data()))
+	s.takeCopy()
 	s.WriteFile("recovery.signal", "")
 	s.settings = append(s.settings, "restore_command=false", "hot_standby=off") // without an archive, recovery ends at once
 	s.Restart()
+}
+
+// RollBack ends the server, and starts the copy in its place, like a snapshot of its disk. That keeps the timeline.
+func (s *Server) RollBack() {
+	s.t.Helper()
+	s.takeCopy()
+	s.Restart()
+}
+
+func (s *Server) takeCopy() {
+	s.t.Helper()
+	s.Crash()
+	s.check(os.RemoveAll(s.Data()))
+	s.check(os.Rename(filepath.Join(s.dir, "standby"), s.Data()))
 }

@@ -143,6 +143,9 @@ func (s *sourceSession) Describe(ctx context.Context, _ uint32) (pgcdc.Descripti
 	})
 }
 
+// Deleted implements pgcdc.Catalog. The server keeps no statistics.
+func (*sourceSession) Deleted(context.Context, uint32) (int64, error) { return 0, nil }
+
 // Type implements pgcdc.Catalog.
 func (*sourceSession) Type(_ context.Context, oid uint32, _ int32) (*pgvalue.Type, error) {
 	return columnType(oid), nil

@@ -206,6 +206,17 @@ func (s *session) Describe(ctx context.Context, table uint32) (d Description, er
 	return d, err
 }
 
+const deletedQuery = `SELECT sum(pg_stat_get_tuples_deleted(leaf.oid)) FROM pg_class c, LATERAL ` + leavesOf + ` WHERE c.oid = $1`
+
+// Deleted implements Catalog.
+func (s *session) Deleted(ctx context.Context, table uint32) (int64, error) {
+	rows, err := s.sql.Query(ctx, deletedQuery, table)
+	if err != nil || len(rows) == 0 {
+		return 0, plugin.Temporary(err) // the table may just have been dropped
+	}
+	return rows[0].Int(0), nil
+}
+
 // Type implements Catalog.
 func (s *session) Type(ctx context.Context, oid uint32, modifier int32) (*pgvalue.Type, error) {
 	const firstUserOID = 16384

@@ -35,6 +35,9 @@ type Catalog interface {
 	SetIdentity(ctx context.Context, table Table, identity string) error
 	// Describe returns a table's columns and key as they are now, and nothing if it has been dropped.
 	Describe(ctx context.Context, table uint32) (Description, error)
+	// Deleted returns how many rows have been deleted from a table and its partitions, by the server's statistics. Those
+	// count aborted deletes too, lag by some seconds, and start anew after a crash.
+	Deleted(ctx context.Context, table uint32) (int64, error)
 	// Type describes a column's type.
 	Type(ctx context.Context, oid uint32, modifier int32) (*pgvalue.Type, error)
 }
@@ -78,7 +81,7 @@ type Stream interface {
 	// Receive returns the next message, which is valid until the next call, or nil if there is none
 	// within the given time. With no time it returns only what has already been read from the network.
 	Receive(wait time.Duration) (*pgoutput.Message, error)
-	// Confirm lets the database free its log before an LSN, and shows that the reader is alive.
+	// Confirm lets the database free its log before an LSN, which may be 0, and shows that the reader is alive.
 	Confirm(upTo LSN, askReply bool) error
 }
 

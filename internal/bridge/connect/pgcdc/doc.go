@@ -12,7 +12,8 @@
 //     and the rows of a COPY share one;
 //   - the tables as the catalog last showed them, which reveals gaps in their streams (tracking.go), and the
 //     last key of the table that is being read;
-//   - the database's timeline, which shows whether a failover has lost changes that were emitted (timeline.go);
+//   - the database's timeline and the last transaction, which show whether a failover (timeline.go) or a rollback
+//     (landmark.go) has lost changes that were emitted;
 //   - what the topics are known to lack, until a user acknowledges it.
 //
 // PostgreSQL is told only that LSN, and only once it is committed here. So the slot is never ahead of

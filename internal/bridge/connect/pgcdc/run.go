@@ -37,8 +37,8 @@ type run struct {
 	serverEnd LSN
 }
 
-// errNewTables ends a session, so that the next one takes a snapshot.
-var errNewTables = errors.New("a snapshot is due")
+// errNextSession ends a session whose stream has started, so that the next one can take a snapshot or start another stream.
+var errNextSession = errors.New("the connector needs a new session")
 
 const startOver = "stop the connector, delete its offsets and resume it, which takes a new snapshot without the deletes in the gap"
 
@@ -47,8 +47,8 @@ const afterSlotGap = "run " + plugin.AcceptCommand + " or set snapshot.mode=when
 
 // RunSource implements plugin.Source.
 func (c *connector) RunSource(ctx context.Context, task plugin.SourceTask) error {
-	for {
-		if err := c.session(ctx, task); !errors.Is(err, errNewTables) {
+	for first := true; ; first = false {
+		if err := c.session(ctx, task, first); !errors.Is(err, errNextSession) {
 			return err
 		}
 		if err := task.Commit(ctx); err != nil {
@@ -57,7 +57,8 @@ func (c *connector) RunSource(ctx context.Context, task plugin.SourceTask) error
 	}
 }
 
-func (c *connector) session(ctx context.Context, task plugin.SourceTask) (err error) {
+// session runs until an error. first is false if it directly follows another session of the same run.
+func (c *connector) session(ctx context.Context, task plugin.SourceTask, first bool) (err error) {
 	r := &run{emitter: emitter{connector: c, task: task}, lossy: map[string]string{}}
 	if r.at, err = readPosition(task.Committed()); err != nil {
 		return err
@@ -78,6 +79,11 @@ func (c *connector) session(ctx context.Context, task plugin.SourceTask) (err er
 	}
 	if err := r.checkServer(server); err != nil {
 		return err
+	}
+	if first {
+		if err := r.checkLandmark(ctx); err != nil {
+			return err
+		}
 	}
 	// The publication must be older than the slot: the server decodes a change with the catalog of its time.
 	p, captured, added, err := r.publish(ctx)
@@ -186,7 +192,7 @@ func (r *run) show(phase string, facts ...plugin.Fact) {
 // openSlot creates the slot for a connector without a position, or makes sure that it is free and
 // still has every change after the position.
 func (r *run) openSlot(ctx context.Context) error {
-	slot, err := r.db.Slot(ctx)
+	slot, err := r.freeSlot(ctx)
 	if err != nil {
 		return err
 	}
@@ -204,20 +210,6 @@ func (r *run) openSlot(ctx context.Context) error {
 		r.firstSlot = isFirst
 		return r.createSlot(ctx)
 	}
-	if slot != nil && slot.Reader != 0 {
-		if !ownerOf(r.task.ID()).succeeds(slot.Application) {
-			return plugin.Temporary(errors.New(r.slotInUse(slot)))
-		}
-		if err := r.db.Evict(ctx, slot); err != nil {
-			return err
-		}
-		// Its reader may have moved the slot meanwhile, or have been creating it.
-		if slot, err = r.db.Slot(ctx); err != nil {
-			return err
-		} else if slot == nil || slot.Reader != 0 {
-			return plugin.Temporary(fmt.Errorf("the slot %q is still held by this connector's previous task", r.slot))
-		}
-	}
 	if err := r.checkSlotInLog(slot); err != nil {
 		return err
 	}
@@ -232,6 +224,25 @@ func (r *run) openSlot(ctx context.Context) error {
 		}
 	}
 	return r.checkSlot(slot)
+}
+
+// freeSlot returns the slot, or nil if it does not exist. It first ends the session of a predecessor that holds it.
+func (r *run) freeSlot(ctx context.Context) (*Slot, error) {
+	slot, err := r.db.Slot(ctx)
+	if err != nil || slot == nil || slot.Reader == 0 {
+		return slot, err
+	}
+	if !ownerOf(r.task.ID()).succeeds(slot.Application) {
+		return nil, plugin.Temporary(errors.New(r.slotInUse(slot)))
+	}
+	if err := r.db.Evict(ctx, slot); err != nil {
+		return nil, err
+	}
+	// Its reader may have moved the slot meanwhile, or have been creating it.
+	if slot, err = r.db.Slot(ctx); err == nil && (slot == nil || slot.Reader != 0) {
+		return nil, plugin.Temporary(fmt.Errorf("the slot %q is still held by this connector's previous task", r.slot))
+	}
+	return slot, err
 }
 
 func (r *run) createSlot(ctx context.Context) (err error) {
@@ -252,7 +263,7 @@ func (r *run) markStreamStart(ctx context.Context) error {
 // recoverFrom prepares a snapshot of all tables, because the slot lacks changes.
 func (r *run) recoverFrom(cause string) {
 	r.note("changes after %v were missed, because the slot %q %s: all tables get a new snapshot, but deletes in the gap are not recovered", r.at.lsn, r.slot, cause)
-	r.at.open = openTransaction{}
+	r.at.open, r.at.history.landmark = openTransaction{}, landmark{}
 	r.at.readAllAgain()
 }
 

@@ -113,6 +113,7 @@ func (s *stream) handle(ctx context.Context, m *pgoutput.Message) error {
 		s.mustAdvance = s.mustAdvance || m.ReplyWanted
 	case pgoutput.Begin:
 		s.commit, s.seen, s.atLSN = m.LSN, 0, 0
+		s.at.history.landmark = landmark{m.LSN, m.Time}
 		s.origin = origin{micros: m.Time, lastCommit: s.at.lastCommit, xid: data.Int(int64(m.Xid))}
 	case pgoutput.Origin:
 		s.name, s.nameLSN = data.String(m.Name), data.Int(int64(m.LSN))
@@ -262,7 +263,7 @@ func (s *stream) findTables(ctx context.Context) error {
 		return err
 	}
 	if s.advance(); len(due) > 0 {
-		return errNewTables
+		return errNextSession
 	}
 	return nil
 }

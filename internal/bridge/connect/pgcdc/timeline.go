@@ -32,6 +32,7 @@ type history struct {
 	timeline Timeline
 	// snapshotEnd is after the commits of all transactions that a snapshot has shown.
 	snapshotEnd LSN
+	landmark    landmark
 }
 
 // append adds nothing for the zero timeline, so that earlier releases can read the position.
@@ -39,13 +40,17 @@ func (h *history) append(dst []byte) []byte {
 	if h.timeline.ID == 0 {
 		return dst
 	}
-	return codec.AppendUvarint(codec.AppendUvarint(codec.AppendUvarint(dst, h.timeline.ID), uint64(h.timeline.Start)), uint64(h.snapshotEnd))
+	for _, n := range [...]uint64{uint64(h.timeline.ID), uint64(h.timeline.Start), uint64(h.snapshotEnd), uint64(h.landmark.lsn), uint64(h.landmark.micros)} {
+		dst = codec.AppendUvarint(dst, n)
+	}
+	return dst
 }
 
 func readHistory(r *codec.Reader) (h history) {
 	if r.Len() > 0 {
 		h.timeline.ID = uint32(r.Uvarint(math.MaxUint32))
 		h.timeline.Start, h.snapshotEnd = LSN(r.Uvarint(math.MaxUint64)), LSN(r.Uvarint(math.MaxUint64))
+		h.landmark = landmark{LSN(r.Uvarint(math.MaxUint64)), int64(r.Uvarint(math.MaxUint64))}
 	}
 	return h
 }
@@ -108,27 +113,35 @@ func (p *position) sharedEnd(s *Server) (end LSN, intact bool) {
 // checkHistory makes sure that the database still has all that was emitted, and moves the position to the server's
 // timeline. After a rollback it fails, unless the user has allowed a new snapshot.
 func (r *run) checkHistory(s *Server) error {
-	end, intact := r.at.sharedEnd(s)
-	if !intact {
+	r.serverEnd = s.End
+	if end, intact := r.at.sharedEnd(s); !intact {
 		detail := fmt.Sprintf("the connector is at %v, which is not in the database's log", r.at.lsn)
 		if end != 0 {
 			detail = fmt.Sprintf("it left timeline %d at %v, and the connector has read beyond that", r.at.history.timeline.ID, end)
 		}
-		cause := "the topics hold changes that the database has lost, as after a restore or the promotion of a standby that was behind: " + detail
-		if !r.mayRecover() {
-			return fmt.Errorf("%s. To take a new snapshot, which does not remove the lost rows, run %s", cause, plugin.AcceptCommand)
+		if err := r.rolledBack(detail, end); err != nil {
+			return err
 		}
-		r.note("%s; all tables get a new snapshot, but the lost rows are not removed", cause)
-		r.at.open = openTransaction{}
-		r.at.readAllAgain()
-	}
-	if !intact || r.at.lsn > end { // even without changes, keepalives move the position beyond a standby
+	} else if r.at.lsn > end { // even without changes, keepalives move the position beyond a standby
 		r.at.rewind(end, s.End)
 	}
 	if r.task.ID().KeepsEvidence && len(s.Timelines) > 0 {
 		r.at.history.timeline = s.Timelines[len(s.Timelines)-1]
 	}
-	r.serverEnd = s.End
+	return nil
+}
+
+// rolledBack fails because the database has lost changes that were emitted, or prepares a snapshot of all tables if
+// the user has allowed that. The logs agree up to end, which is 0 if that is unknown.
+func (r *run) rolledBack(detail string, end LSN) error {
+	cause := "the topics hold changes that the database has lost, as after a restore or the promotion of a standby that was behind: " + detail
+	if !r.mayRecover() {
+		return fmt.Errorf("%s. To take a new snapshot, which does not remove the lost rows, run %s", cause, plugin.AcceptCommand)
+	}
+	r.note("%s; all tables get a new snapshot, but the lost rows are not removed", cause)
+	r.at.open = openTransaction{}
+	r.at.readAllAgain()
+	r.at.rewind(end, r.serverEnd)
 	return nil
 }
 
@@ -136,6 +149,9 @@ func (r *run) checkHistory(s *Server) error {
 // beyond the end of the server's log.
 func (p *position) rewind(to, serverEnd LSN) {
 	p.lsn, p.lastCommit, p.history.snapshotEnd = min(p.lsn, to), min(p.lastCommit, to), min(p.history.snapshotEnd, to)
+	if p.history.landmark.lsn >= to {
+		p.history.landmark = landmark{}
+	}
 	p.routedBefore = min(p.routedBefore, serverEnd)
 	for i := range p.tables {
 		e := &p.tables[i]

@@ -124,7 +124,7 @@ type comparison struct {
 // track updates the position's tables, notes the gaps, and returns the tables whose snapshot is due. takenOver
 // says that another connector has read the tables that are not tracked, but for those just added.
 func (r *run) track(ctx context.Context, p *Publication, captured, added []Table, takenOver bool) (due []Table, err error) {
-	version := xxhash.Sum64String(p.Version)
+	version := p.versionHash()
 	c := &comparison{run: r, p: p, added: added, old: map[identity]tracked{}, altered: r.at.system != 0 && version != r.at.publication, unexplained: map[identity]rewrite{}}
 	for _, e := range r.at.tables {
 		c.old[e.identity()] = e
@@ -154,8 +154,14 @@ func (r *run) track(ctx context.Context, p *Publication, captured, added []Table
 	r.at.tables, r.at.publication, r.rewrites = append(entries, c.leftOver()...), version, c.unexplained
 	c.moveHorizon()
 	r.at.choice = r.choice
+	if c.altered || r.at.history.landmark.lsn == 0 { // another publication may not have had that transaction
+		r.at.history.landmark = landmark{lsn: r.at.lsn}
+	}
 	return due, nil
 }
+
+// versionHash returns the value for position.publication.
+func (p *Publication) versionHash() uint64 { return xxhash.Sum64String(p.Version) }
 
 // moveHorizon sets the bounds by which the next look judges new tables. If the publication has come to cover more,
 // a transaction that is still running may have created and filled a table before that.
@@ -178,6 +184,11 @@ func (c *comparison) moveHorizon() {
 func (c *comparison) table(ctx context.Context, t Table, adopted bool) (e tracked, isNew bool, err error) {
 	e = c.entryOf(t)
 	old, known := c.claim(&e)
+	if !known {
+		if err := c.noteEarlyDeletes(ctx, t); err != nil {
+			return e, false, err
+		}
+	}
 	var cause string
 	switch {
 	case !known && (adopted || !c.needsFirstSnapshot(t)):
@@ -210,6 +221,20 @@ func (c *comparison) table(ctx context.Context, t Table, adopted bool) (e tracke
 	}
 	e.changedBy, e.past = old.changedBy, old.past
 	return c.afterGap(e, old, cause), true, nil
+}
+
+// noteEarlyDeletes notes a loss if rows were deleted from a new table before the connector has published it. Neither the
+// stream nor the table's snapshot has those rows.
+func (c *comparison) noteEarlyDeletes(ctx context.Context, t Table) error {
+	if c.at.choice != c.choice || !hasTable(c.added, t) || !c.mayBeNew(t) {
+		return nil
+	}
+	deleted, err := c.db.Deleted(ctx, t.OID)
+	if deleted > 0 {
+		c.note("rows were deleted from the new table %q before it was published (about %d), and have no events: "+
+			"to avoid that, add a table to the publication in the transaction that creates it", t, deleted)
+	}
+	return err
 }
 
 // needsFirstSnapshot reports whether a table that is not tracked gets a snapshot.
