@@ -61,6 +61,52 @@ func TestOneSinkForEachTable(t *testing.T) {
 	w.awaitCopies("lines")
 }
 
+// The customers' sink may read neither the notes, which no sink writes, nor the orders, nor at first the other sink's offsets.
+func TestCascadeThatTheSinkCannotSee(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.both("CREATE TABLE customers (id int PRIMARY KEY); CREATE TABLE orders (id int PRIMARY KEY, up int REFERENCES customers ON DELETE CASCADE)")
+	w.sql("shop", "INSERT INTO customers SELECT generate_series(1, 9); INSERT INTO orders VALUES (1, 9)")
+	w.sql("copy", `CREATE TABLE notes (up int REFERENCES customers ON DELETE CASCADE); CREATE ROLE loader LOGIN PASSWORD 'secret'; GRANT ALL ON customers TO loader;
+		CREATE ROLE other LOGIN PASSWORD 'secret'; GRANT ALL ON orders TO other; CREATE SCHEMA AUTHORIZATION loader; CREATE SCHEMA AUTHORIZATION other`)
+	w.must("PUT", "/source/config", w.source("shop", nil))
+	w.must("PUT", "/customers/config", w.sink("shop.public.customers", settings{"connection.username": "loader"}))
+	w.awaitCopies("customers")
+	remove := func(id int) {
+		w.Helper()
+		w.sql("shop", fmt.Sprint("DELETE FROM customers WHERE id = ", id))
+		w.awaitCopies("customers")
+		w.awaitStatus("customers", `"lag":0`)
+	}
+	afterGrant := func(sql string) {
+		w.Helper()
+		w.sql("copy", sql)
+		w.must("POST", "/customers/restart", nil)
+		w.awaitStatus("customers", `"healthy":true`)
+	}
+	remove(1)
+	w.awaitStatus("customers", `"healthy":true`)
+
+	w.must("PUT", "/orders/config", w.sink("shop.public.orders", settings{"connection.username": "other"}))
+	w.awaitCopies("orders")
+	remove(2)
+	w.awaitStatus("customers", `may not read \"other\".\"polylog_offsets\"`)
+
+	// The sink describes its table while the offsets do not name the orders yet.
+	afterGrant("GRANT USAGE ON SCHEMA other TO loader; GRANT SELECT ON other.polylog_offsets TO loader")
+	w.sql("copy", "UPDATE other.polylog_offsets SET tables = '{}'")
+	remove(3)
+	w.awaitStatus("customers", `"healthy":true`)
+	w.sql("shop", "INSERT INTO orders VALUES (2, 9)")
+	w.awaitCopies("orders")
+	remove(4)
+	w.awaitStatus("customers", `may not read \"public\".\"orders\"`)
+
+	afterGrant("GRANT SELECT ON orders TO loader")
+	remove(5)
+	w.awaitStatus("customers", `"healthy":true`)
+}
+
 func TestDefaultsChangeInABacklog(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)

@@ -61,7 +61,7 @@ func (c command) sql() string {
 			continue
 		}
 		returned := "1" // the user may lack SELECT
-		if len(s.Guards) > 0 || c.guards(s.Table) {
+		if slices.ContainsFunc(s.Guards, Cascade.isReadable) || c.guards(s.Table) {
 			returned = "t.*"
 		}
 		parts = append(parts, fmt.Sprintf("%s AS (%s RETURNING %s)", partName(i), change, returned))
@@ -84,13 +84,16 @@ func (c command) sql() string {
 // guards reports whether one of the command's guards protects a table.
 func (c command) guards(t *Table) bool {
 	return slices.ContainsFunc(c, func(s *Statement) bool {
-		return slices.ContainsFunc(s.Guards, func(g Cascade) bool { return g.OID == t.OID })
+		return slices.ContainsFunc(s.Guards, func(g Cascade) bool { return g.OID == t.OID && g.isReadable() })
 	})
 }
 
 // cascadeChecks returns queries that have a row if a delete's cascade would find one. children are the statements
 // that change the cascade's table. The queries see that table as it was before the command.
 func (c command) cascadeChecks(deletion int, g Cascade, children []int) (checks []string) {
+	if !g.isReadable() { // all that can be checked is that no other sink has begun to fill the table
+		return []string{fmt.Sprintf("SELECT %d, %s WHERE %s", deletion, postgres.Literal(g.From.sql()), g.SharedIf)}
+	}
 	check := func(rows, conditions string) {
 		checks = append(checks, fmt.Sprintf("SELECT %d, %s WHERE %s AND (SELECT count(*) FROM %s AS parent JOIN %s AS child ON %s%s) > 0",
 			deletion, postgres.Literal(g.From.sql()), cmp.Or(g.SharedIf, "true"), partName(deletion), rows, g.Match, conditions))

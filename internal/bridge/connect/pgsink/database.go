@@ -49,9 +49,8 @@ type Table struct {
 	Version string
 	// Linked says that a foreign key leads from or to the table, and Referenced that one leads to it.
 	Linked, Referenced bool
-	// Cascading says that a foreign key makes a delete change other rows. Cascades has those whose rows the user may read.
-	Cascading bool
-	Cascades  []Cascade
+	// Cascades has the foreign keys that make a delete change other rows.
+	Cascades []Cascade
 	// OID identifies the table, whatever the search path.
 	OID uint32
 }
@@ -61,13 +60,20 @@ type Cascade struct {
 	// From and OID are those of the table that has the key.
 	From Name
 	OID  uint32
-	// Match is the SQL that joins the rows child and parent.
+	// Match is the SQL that joins the rows child and parent. It is empty if the user may not read the table From.
 	Match string
 	// SharedIf is the SQL that says whether another sink fills the table From, and Shared was its result. A guard
 	// applies only if SharedIf is true or empty.
 	SharedIf string
 	Shared   bool
+	// HiddenOffsets is zero, or a table of offsets that the user may not read, and whose sinks may write the table From.
+	HiddenOffsets Name
 }
+
+// isFilled reports whether a sink is known to fill the table From.
+func (c Cascade) isFilled() bool { return c.SharedIf == "" || c.Shared }
+
+func (c Cascade) isReadable() bool { return c.Match != "" }
 
 // Column is a column of a table.
 type Column struct {
@@ -137,6 +143,7 @@ type Statement struct {
 	// Unsent has, for Amend, the columns whose values the first row's event lacks.
 	Unsent []int
 	// Guards has, for Delete, the cascades that must find no row after the last part. Otherwise the statement is refused.
+	// For a table that the user may not read, SharedIf must be false.
 	Guards []Cascade
 	// Joined makes the statement a part of the one before it. Foreign keys are checked after the last part.
 	Joined bool

@@ -132,14 +132,17 @@ func (l *layout) fits(fields []field) bool {
 // guards returns the cascades that a delete must not set off, because the rows that they would change have their
 // own events. Within one table, and for another sink's table, only change capture promises such events.
 func (l *layout) guards(captured bool) []Cascade {
-	return slices.DeleteFunc(slices.Clone(l.cascades), func(c Cascade) bool { return !captured && (c.OID == l.table.OID || c.SharedIf != "") })
+	return slices.DeleteFunc(slices.Clone(l.cascades), func(c Cascade) bool { return !l.needsGuard(c, captured) })
+}
+
+func (l *layout) needsGuard(c Cascade, captured bool) bool {
+	return captured || c.OID != l.table.OID && c.SharedIf == ""
 }
 
 // keepsParents reports whether a row that is deleted and written again is updated instead, so that the rows which refer
 // to it can stay. It is deleted if only a cascade would remove those.
 func (l *layout) keepsParents(captured bool) bool {
-	applies := func(c Cascade) bool { return c.SharedIf == "" || c.Shared }
-	return l.table.Referenced && (!l.table.Cascading || slices.ContainsFunc(l.guards(captured), applies))
+	return l.table.Referenced && (len(l.cascades) == 0 || slices.ContainsFunc(l.guards(captured), Cascade.isFilled))
 }
 
 // fills reports whether one of the connector's topics seems to go to a table. A change event or a transform can

@@ -157,6 +157,7 @@ func (o *orderedWriter) merge(ctx context.Context, alike bool) (batch []change, 
 			return batch, false, nil
 		}
 		o.checkOvertaken(&next)
+		o.checkCascades(&next.change)
 		q.taken++
 		batch, last, size = append(batch, next.change), next.origin, size+next.size()
 	}

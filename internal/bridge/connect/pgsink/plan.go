@@ -57,7 +57,7 @@ func (p *planner) add(c change) {
 		delete(t.deleted, string(p.key))
 		p.add(c)
 	case isWritten && t.writes[earlier].action == Insert, // two inserts are two rows, or an error
-		isDeleted && c.action != Delete && t.table.Cascading: // a later cascade would reach the new row's children
+		isDeleted && c.action != Delete && len(t.table.Cascades) > 0: // a later cascade would reach the new row's children
 		p.flush()
 		p.add(c)
 	case c.action == Delete:
@@ -159,7 +159,7 @@ func (p *planner) group(t *pending, changes []change) {
 func (t *pending) statementFor(c *change) *Statement {
 	s := &Statement{Action: c.action, Table: t.table, Key: t.key, Unsent: c.unsent}
 	if c.action == Delete {
-		s.Guards = c.layout.guards(c.captured)
+		s.Guards = slices.DeleteFunc(c.layout.guards(c.captured), func(g Cascade) bool { return g.isFilled() && !g.isReadable() }) // see checkCascades
 	}
 	for column, isSet := range c.present {
 		if isSet == 1 {

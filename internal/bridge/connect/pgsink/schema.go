@@ -77,9 +77,11 @@ func describeLinks(ctx context.Context, conn *postgres.Conn, t *Table) error {
 	t.Linked = rows[0].Bool(1) || t.Referenced
 	rows, err = conn.Query(ctx, referencesQuery, t.Name.sql())
 	for _, r := range rows {
-		if t.Cascading = true; r.Bool(0) {
-			t.Cascades = append(t.Cascades, Cascade{From: Name{r[1], r[2]}, Match: r[3], OID: uint32(r.Int(4))})
+		c := Cascade{From: Name{r[1], r[2]}, OID: uint32(r.Int(4))}
+		if r.Bool(0) {
+			c.Match = r[3]
 		}
+		t.Cascades = append(t.Cascades, c)
 	}
 	return err
 }

@@ -47,9 +47,10 @@ type orderedWriter struct {
 	hasAll bool
 	// began has the positions from which on the writer has kept the order.
 	began []plugin.Position
-	// written has the origin of each partition's last written change. warned says that checkOvertaken has warned.
-	written []origin
-	warned  bool
+	// written has the origin of each partition's last written change. warned says that checkOvertaken has warned, and
+	// warnedOfCascade that checkCascades has.
+	written                 []origin
+	warned, warnedOfCascade bool
 	// held is the earliest refused record, or has none. It has waited since the monotonic time heldSince.
 	held      tooEarly
 	heldSince time.Duration
