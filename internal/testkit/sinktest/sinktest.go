@@ -43,10 +43,10 @@ type Task struct {
 	// Time passes only while the connector waits. Patience is how long a run waits for records.
 	Time     time.Time
 	Patience time.Duration
-	// Revision, Cluster and Recoveries are those of the task's ID.
-	Revision   uint64
-	Cluster    [16]byte
-	Recoveries uint32
+	// Revision, Epoch, Cluster and Recoveries are those of the task's ID.
+	Revision, Epoch uint64
+	Cluster         [16]byte
+	Recoveries      uint32
 	// Legacy and History describe the records that Add appends. History is the time of their entry ids.
 	Legacy  bool
 	History record.LogTime
@@ -63,7 +63,7 @@ type Task struct {
 
 // NewTask returns a task for the given number of empty partitions of the topic "t".
 func NewTask(partitions int) *Task {
-	t := &Task{Records: make([][]plugin.SinkRecord, partitions), Rejected: map[int][]int64{}, Time: time.Date(2026, 3, 9, 10, 59, 0, 0, time.UTC)}
+	t := &Task{Records: make([][]plugin.SinkRecord, partitions), Rejected: map[int][]int64{}, Epoch: 1, Time: time.Date(2026, 3, 9, 10, 59, 0, 0, time.UTC)}
 	for i := range partitions {
 		t.Committed = append(t.Committed, plugin.Partition{Topic: "t", TopicID: [16]byte{1}, Number: int32(i)})
 	}
@@ -126,7 +126,7 @@ func (t *Task) Poll(ctx context.Context, limit int, wait time.Duration) (records
 
 // ID implements plugin.Task.
 func (t *Task) ID() plugin.TaskID {
-	return plugin.TaskID{Connector: "test", Job: 1, Revision: t.Revision, Epoch: 1, Cluster: t.Cluster, Recoveries: t.Recoveries, KeepsEvidence: true}
+	return plugin.TaskID{Connector: "test", Job: 1, Revision: t.Revision, Epoch: t.Epoch, Cluster: t.Cluster, Recoveries: t.Recoveries, KeepsEvidence: true}
 }
 
 // Now implements plugin.Task.

@@ -18,5 +18,6 @@
 // The position can also be behind the bucket: offsets were moved back, or the connector or the topic was
 // created again. So before its first intent, a task makes sure that the partition's files end where the
 // batch begins (overlap.go). The fingerprint in the last file's tag shows whether the log still has those
-// records. If so the task continues after them, unless a user has chosen its offset.
+// records. If so the task continues after them, unless a user has chosen its offset. A later listing
+// shows whether another writer has come.
 package s3sink

@@ -21,6 +21,10 @@ const (
 	// those whose listing a run remembers. Beyond them a directory is listed again.
 	maxChecked  = 16
 	maxListings = 1000
+	// A task's listings are valid for listingTime, and for listingTimePerKey more with each key. S3 lists 1,000 keys in
+	// a request, so a task makes about one a minute.
+	listingTime       = time.Minute
+	listingTimePerKey = listingTime / 1000
 	// maxKeyBytes is S3's limit for the name of an object.
 	maxKeyBytes = 1024
 	// avroBlockBytes is the size at which a block of an Avro file ends, before compression.

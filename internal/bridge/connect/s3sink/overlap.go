@@ -18,11 +18,14 @@ import (
 // This file keeps a batch from repeating offsets that the bucket has, under whatever names. A partition's
 // batches follow each other, so the file with the highest offset in its name is from the last batch, and its
 // tag says where that ends. Finding that file takes a listing of the topic's directory. The result holds for
-// as long as only the task moves the position, so it is stored until a user changes the connector, or the
-// task goes back in time.
+// as long as only the task moves the position, so it is stored until a user changes the connector, or a node
+// takes the task anew: only then can it have gone back in time, as with a snapshot of the node's disk.
+//
+// A sink of another cluster, or another program, can begin to write to the directory at any time. So the listing is
+// repeated now and then, and the writer that is behind stops.
 
 // checked has 8 bytes for each directory in which a partition's files end at or before its position: a
-// hash of the directory and of the connector's revision, cluster and recoveries.
+// hash of the directory and of the task's cluster, recoveries, revision and epoch.
 type checked []byte
 
 // lastFile is the file of a partition with the highest offset in its name. key is "" if there is none.
@@ -38,10 +41,11 @@ func (r *run) checkOverlap(ctx context.Context, input int, own tag) (uploaded in
 	b, p, id := r.batches[input], &r.partitions[input], r.task.ID()
 	// A user's change of the offset clears the state, so the change is in force until a check has passed.
 	chosen := p.Chosen && len(r.checked[input]) == 0
-	for _, f := range b.files {
-		directory := b.Layout.topicDirectory(f.key)
-		mark := binary.BigEndian.AppendUint64(nil, xxhash.Sum64(fmt.Appendf(nil, "%x/%d/%d/%s", id.Cluster, id.Recoveries, id.Revision, directory)))
-		if r.checked[input].has(mark) {
+	due := r.isRecheckDue(input)
+	for _, directory := range b.topicDirectories() {
+		mark := binary.BigEndian.AppendUint64(nil, xxhash.Sum64(fmt.Appendf(nil, "%x/%d/%d/%d/%s", id.Cluster, id.Recoveries, id.Revision, id.Epoch, directory)))
+		passed := r.checked[input].has(mark)
+		if passed && !due {
 			continue
 		}
 		last, err := r.lastFiles(ctx, directory)
@@ -52,13 +56,18 @@ func (r *run) checkOverlap(ctx context.Context, input int, own tag) (uploaded in
 		if err != nil {
 			return 0, retried(err)
 		}
-		end, err := r.verifyUpload(ctx, input, last[input], found, own)
-		if err != nil {
+		reason := overlap(last[input], found, own)
+		if passed && reason == "" {
+			continue
+		} else if passed {
+			reason = "has appeared while the connector was running: a sink of another cluster, or another program, writes to the same directory. " +
+				"Stop one of them, or give each its own topics.dir, and look for mixed or repeated records"
+		} else if end, err := r.verifyUpload(ctx, input, last[input], found, own); err != nil {
 			return 0, err
 		} else if end > own.first && !chosen {
 			return end, nil
 		}
-		if reason := overlap(last[input], found, own); reason != "" {
+		if reason != "" {
 			// A deposed task sees its successor's files. It cannot commit, and so does not fail the connector.
 			r.store(input, nil)
 			return 0, cmp.Or(r.task.Commit(ctx), fmt.Errorf("partition %d of %q is at offset %d, but the file %q %s", p.Number, p.Topic, own.first, last[input].key, reason))
@@ -67,6 +76,30 @@ func (r *run) checkOverlap(ctx context.Context, input int, own tag) (uploaded in
 		r.checked[input] = all[max(len(all)-maxChecked*len(mark), 0):]
 	}
 	return 0, nil
+}
+
+// topicDirectories returns those of a batch's files. There are several if a transform renames the topic.
+func (b *batch) topicDirectories() (all []string) {
+	for _, f := range b.files {
+		if directory := b.Layout.topicDirectory(f.key); !slices.Contains(all, directory) {
+			all = append(all, directory)
+		}
+	}
+	return all
+}
+
+// isRecheckDue returns true once for each partition after the listings have expired.
+func (r *run) isRecheckDue(input int) bool {
+	if now := r.task.Mono(); now >= r.listingsExpire {
+		r.listingsExpire = now + listingTime
+		clear(r.listings)
+		for i := range r.recheck {
+			r.recheck[i] = true
+		}
+	}
+	due := r.recheck[input]
+	r.recheck[input] = false
+	return due
 }
 
 // verifyUpload compares the upload of a partition's last file with the log, if it is from this connector and this
@@ -138,6 +171,7 @@ func (r *run) lastFiles(ctx context.Context, directory string) ([]lastFile, erro
 	}
 	last := make([]lastFile, len(r.partitions))
 	err := r.bucket.List(ctx, directory, func(key string) {
+		r.listingsExpire += listingTimePerKey
 		name := key[strings.LastIndexByte(key, '/')+1:]
 		for topic, numbers := range inputs {
 			partition, offset, ok := parseName(name, topic)

@@ -113,8 +113,9 @@ func TestDirectoryIsListedOncePerRevision(t *testing.T) {
 // Each rollback takes the task and its log back to offset 3, and the new log outgrows the files.
 func TestRollbackStopsTheSink(t *testing.T) {
 	for name, rollBack := range map[string]func(*sinktest.Task){
-		"restore":  func(task *sinktest.Task) { task.Cluster[0]++ },
-		"recovery": func(task *sinktest.Task) { task.Recoveries++ },
+		"restore":       func(task *sinktest.Task) { task.Cluster[0]++ },
+		"recovery":      func(task *sinktest.Task) { task.Recoveries++ },
+		"disk snapshot": func(task *sinktest.Task) { task.Epoch++ },
 		"failover": func(task *sinktest.Task) {
 			task.Committed[0] = plugin.Partition{Topic: "t", TopicID: [16]byte{2}, Mirrored: true}
 		},
@@ -140,6 +141,41 @@ func TestRollbackStopsTheSink(t *testing.T) {
 			m.mustFail(t, "up to offset 9, but agrees with the partition only below offset 3", task, byKind...)
 			m.mustRun(t, task, "topics.dir=other")
 		})
+	}
+}
+
+// The other writer is ahead, and has another directory for its files, so that no name is the same.
+func TestSecondWriterStopsTheSink(t *testing.T) {
+	const key = "topics/t/kind=a/t+0+0000000050.json"
+	for name, found := range map[string]string{"another cluster": "02/53/0/test/50/50", "another program": ""} {
+		t.Run(name, func(t *testing.T) {
+			m, task := newMemory(), taskAt(0, 30)
+			m.after = func() error {
+				if task.Time = task.Time.Add(listingTime / 2); len(m.files) == 4 {
+					m.files[key], m.tags[key] = "other", found
+				}
+				return nil
+			}
+			if err := m.run(t, task); err == nil || plugin.IsTemporary(err) || !strings.Contains(err.Error(), key+`" has appeared`) {
+				t.Fatalf("%v, with the files %v", err, m.files)
+			}
+		})
+	}
+}
+
+func TestLargeDirectoryIsListedLessOften(t *testing.T) {
+	for others, want := range map[int]int{0: 10, 4000: 3} {
+		m, task := newMemory(), taskAt(0, 30)
+		for n := range others {
+			m.files[fmt.Sprint("topics/t/other", n)] = ""
+		}
+		m.after = func() error {
+			task.Time = task.Time.Add(listingTime * 3 / 2)
+			return nil
+		}
+		if m.mustRun(t, task); m.listings != want || task.Committed[0].Offset != 30 {
+			t.Errorf("beside %d files: %d listings up to offset %d, want %d", others, m.listings, task.Committed[0].Offset, want)
+		}
 	}
 }
 

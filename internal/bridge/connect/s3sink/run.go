@@ -22,9 +22,12 @@ type run struct {
 	partitions []plugin.Partition
 	// batches has the open batch of each partition, or nil.
 	batches []*batch
-	// checked is by partition too, and listings by a topic's directory; see overlap.go.
-	checked  []checked
-	listings map[string][]lastFile
+	// checked and recheck are by partition too, and listings by a topic's directory; see overlap.go. listingsExpire is
+	// a monotonic time.
+	checked        []checked
+	recheck        []bool
+	listings       map[string][]lastFile
+	listingsExpire time.Duration
 	// skipped marks the partitions that have moved past an earlier upload since the last poll. Their remaining
 	// records of that poll are read again.
 	skipped []bool
@@ -54,7 +57,7 @@ func (c *connector) RunSink(ctx context.Context, task plugin.SinkTask) (err erro
 	}
 	r := &run{connector: c, task: task, partitions: task.Partitions(), tables: tables{}, listings: map[string][]lastFile{}}
 	r.batches, r.checked = make([]*batch, len(r.partitions)), make([]checked, len(r.partitions))
-	r.skipped = make([]bool, len(r.partitions))
+	r.skipped, r.recheck, r.listingsExpire = make([]bool, len(r.partitions)), make([]bool, len(r.partitions)), task.Mono()+listingTime
 	defer r.discard()
 	for i := range r.partitions {
 		if r.batches[i], r.checked[i], err = resume(&r.partitions[i]); err != nil {
