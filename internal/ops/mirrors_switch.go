@@ -228,6 +228,7 @@ func (o *Operator) FailOverMirror(ctx context.Context, name string, asked *apity
 	if err != nil {
 		return nil, err
 	}
+	a.warnOfCheckpoints()
 	if err := a.warnOfLosses(ctx); err != nil {
 		return nil, err
 	}

@@ -5,9 +5,12 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/polylog-mq/polylog/internal/bridge/federation"
+	"github.com/polylog-mq/polylog/internal/bridge/mirror"
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/state/lease"
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
@@ -26,6 +29,7 @@ func (a *mirrorAction) warnOfLosses(ctx context.Context) error {
 	if jobs := inactiveJobsFrom(a.broker, a.Spec.Source.Cluster); len(jobs) > 0 && len(a.asked.Topics) == 0 {
 		a.warnings = append(a.warnings, unstartedJobs(a.Job.Name, summarizeJobs(jobs)))
 	}
+	a.warnOfUncopied()
 	topics := make([]*shard.Topic, len(a.chosen))
 	for i := range a.chosen {
 		t := &a.chosen[i]
@@ -51,4 +55,42 @@ func (a *mirrorAction) warnOfLosses(ctx context.Context) error {
 	}
 	a.warnings = a.warnings[:min(len(a.warnings), maxMirrorWarnings)]
 	return err
+}
+
+// warnOfUncopied adds warnings about what the source has and no mirror copies.
+func (a *mirrorAction) warnOfUncopied() {
+	for _, u := range a.Uncopied.Upstreams {
+		isIt := func(p Parameter) bool { return p.Component == federation.Upstream && p.Name == u.Name }
+		if len(a.asked.Topics) == 0 && !slices.ContainsFunc(AllParameters(a.broker, []string{u.Vhost}), isIt) {
+			a.warnings = append(a.warnings, fmt.Sprintf("the federation upstream '%s' in vhost '%s' is not copied, so its messages do not arrive here: "+
+				"create it once the source has stopped", u.Name, u.Vhost))
+		}
+	}
+	for _, x := range a.Uncopied.Archives {
+		if slices.ContainsFunc(a.chosen, func(t mirror.TopicStatus) bool { return t.Name == x.Topic }) {
+			a.warnings = append(a.warnings, fmt.Sprintf("the share group '%s' has archived records of '%s' at the source, which it cannot redrive here: "+
+				"redrive them there first, or seek the group back here", x.Group, x.Topic))
+		}
+	}
+	if i := slices.IndexFunc(a.chosen, isFIFOCopy); i >= 0 {
+		a.warnings = append(a.warnings, fmt.Sprintf("FIFO queues, such as '%s', open without the deduplication ids of the last five minutes, "+
+			"so a message that is sent again here is stored twice", a.chosen[i].Name))
+	}
+}
+
+func isFIFOCopy(t mirror.TopicStatus) bool {
+	if t.Settings.Lease == "" {
+		return false
+	}
+	settings, err := lease.DecodeSettings([]byte(t.Settings.Lease))
+	return err == nil && settings.Grouped
+}
+
+// warnOfCheckpoints adds a warning for the chosen Kinesis streams that fail over during their first copy. Items wait for
+// a stream only from when a mirror selects it, so older checkpoints can be ahead.
+func (a *mirrorAction) warnOfCheckpoints() {
+	if i := slices.IndexFunc(a.chosen, func(t mirror.TopicStatus) bool { return t.IsKinesis() && !t.Note.Synced }); i >= 0 {
+		a.warnings = append(a.warnings, fmt.Sprintf("Kinesis streams, such as '%s', open before their first copy is complete, so a copied KCL checkpoint "+
+			"may be ahead of them and skip new records: delete their consumers' lease tables", a.chosen[i].Name))
+	}
 }

@@ -85,6 +85,7 @@ func TestAWSClientsContinue(t *testing.T) {
 	if out := target.signed("dynamodb", "GetItem", lease); !strings.Contains(out, "ResourceNotFound") {
 		t.Errorf("the checkpoint is ahead of the records: %s", out)
 	}
+	target.prints("such as 'orders', open before their first copy is complete", "mirror failover --dry-run "+name)
 	source.run("access-key delete revoked")
 	source.run("token delete " + revoked)
 	source.run("quota delete --name user=app consumer_byte_rate")
@@ -117,4 +118,42 @@ func TestAWSClientsContinue(t *testing.T) {
 	if strings.Contains(target.Log()+source.Log(), secret) {
 		t.Error("a log has the secret of the access key")
 	}
+}
+
+// One mirror copies the stream, and the other its checkpoint.
+func TestCheckpointWaitsForAnotherMirrorsStream(t *testing.T) {
+	t.Parallel()
+	source, target := start(t), start(t)
+	source.signed("kinesis", "CreateStream", `{"StreamName": "orders", "ShardCount": 1}`)
+	source.signed("dynamodb", "CreateTable", `{"TableName": "billing", "BillingMode": "PAY_PER_REQUEST",
+		"KeySchema": [{"AttributeName": "leaseKey", "KeyType": "HASH"}], "AttributeDefinitions": [{"AttributeName": "leaseKey", "AttributeType": "S"}]}`)
+	consume := func() string {
+		at := field(t, "SequenceNumber", source.signed("kinesis", "PutRecord", `{"StreamName": "orders", "PartitionKey": "k", "Data": "AAAA"}`))
+		source.signed("dynamodb", "PutItem", `{"TableName": "billing", "Item": {"leaseKey": {"S": "0"}, "checkpoint": {"S": "`+at+`"}}}`)
+		return at
+	}
+	lease := func() string {
+		return target.signed("dynamodb", "GetItem", `{"TableName": "billing", "Key": {"leaseKey": {"S": "0"}}}`)
+	}
+	first := consume()
+	target.mirror(source.HTTP(), "--topics", "none")
+	target.awaitItems()
+	target.run("mirror create streams --interval 200ms --topics orders --from " + source.HTTP())
+	await(t, func() string {
+		_, status := target.call("GET", "/v1/mirrors/streams", "")
+		return unless(strings.Contains(status, `"state": "following"`), "the stream is not following: %s", status)
+	})
+	target.run("mirror pause streams")
+	target.awaitItems()
+
+	second := consume()
+	await(t, func() string {
+		m := target.status()
+		return unless(m.Items.HeldBy == "orders", "the items do not wait: %+v", m.Items)
+	})
+	if out := lease(); !strings.Contains(out, first) {
+		t.Errorf("the checkpoint is ahead of the stream: %s", out)
+	}
+	target.run("mirror resume streams")
+	await(t, func() string { return unless(strings.Contains(lease(), second), "the checkpoint stays behind") })
 }

@@ -131,7 +131,7 @@ func TestShareGroups(t *testing.T) {
 		return values
 	}
 	work(source, 4, func(value string) kgo.AckStatus {
-		return map[bool]kgo.AckStatus{true: kgo.AckRelease, false: kgo.AckAccept}[value == "b"]
+		return map[string]kgo.AckStatus{"a": kgo.AckAccept, "b": kgo.AckRelease, "c": kgo.AckReject, "d": kgo.AckAccept}[value]
 	})
 	source.pipe("e\n", "produce jobs")
 	target.mirror(source.HTTP())
@@ -151,7 +151,7 @@ func TestShareGroups(t *testing.T) {
 		target.refuses("read-only mirror", command)
 	}
 	source.Kill()
-	target.run("mirror failover " + name)
+	target.prints("the share group 'workers' has archived records of 'jobs'", "mirror failover "+name)
 	if got := work(target, 2, func(string) kgo.AckStatus { return kgo.AckAccept }); got != "be" {
 		t.Errorf("the group gets %q", got)
 	}

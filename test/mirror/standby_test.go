@@ -87,6 +87,30 @@ func TestStandbyFollows(t *testing.T) {
 	target.awaitShovel("running")
 }
 
+// What no mirror copies is no fault until the switch, which names it without the source.
+func TestSwitchNamesWhatIsNotCopied(t *testing.T) {
+	t.Parallel()
+	source, target := start(t), start(t)
+	const upstream, dryRun = "parameters/federation-upstream/%2F/branch", "mirror failover --dry-run " + name
+	source.put(upstream, `{"value": {"uri": "amqp://"}}`)
+	source.run("queue create jobs.fifo --type sqs")
+	source.run("topic create plain --partitions 1")
+	target.mirror(source.HTTP())
+	target.awaitPrinted("the federation upstream 'branch' in vhost '/' is not copied", dryRun)
+	target.awaitTopic("plain", apitypes.TopicFollowing, "")
+	target.awaitTopic("jobs.fifo", apitypes.TopicFollowing, "")
+	target.awaitPrinted("1 running", "check mirrors")
+	source.Kill()
+	if out := target.run(dryRun + " plain"); strings.Contains(out, "warning") {
+		t.Errorf("the failover of one topic warns:\n%s", out)
+	}
+	target.prints("upstream 'branch'", dryRun)
+	target.put(upstream, `{"value": {"uri": "amqp://"}}`)
+	if out := target.run("mirror failover " + name); strings.Contains(out, "upstream") || !strings.Contains(out, "such as 'jobs.fifo', open without the deduplication ids") {
+		t.Errorf("after the upstream was created, the failover prints:\n%s", out)
+	}
+}
+
 // A source that is restored from a backup repeats its leader epochs. The topic stops all the same,
 // and diverged saves all that the source has, whatever the topic's name.
 func TestRestoredSource(t *testing.T) {

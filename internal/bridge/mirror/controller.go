@@ -39,6 +39,7 @@ type controller struct {
 	checkAt, checkDelay time.Duration
 
 	positions
+	otherStreams
 	verification
 	// The copies of settings, ACLs and schemas.
 	settings, acls, schemas refresh
@@ -211,14 +212,15 @@ func (c *controller) list(r *round) {
 	}))
 }
 
-// measure reads the ends of the watched topics.
+// measure reads the ends of the watched topics, and of the streams that the items wait for.
 func (c *controller) measure(r *round) {
 	var topics []Topic
 	var partitions []source.Partition
 	// first has the index of each topic's first partition. NAME and NAME.diverged have the same
 	// source, and Kafka refuses a request that names a partition twice.
 	listed, first := byName(r.listed), map[source.Name]int{}
-	for _, t := range c.topics {
+	streams, _ := c.streamsOfOthers(nil)
+	for _, t := range slices.Concat(c.topics, followingOnly(streams)) {
 		if at := listed[t.SourceName()]; at != nil && at.Err == nil && t.watched() && (!t.copying() || !t.recreated(at)) {
 			if _, named := first[at.Name]; !named {
 				first[at.Name], partitions = len(partitions), append(partitions, at.Partitions...)

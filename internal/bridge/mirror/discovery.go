@@ -117,15 +117,16 @@ func (c *controller) define(r *round) {
 // readSettings reads the settings of topics, and copies the source's other definitions. done gets nil
 // settings only if they could not be read.
 func (c *controller) readSettings(names []source.Name, done func(map[source.Name][]kafkaconfig.Pair, error)) {
-	read := func(apply source.Definitions, defining error) {
+	read := func(definitions source.Definitions, defining error) {
 		c.source.Settings(names, confirmed(c, func(settings map[source.Name][]kafkaconfig.Pair, err error) {
 			switch {
 			case err != nil:
 				done(nil, err)
-			case apply == nil || defining != nil:
+			case definitions.Apply == nil || defining != nil:
 				done(settings, defining)
 			default:
-				apply(then(c.task, func(leftOut []Skipped, err error) {
+				c.report.Uncopied = boundedUncopied(definitions.Uncopied)
+				definitions.Apply(then(c.task, func(leftOut []Skipped, err error) {
 					if err == nil || leftOut != nil {
 						c.report.LeftOut = nil
 						for _, s := range leftOut[:min(len(leftOut), maxListed)] {
@@ -140,7 +141,7 @@ func (c *controller) readSettings(names []source.Name, done func(map[source.Name
 	if definer, ok := c.source.(source.Definer); ok {
 		definer.ReadDefinitions(then(c.task, read))
 	} else {
-		read(nil, nil)
+		read(source.Definitions{}, nil)
 	}
 }
 
@@ -192,6 +193,18 @@ func skip(t *source.Topic, reason error) Skipped { return shortened(shownName(t.
 
 func shortened(name, reason string) Skipped {
 	return Skipped{Topic: name[:min(len(name), maxListedName)], Reason: reason[:min(len(reason), 2*maxListedName)]}
+}
+
+// boundedUncopied returns as much of a source's lists as a report holds.
+func boundedUncopied(all source.Uncopied) (u source.Uncopied) {
+	cut := func(name string) string { return name[:min(len(name), maxListedName)] }
+	for _, x := range all.Upstreams[:min(len(all.Upstreams), maxListed)] {
+		u.Upstreams = append(u.Upstreams, source.Upstream{Vhost: cut(x.Vhost), Name: cut(x.Name)})
+	}
+	for _, x := range all.Archives[:min(len(all.Archives), maxListed)] {
+		u.Archives = append(u.Archives, source.Archive{Group: cut(x.Group), Topic: cut(x.Topic)})
+	}
+	return u
 }
 
 // shownName returns a topic's name with its tenant, unless that is the default one.

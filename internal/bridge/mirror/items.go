@@ -32,9 +32,20 @@ func (c *controller) applyItems(r *round, done func()) {
 		return
 	}
 	if c.report.Items.HeldBy = c.holdsItems(r); c.report.Items.HeldBy != "" {
+		c.otherStreams = otherStreams{}
 		done()
 		return
 	}
+	c.nextItems(r, func(next *round) {
+		if c.report.Items.HeldBy = c.laggingStream; next == nil || c.wentBack() {
+			done()
+		} else {
+			c.writeItems(next, done)
+		}
+	})
+}
+
+func (c *controller) writeItems(r *round, done func()) {
 	r.items(then(c.task, func(n source.ItemCounts, err error) {
 		if c.report.outcome(applyingItems, err); err == nil && !n.More {
 			c.report.Items, c.itemsAt = ItemStatus{At: r.at, Copied: n.Total - n.Refused, Refused: n.Refused}, r.started
@@ -70,9 +81,10 @@ func (c *controller) holdsItems(r *round) string {
 }
 
 // lacksItems reports whether a promoted topic must wait for the items. Only a switch of the whole mirror opens them.
+// It also waits while another mirror's stream holds them back, since the switch would otherwise end without them.
 func (c *controller) lacksItems(p *progress) bool {
 	_, copies := c.source.(source.ItemReader)
-	return copies && c.spec.Switch == Promote && c.report.Items.HeldBy == "" && c.itemsAt < p.drainedAt
+	return copies && c.spec.Switch == Promote && c.report.Items.HeldBy == c.laggingStream && c.itemsAt < p.drainedAt
 }
 
 // following returns the definition of a mirror that has not been switched as a whole, and nil for any other job.

@@ -91,12 +91,12 @@ func (c *controller) applyPositions(here local, done func()) {
 		return !t.takesPositions()
 	})
 	if c.wentBack() {
-		c.oldest = nil
+		c.oldest, c.otherStreams = nil, otherStreams{}
 	}
 	r := c.nextPositions(topics, here)
 	if r == nil {
 		if c.report.Items.HeldBy != "" { // that topic may be following by now
-			c.report.Items.HeldBy = c.holdsItems(c.latest)
+			c.report.Items.HeldBy = cmp.Or(c.holdsItems(c.latest), c.laggingStream)
 		}
 		done()
 		return

@@ -23,6 +23,8 @@ type report struct {
 	// LeftOut holds some of the definitions that were not copied, and Subjects counts the source's.
 	LeftOut  []Skipped `json:"left_out,omitempty"`
 	Subjects int       `json:"subjects,omitempty"`
+	// Uncopied is as of the last copy of the definitions.
+	Uncopied source.Uncopied `json:"uncopied,omitzero"`
 	// History is that of the last source.Summary. Nothing newer has been applied, except for records.
 	History  []byte   `json:"history,omitempty"`
 	Rollback Rollback `json:"rollback,omitzero"`

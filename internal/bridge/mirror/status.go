@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/bridge/job"
+	"github.com/polylog-mq/polylog/internal/bridge/mirror/source"
 	"github.com/polylog-mq/polylog/internal/broker"
 	jobstate "github.com/polylog-mq/polylog/internal/state/job"
 )
@@ -22,6 +23,8 @@ type Status struct {
 	// DefinitionsProblem is an error of the last attempt to copy settings, definitions or schemas, or "".
 	DefinitionsProblem string
 	Skipped            []Skipped
+	// Uncopied names some of what the source had when its definitions were last copied, and a switch leaves behind.
+	Uncopied source.Uncopied
 	// Rollback is zero unless it keeps the mirror from copying definitions and state.
 	Rollback Rollback
 	// OffsetsAt is when the last copied offsets were read, or zero. Groups counts their groups, and
@@ -83,7 +86,7 @@ func StatusOf(b *broker.Broker, tasks *job.Status, now time.Time) (*Status, erro
 		s.Problems = problemsOf(r, tasks)
 	}
 	if !s.Finished {
-		s.DefinitionsProblem = r.definitionsProblem()
+		s.DefinitionsProblem, s.Uncopied = r.definitionsProblem(), r.Uncopied
 		s.Skipped = slices.Concat(r.Skipped, r.LeftOut, skippedSchemas(b, spec.Source.Cluster, r.Subjects))
 		if r.Rollback.holds(spec) {
 			s.Rollback, s.Problems = r.Rollback, slices.Insert(s.Problems, 0, r.Rollback.String())

@@ -100,6 +100,7 @@ func SharedDefinitions(n ops.Node, asking string) []byte {
 	}
 	document := map[string]any{"cluster": hex.EncodeToString(id[:]), "queue_routes": n.Broker().Metadata.QueueRoutes()}
 	document["restricted_topics"] = n.Broker().Metadata.Frozen().RestrictedTopics()
+	document["uncopied"] = e.uncopied()
 	if document["jobs_problem"] = ""; e.err != nil {
 		document["jobs_problem"] = e.err.Error()
 	}

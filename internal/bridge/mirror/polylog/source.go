@@ -2,6 +2,7 @@ package polylog
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"slices"
@@ -141,7 +142,12 @@ func (*Source) Rules(done func([]access.Rule, error)) { done(nil, nil) }
 func (s *Source) ReadDefinitions(done func(source.Definitions, error)) {
 	go func() {
 		definitions, err := s.definitions(s.ctx)
-		done(func(done func([]source.Skipped, error)) { go func() { done(s.opts.Follow(definitions)) }() }, err)
+		var document struct {
+			Uncopied source.Uncopied `json:"uncopied"`
+		}
+		_ = json.Unmarshal(definitions, &document) // Follow reports a document that cannot be read
+		apply := func(done func([]source.Skipped, error)) { go func() { done(s.opts.Follow(definitions)) }() }
+		done(source.Definitions{Apply: apply, Uncopied: document.Uncopied}, err)
 	}()
 }
 

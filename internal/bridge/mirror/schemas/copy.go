@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"net/url"
@@ -97,6 +98,11 @@ func (c *Copier) copySubject(ctx context.Context, name subject.Name) error {
 			return err
 		}
 	}
+	if len(all) > 0 { // a source that was restored may have fewer versions than the copy
+		if err := c.readVersion(ctx, versionKey{name, slices.Max(all)}, 0); err != nil {
+			return err
+		}
+	}
 	for _, number := range all {
 		if v, err := c.into.Local().Subject(name).Version(number, true); err == nil && !v.Deleted && !slices.Contains(live, number) {
 			if _, err := c.into.Delete(ctx, name, number, false); err != nil {
@@ -112,10 +118,18 @@ func (c *Copier) copySubject(ctx context.Context, name subject.Name) error {
 // depth counts the references that have led to it.
 func (c *Copier) copyVersion(ctx context.Context, key versionKey, depth int) error {
 	own := c.into.Local().Subject(key.subject)
-	existing, missing := own.Version(key.number, true)
-	if c.visited[key] || missing == nil && int64(key.number)+1 < own.NextVersion() {
+	if _, missing := own.Version(key.number, true); missing == nil && int64(key.number)+1 < own.NextVersion() {
 		return nil
 	}
+	return c.readVersion(ctx, key, depth)
+}
+
+// readVersion is copyVersion that also compares an earlier version.
+func (c *Copier) readVersion(ctx context.Context, key versionKey, depth int) error {
+	if c.visited[key] {
+		return nil
+	}
+	existing, own, missing := c.into.Local().Version(key.subject, key.number, true)
 	if depth > maxReferenceDepth {
 		return fmt.Errorf("version %d of %s is at the end of a chain of more than %d references", key.number, key.subject, maxReferenceDepth)
 	}
@@ -139,18 +153,35 @@ func (c *Copier) copyVersion(ctx context.Context, key versionKey, depth int) err
 			return err
 		}
 	}
+	request := registry.Request{Format: v.SchemaType, Text: v.Schema, References: v.References, Metadata: v.Metadata, RuleSet: v.RuleSet}
+	var err error
 	if missing == nil {
-		return nil
+		err = c.compare(ctx, key.subject, own, request)
+	} else {
+		request.ID, request.Version = v.ID, key.number
+		request.GUID, _ = subject.ParseGUID(v.GUID) // a missing GUID is computed
+		_, err = c.into.Register(ctx, key.subject, request)
 	}
-	guid, _ := subject.ParseGUID(v.GUID) // a missing GUID is computed
-	_, err := c.into.Register(ctx, key.subject, registry.Request{
-		Format: v.SchemaType, Text: v.Schema, References: v.References, Metadata: v.Metadata, RuleSet: v.RuleSet,
-		ID: v.ID, Version: key.number, GUID: guid,
-	})
 	if err != nil {
 		return fmt.Errorf("copying version %d of %s, with id %d: %w", key.number, key.subject, v.ID, err)
 	}
 	return nil
+}
+
+var errOtherSchema = errors.New("the source has another schema under this id than the copy, as after a restore of its registry, " +
+	"so new records would be decoded wrongly here: fail over, or copy into a new cluster")
+
+// compare returns errOtherSchema unless the source's schema is the one here. The source may print it in another way.
+func (c *Copier) compare(ctx context.Context, name subject.Name, own *subject.Schema, theirs registry.Request) error {
+	if text, err := registry.Text(own.Content); err != nil || text == theirs.Text && slices.Equal(own.References, theirs.References) {
+		return err
+	}
+	theirs.Normalize = true
+	found, err := c.into.Lookup(ctx, name, theirs, true)
+	if errors.Is(err, subject.ErrUnknownSchema) || err == nil && found.Schema.NormalHash != own.NormalHash {
+		return errOtherSchema
+	}
+	return err
 }
 
 // copyConfig copies the own settings of a subject, a context or the whole registry.

@@ -55,8 +55,30 @@ type Definer interface {
 	ReadDefinitions(done func(Definitions, error))
 }
 
-// Definitions applies what ReadDefinitions has read. done gets those that were left out because of a definition here.
-type Definitions func(done func([]Skipped, error))
+// Definitions is what ReadDefinitions has read.
+type Definitions struct {
+	// Apply applies them. done gets those that were left out because of a definition here.
+	Apply    func(done func([]Skipped, error))
+	Uncopied Uncopied
+}
+
+// Uncopied names what a source has and no mirror copies. Unlike Skipped, that is no fault until the switch.
+type Uncopied struct {
+	Upstreams []Upstream `json:"upstreams,omitempty"`
+	Archives  []Archive  `json:"archives,omitempty"`
+}
+
+// Upstream is a federation upstream.
+type Upstream struct {
+	Vhost string `json:"vhost"`
+	Name  string `json:"name"`
+}
+
+// Archive stands for the records of a topic that a share group has archived, and can redrive.
+type Archive struct {
+	Group string `json:"group"`
+	Topic string `json:"topic"`
+}
 
 // Skipped is a topic or another object of the source that a mirror should copy and does not.
 type Skipped struct {
