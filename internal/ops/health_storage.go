@@ -135,7 +135,8 @@ func backupWarnings(b *apitypes.Backup, s *backup.Status) []string {
 		all = append(all, s.Foreign)
 	}
 	if b.Paused {
-		all = append(all, "the cluster was restored: jobs, shovels, federation, retention and expiry are paused until 'polylog backup resume'")
+		all = append(all, "the cluster was restored: jobs, shovels, federation, retention and expiry are paused until 'polylog backup resume', "+
+			"which deletes the records that have passed their retention")
 	}
 	switch {
 	case b.Overdue:

@@ -46,7 +46,7 @@ type Options struct {
 	Interval, Retention time.Duration
 	// ObjectBytes is the size at which an object is ended; the threshold for a new base follows
 	// from it. TakeOverDelay is the time from Resume until the lost cluster's objects may be
-	// deleted. A test can scale both down. Defaults: 32 MiB and an hour.
+	// deleted. A test can scale both down. Defaults: 32 MiB, and Retention but at least an hour.
 	ObjectBytes   int
 	TakeOverDelay time.Duration
 	// RetryFor is how long the operator's methods repeat a failed call of the bucket. With 0 they
@@ -99,7 +99,7 @@ type Backup struct {
 // and the host must not have run yet.
 func New(o Options) (*Backup, error) {
 	o.Interval, o.Retention = cmp.Or(o.Interval, DefaultInterval), cmp.Or(o.Retention, DefaultRetention)
-	o.ObjectBytes, o.TakeOverDelay = cmp.Or(o.ObjectBytes, objectBytes), cmp.Or(o.TakeOverDelay, takeOverDelay)
+	o.ObjectBytes, o.TakeOverDelay = cmp.Or(o.ObjectBytes, objectBytes), cmp.Or(o.TakeOverDelay, max(o.Retention, minTakeOverDelay))
 	o.Rand = cmp.Or(o.Rand, rand.Reader)
 	e, err := newEncryption(o.Key)
 	if err != nil {

@@ -51,9 +51,9 @@ const (
 	// overdueIntervals is the number of intervals after which a change that is in no cut makes
 	// the backup overdue.
 	overdueIntervals = 5
-	// takeOverDelay is the time from Resume until a restored cluster may delete the objects of
-	// the lost one.
-	takeOverDelay = time.Hour
+	// minTakeOverDelay is the least time from Resume until a restored cluster may delete the objects
+	// of the lost one.
+	minTakeOverDelay = time.Hour
 
 	// A restore downloads up to downloadObjects objects or downloadBytes at once.
 	downloadObjects = 16

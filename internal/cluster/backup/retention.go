@@ -80,7 +80,8 @@ func (b *Backup) survey(ctx context.Context) error {
 
 // ownership returns the timelines in which the cluster may delete, and adds those that it does not
 // own to kept. A restored cluster leaves the lost cluster's objects alone until some time after
-// Resume, so that the operator can still choose another cut.
+// Resume, however old they are, so that the operator can still choose another cut, or get back the
+// records that Resume has let expire.
 func (b *Backup) ownership(ctx context.Context, t *target, kept *state.Kept) (owned []uint64, err error) {
 	settled := !t.Paused && b.o.Clock.Now().Sub(time.UnixMilli(int64(t.Resumed))) >= b.o.TakeOverDelay && !b.o.Host.TimeInDoubt()
 	for _, id := range t.timelines() {

@@ -103,11 +103,11 @@ func TestTakeOverDeletesOnlyAfterResume(t *testing.T) {
 	before := w.keys(id, "")
 	w.skip(2 * testRetention)
 	w.must(w.call(w.settle, r.backup.Resume))
-	w.skip(takeOverDelay / 2)
+	w.skip(testRetention - time.Hour) // its cuts have long passed their retention
 	if after := w.keys(id, ""); !slices.Equal(after, before) {
 		t.Fatalf("the lost cluster had %v, and now has %v", before, after)
 	}
-	w.skip(takeOverDelay)
+	w.skip(2 * time.Hour)
 	for _, folder := range []string{"data/", "base/", "log/", "cut/"} {
 		if left := w.keys(id, folder); len(left) > 0 {
 			t.Errorf("not deleted: %v", left)
