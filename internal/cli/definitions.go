@@ -81,7 +81,8 @@ func (a *App) definitionsImport() *cobra.Command {
 		Long: "Create everything that a definitions.json defines, as RabbitMQ or Polylog exported it; - reads stdin.\n\n" +
 			"Missing objects are created and existing ones kept; users, policies and parameters are replaced by the\n" +
 			"file's. Unsupported objects are listed and skipped. The command then fails if one of them would work\n" +
-			"in RabbitMQ, such as an AMQP 1.0 shovel, unless --skip-unsupported is given.",
+			"in RabbitMQ, such as an AMQP 1.0 shovel, or if a binding's queue or exchange is missing, unless\n" +
+			"--skip-unsupported is given.",
 		Example: "  rabbitmqctl export_definitions definitions.json\n  polylog definitions import definitions.json",
 		RunE: func(cmd *cobra.Command, files []string) error {
 			all, err := a.readDefinitions(cmd.Context(), files[0])
@@ -103,7 +104,7 @@ func (a *App) definitionsImport() *cobra.Command {
 		},
 	}
 	cmd.Flags().StringVar(&c.tenant, "vhost", "", "import the definitions of one vhost into this one")
-	cmd.Flags().BoolVar(&skip, "skip-unsupported", false, "do not fail for shovels and upstreams that cannot be connected to")
+	cmd.Flags().BoolVar(&skip, "skip-unsupported", false, "do not fail for shovels and upstreams that cannot be connected to, or for bindings to missing objects")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show what is missing, different or invalid; SQL statements are only parsed")
 	a.managementFlags(cmd, &c)
 	cmd.Flags().Lookup("timeout").Usage = "how long to wait for the server's next progress report"

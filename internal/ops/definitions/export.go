@@ -42,6 +42,9 @@ func (d *Document) MarshalJSON() ([]byte, error) {
 	return b.Bytes(), nil
 }
 
+// productName tells Polylog's exports from RabbitMQ's.
+const productName = "Polylog"
+
 // Export returns the definitions of the whole server, or those of one vhost in a form that can be imported into
 // any vhost. They hold password hashes, and the passwords of shovels and upstreams.
 func Export(o *ops.Operator, vhost string) (*Document, error) {
@@ -50,7 +53,7 @@ func Export(o *ops.Operator, vhost string) (*Document, error) {
 	}
 	e := newExport(o.Node(), vhost)
 	d := &Document{[]field{
-		{"rabbit_version", amqp.DefaultVersion}, {"rabbitmq_version", amqp.DefaultVersion}, {"product_name", "Polylog"}, {"product_version", e.node.Version()},
+		{"rabbit_version", amqp.DefaultVersion}, {"rabbitmq_version", amqp.DefaultVersion}, {"product_name", productName}, {"product_version", e.node.Version()},
 	}}
 	for _, k := range kinds {
 		if k.about().global && !e.whole {

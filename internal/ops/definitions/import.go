@@ -42,6 +42,10 @@ type importing struct {
 	vhost string           // the target vhost; "" to use each definition's own
 	skip  bool             // if set, invalid shovels and upstreams do not count as failures
 
+	// strictBindings is set if a binding to a missing object counts as a failure, and fromRabbitMQ if
+	// the file is an export of RabbitMQ; see Binding.mayDangle.
+	strictBindings, fromRabbitMQ bool
+
 	// audit receives a copy of request for each definition. It is nil for the import at start-up.
 	audit   *audit.Log
 	request audit.Entry
@@ -103,8 +107,11 @@ type File map[string]json.RawMessage
 type Options struct {
 	// Vhost receives all definitions, whichever vhost they name. If it is "", each goes to its own.
 	Vhost string
-	// SkipUnsupported means that invalid shovels and upstreams do not count as failures.
+	// SkipUnsupported means that invalid shovels and upstreams do not count as failures. It implies
+	// SkipDangling.
 	SkipUnsupported bool
+	// SkipDangling means that bindings to missing objects do not count as failures, as in RabbitMQ.
+	SkipDangling bool
 	// Progress, if not nil, is called twice a second by the goroutine that has called Apply.
 	Progress func(apitypes.ImportLine)
 }
@@ -146,6 +153,7 @@ func newImport(ctx context.Context, o *ops.Operator, opts Options) (*importing, 
 		broker: n.Broker(), to: ops.NewDefiner(n.Broker(), shard.ClientOf(ctx)), sql: n.SQL(), who: o.Who, user: o.Who.Name,
 		vhost: opts.Vhost, skip: opts.SkipUnsupported, audit: n.Audit(), request: audit.RequestOf(ctx).Entry,
 		report: apitypes.ImportReport{LeftOut: []apitypes.LeftOut{}}, unread: map[string]int{},
+		strictBindings: !opts.SkipUnsupported && !opts.SkipDangling,
 	}, nil
 }
 
@@ -232,6 +240,7 @@ func (im *importing) run(ctx context.Context, parts map[string]json.RawMessage) 
 	for _, part := range slices.Sorted(maps.Keys(parts)) {
 		im.checkPart(part, parts[part])
 	}
+	im.fromRabbitMQ = exportedByRabbitMQ(parts)
 	im.dropRepeatedSQSQueues(parts)
 	im.readKafkaNames(parts[partKafkaNames])
 	for _, kind := range kinds {

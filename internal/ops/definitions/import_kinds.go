@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/polylog-mq/polylog/internal/broker"
@@ -22,6 +23,12 @@ import (
 var remarks = []string{
 	"rabbit_version", "rabbitmq_version", "product_name", "product_version", "rabbitmq_definition_format", "explanation",
 	"original_cluster_name", "original_vhost_name", "metadata", "description", "limits", "default_queue_type",
+}
+
+// exportedByRabbitMQ reports whether a file's remarks are those of RabbitMQ. Polylog's exports have
+// its versions too.
+func exportedByRabbitMQ(f File) bool {
+	return (f["rabbit_version"] != nil || f["rabbitmq_version"] != nil) && string(f["product_name"]) != strconv.Quote(productName)
 }
 
 // called describes a definition in messages.
@@ -225,10 +232,22 @@ func (x *Binding) definition(im *importing) definition {
 			return errors.New("its SNS topic could not be imported")
 		}
 		err = im.to.ImportBinding(ctx, binding)
-		// RabbitMQ also exports the bindings of its clients' temporary queues, so a binding
-		// that cannot be created for these reasons is only a warning.
-		return pass(kept(err), broker.ErrUnknownQueue, broker.ErrUnknownExchange, broker.ErrReserved, broker.ErrLocked)
+		if !im.strictBindings || x.mayDangle(im.fromRabbitMQ, err) {
+			err = pass(err, broker.ErrUnknownQueue, broker.ErrUnknownExchange)
+		}
+		return pass(kept(err), broker.ErrReserved, broker.ErrLocked)
 	}}
+}
+
+// mayDangle reports whether a correct file can have the binding without the object that err misses.
+// RabbitMQ exports the bindings of its clients' exclusive queues, but not those queues. No file defines
+// a name that begins with "amq.": a generated queue, or the exchange of a plugin.
+func (x *Binding) mayDangle(fromRabbitMQ bool, err error) bool {
+	reserved := func(name string) bool { return strings.HasPrefix(name, "amq.") }
+	if errors.Is(err, broker.ErrUnknownQueue) {
+		return fromRabbitMQ || reserved(x.Destination)
+	}
+	return reserved(x.Source) || reserved(x.Destination)
 }
 
 func (p *parameterInfo) definition(im *importing) definition {

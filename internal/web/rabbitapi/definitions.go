@@ -52,6 +52,7 @@ func (a *api) importDefinitions(q *request) {
 		q.streamImport(f, opts)
 		return
 	}
+	opts.SkipDangling = true // RabbitMQ's tools expect its status
 	report, err := definitions.Apply(q.r.Context(), q.ops, f, opts)
 	if report != nil {
 		definitions.Log(a.node.Logger(), report)
