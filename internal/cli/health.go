@@ -103,6 +103,7 @@ func (a *App) checkCommand() *cobra.Command {
 		a.check("memory", "Succeed if the server uses less memory than memory.refuse-above", nil),
 		a.check("cluster", "Succeed on a single node, or if the cluster can lose one", nil),
 		a.check("placement", "Succeed if every shard has three living replicas, and no move is blocked", nil),
+		a.check("records", "Succeed if no node lacks records that it should have", nil),
 		a.check("clock", "Succeed if the nodes' clocks agree, and log time follows them", nil),
 		a.check("tier", "Succeed if object storage works, or is not used", nil),
 		a.check("backup", "Succeed if the backup is current and encrypted, or if there is no object storage", nil),

@@ -48,16 +48,13 @@ func (a *App) serve(ctx context.Context, loaded *config.Loaded) error {
 	}
 	defer ignoreHangups(log)()
 	opts := server.Options{Config: loaded.Config, Version: a.Version, Logger: log}
+	opts.Prepare = func(s *server.Server) error { return a.prepare(s, loaded.Definitions) }
 	s, err := server.Start(ctx, opts)
 	if errors.Is(err, context.Canceled) {
 		return nil // interrupted during startup
 	}
 	if err != nil {
 		return a.rebuildOrRefuse(ctx, opts, err)
-	}
-	if err := a.prepare(s, loaded.Definitions); err != nil {
-		s.Stop()
-		return err
 	}
 	if err := a.welcome(s, &loaded.Config); err != nil {
 		log.Warn("cannot print the startup message", "error", err)

@@ -12,6 +12,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/deadletter"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/record"
 )
 
 // DeadLetterQueues returns each queue that dead letters go to, with the queues that they
@@ -76,13 +77,47 @@ func deadLetterTargets(ctx context.Context, b *broker.Broker, r *queues.Router, 
 // ParkingQueues returns the final dead-letter queues, where messages wait for an operator.
 // Queues that have a dead-letter target themselves are omitted: they are steps of a retry loop.
 // A queue that is its own target, as under a policy for all queues, is no such step.
-func ParkingQueues(ctx context.Context, b *broker.Broker) (all []*queues.Queue) {
+func ParkingQueues(ctx context.Context, b *broker.Broker) []*queues.Queue {
+	final, _ := waitingPlaces(ctx, b)
+	return final
+}
+
+// waitingPlaces returns ParkingQueues, and the chained targets: those that have a dead-letter target
+// themselves, but no message TTL. A dead letter loses its own TTL, so only a consumer moves it on from there.
+func waitingPlaces(ctx context.Context, b *broker.Broker) (final, chained []*queues.Queue) {
 	for q, sources := range DeadLetterQueues(ctx, b) {
-		if s := q.Settings(); s == nil || !s.DeadLetter || slices.Contains(sources, q) {
-			all = append(all, q)
+		switch s := q.Settings(); {
+		case s == nil || !s.DeadLetter || slices.Contains(sources, q):
+			final = append(final, q)
+		case s.MessageTTL < 0:
+			chained = append(chained, q)
 		}
 	}
-	return all
+	return final, chained
+}
+
+func isDeadLetter(r *record.Record) bool {
+	_, is := r.Headers.Get(deadletter.HeaderDeaths)
+	return is
+}
+
+// isFailedLetter is isDeadLetter without the messages that have last expired. In a chained target those
+// are ordinary work, which comes from a retry or delay queue.
+func isFailedLetter(r *record.Record) bool {
+	history, _ := deadletter.Deaths(r) // a malformed history is a client's own header
+	return len(history) > 0 && history[0].Reason != "expired"
+}
+
+// countWaitingLetters is countDeadLetters for a result of waitingPlaces. A chained target that has
+// consumers is a step of a retry loop, and counts as empty.
+func countWaitingLetters(q *queues.Queue, chained bool) (n int64, partial bool, err error) {
+	switch {
+	case !chained:
+		return countDeadLetters(q, isDeadLetter)
+	case q.Stats().Consumers > 0:
+		return 0, false, nil
+	}
+	return countDeadLetters(q, isFailedLetter)
 }
 
 // countDeadLetters reads at most the newest maxCountedRecords records of a queue, and stops
@@ -95,15 +130,15 @@ const (
 // countDeadLetters returns how many of a queue's ready messages were dead-lettered; clients may
 // also publish to a dead-letter target. Messages beyond the read limit are counted only if all
 // the messages read were dead letters. Health does not depend on the bucket: if it would have to be
-// read, all messages count.
-func countDeadLetters(q *queues.Queue) (int64, error) {
+// read, all messages count. partial is set if older messages were neither read nor counted.
+func countDeadLetters(q *queues.Queue, counts func(*record.Record) bool) (n int64, partial bool, err error) {
 	ready := q.Stats().Ready
 	if ready <= 0 {
-		return 0, nil
+		return 0, false, nil
 	}
 	log, err := q.Partition().Log()
 	if err != nil {
-		return 0, err
+		return 0, false, err
 	}
 	r := q.Browse(max(log.LastStable()-maxCountedRecords, 0))
 	r.NoWait = true
@@ -112,26 +147,25 @@ func countDeadLetters(q *queues.Queue) (int64, error) {
 	for bytes := 0; bytes < maxCountedBytes && records < maxCountedRecords; {
 		more, err := r.Fill()
 		if errors.Is(err, broker.ErrCold) || errors.Is(err, broker.ErrBucket) {
-			return ready, nil
+			return ready, false, nil
 		}
 		if err != nil && !q.Deleted() {
-			return 0, err
+			return 0, false, err
 		}
 		if !more {
 			break
 		}
 		bytes += r.Buffered()
 		for rec := r.Take(); rec != nil; rec = r.Take() {
-			records++
-			if _, is := rec.Headers.Get(deadletter.HeaderDeaths); is {
+			if records++; counts(rec) {
 				letters++
 			}
 		}
 	}
 	if letters == records && letters > 0 {
-		return ready, nil
+		return ready, false, nil
 	}
-	return min(letters, ready), nil
+	return min(letters, ready), records < ready, nil
 }
 
 // missingTarget describes a queue's dead-letter target, such as "queue 'failed'", if it does not exist. Otherwise it

@@ -93,6 +93,7 @@ var checks = []struct {
 	{"placement", resourceFunc(func(_ context.Context, c *checkup) (string, string) {
 		return checkPlacement(new(c.node.Members().Status()))
 	})},
+	{"records", reportFunc(checkRecords)},
 	{"clock", resourceFunc(checkClock)},
 	{"tier", reportFunc(reportTier)},
 	{"backup", reportFunc(reportBackup)},
@@ -279,12 +280,12 @@ func checkDeadLetters(ctx context.Context, c *checkup) report {
 		return reportWarning("checking share groups: %v", err)
 	}
 	found = append(found, missingTargets(c.node.Broker(), c.Name)...)
-	parking := ParkingQueues(ctx, c.node.Broker())
+	final, chained := waitingPlaces(ctx, c.node.Broker())
 	if c.Name != "" {
-		if parking = slices.DeleteFunc(parking, func(q *queues.Queue) bool { return q.Name() != c.Name }); len(parking)+len(found)+len(shares) == 0 {
-			return reportWarning("there is no dead-letter queue %q, and no share group of that name", c.Name)
-		}
+		other := func(q *queues.Queue) bool { return q.Name() != c.Name }
+		final, chained = slices.DeleteFunc(final, other), slices.DeleteFunc(chained, other)
 	}
+	parking := slices.Concat(final, chained)
 	if err := Recount(ctx, parking); err != nil {
 		return reportWarning("counting dead letters: %v", err)
 	}
@@ -298,14 +299,21 @@ func checkDeadLetters(ctx context.Context, c *checkup) report {
 			found = append(found, finding{lagging, n, fmt.Sprintf("share group %q has %d", group, n)})
 		}
 	}
-	for _, q := range parking {
-		n, err := countDeadLetters(q)
+	unread := ""
+	for i, q := range parking {
+		n, partial, err := countWaitingLetters(q, i >= len(final))
 		if err != nil {
 			return reportWarning("counting dead letters: %v", err)
 		}
 		if total += n; n > c.MaxDeadLetters {
 			found = append(found, finding{lagging, n, fmt.Sprintf("%q holds %d", q.Name(), n)})
+		} else if partial {
+			unread = fmt.Sprintf("; %q is too long to be read whole, and may hold more", q.Name())
 		}
 	}
-	return reportFindings(found, fmt.Sprintf("%d waiting", total))
+	// A chained target without dead letters may be a work queue, whose own target the caller has meant.
+	if c.Name != "" && total == 0 && len(final)+len(found)+len(shares) == 0 {
+		return reportWarning("there is no dead-letter queue %q, and no share group of that name", c.Name)
+	}
+	return reportFindings(found, fmt.Sprintf("%d waiting%s", total, unread))
 }

@@ -20,6 +20,11 @@ const (
 	// time out sooner.
 	startTime = time.Minute
 
+	// maxRememberedDamage bounds the damaged files that a start verifies, and so its delay.
+	// damageFileBytes is enough for their names.
+	maxRememberedDamage = 32
+	damageFileBytes     = 4 << 10
+
 	// freePortTries bounds the attempts to find a port that is free on both addresses of
 	// localhost.
 	freePortTries = 8

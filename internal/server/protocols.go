@@ -55,7 +55,7 @@ type runningService struct {
 	protocol *protocol
 }
 
-// startProtocols starts the protocols that are switched on, and accepts their connections.
+// startProtocols starts the protocols that are switched on. They have no clients until acceptClients.
 func (s *Server) startProtocols() error {
 	for _, p := range protocols() {
 		if p.start == nil || !p.inProcess && len(s.of(p.name)) == 0 {
@@ -66,13 +66,20 @@ func (s *Server) startProtocols() error {
 			return err
 		}
 		s.services = append(s.services, runningService{service, p})
-		s.accept(p.name, service.Serve)
 	}
 	ops.ServeConnections(s)
 	ops.ServeOperations(s)
 	ops.ServeLinks(s)
 	ops.ServeSetup(s)
+	ops.ServeReplicas(s)
 	return nil
+}
+
+// acceptClients lets the protocols accept their connections.
+func (s *Server) acceptClients() {
+	for _, r := range s.services {
+		s.accept(r.protocol.name, r.Serve)
+	}
 }
 
 // protocolsStarted reports whether the fields that the protocols set when they start may be read.

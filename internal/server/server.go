@@ -65,6 +65,9 @@ type Options struct {
 	// InitialLevel is the feature level of a single node that starts on an empty folder. Default: the
 	// highest. A test can choose a lower one to get a folder as an upgrade finds it.
 	InitialLevel uint32
+	// Prepare, if not nil, is called once the broker and SQL work, and before any client is served.
+	// Clients wait meanwhile. Its error ends the start.
+	Prepare func(*Server) error
 }
 
 // Server is a running node, and implements ops.Node. All methods may be called from any goroutine.
@@ -103,7 +106,8 @@ type Server struct {
 	backup *backup.Backup
 	http   *http.Server
 
-	backupKey []byte // nil without backup.key-file
+	backupKey   []byte        // nil without backup.key-file
+	damageFound chan struct{} // holds a value while damageFile needs saving
 
 	tracer     *tracing.Tracer
 	jobs       atomic.Pointer[job.Runtime] // nil until the node has started
@@ -192,7 +196,7 @@ func prepare(opts Options) *Server {
 	clusterTime := membership.NewClock(opts.Clock)
 	opts.Clock = clusterTime
 	s := &Server{opts: opts, clock: clusterTime, log: opts.Logger, started: time.Now(), failure: make(chan error, 1), halt: func() {}, haltLinks: func(context.Context) {}, begun: make(chan struct{})}
-	s.meter.Now = clusterTime.Now
+	s.meter.Now, s.damageFound = clusterTime.Now, make(chan struct{}, 1)
 	s.memory = newWatermark(os.ReadFile, s.giveBack, s.cached, s.log)
 	s.memory.mapped = s.mapped
 	return s
@@ -248,6 +252,12 @@ func (s *Server) start(ctx context.Context) error {
 	s.prepareConnectors()
 	s.runJobs()
 	s.runSQL(s.Jobs())
+	if s.opts.Prepare != nil {
+		if err := s.opts.Prepare(s); err != nil {
+			return err
+		}
+	}
+	s.acceptClients()
 	s.members.Ready()
 	return nil
 }
@@ -267,6 +277,7 @@ func (s *Server) storeOptions() store.Options {
 		WarnBelow: uint64(c.Disk.WarnFree), FullBelow: uint64(c.Disk.RefuseFree),
 		CompactionBytes: int64(c.Kafka.CompactionMemory), TailBytes: tailBytes(c.Memory.Cache),
 		ScrubRate: int64(c.Disk.ScrubRate), ScrubInterval: c.Disk.ScrubInterval, Replicated: replica.Replicated,
+		FoundDamage: s.noteDamage,
 	}
 	if s.opts.Embedded {
 		o.WALFileSize = embeddedFile
@@ -292,6 +303,7 @@ func (s *Server) open(ctx context.Context, defaultPorts []*protocol) (*entry, er
 	if err := s.refuseUnfinishedRestore(); err != nil {
 		return nil, err
 	}
+	s.recheckDamage()
 	e, err := s.enter(ctx, st)
 	if err != nil {
 		return nil, err
@@ -347,6 +359,7 @@ func (s *Server) runBackground() {
 	s.running.Go(func() { s.host.Run(ctx) })
 	s.running.Go(func() { s.members.Run(ctx) })
 	s.running.Go(func() { s.backup.Run(ctx) })
+	s.running.Go(func() { s.watchDamage(ctx) })
 	if s.tracer != nil {
 		s.running.Go(func() { s.tracer.Run(ctx) })
 	}

@@ -171,6 +171,9 @@ func (s *Store) noteDamage(id checkpoint.FileID, found Damage) {
 	if notify != nil {
 		notify()
 	}
+	if s.o.FoundDamage != nil {
+		s.o.FoundDamage()
+	}
 }
 
 // reinspect schedules another inspection of a file, and reports whether the file is listed as

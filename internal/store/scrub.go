@@ -45,6 +45,30 @@ func (s *Store) Scrub() (bytes int64, passed bool) {
 	if len(c.queue) == 0 {
 		c.queue = s.toScrub()
 	}
+	if bytes = s.scrubStep(c); len(c.queue) == 0 {
+		s.stats.LastScrub.Store(s.o.Clock.Now().UnixMilli())
+	}
+	return bytes, len(c.queue) == 0
+}
+
+// Recheck verifies one file at full speed, and lists the damage that it finds. name is the last element
+// of a Damage.Path, usually from before a restart. A file that is not in use is ignored.
+func (s *Store) Recheck(name string) {
+	if name == stateName {
+		s.scrubCheckpoint(func(int64) bool { return true })
+		return
+	}
+	id, ok := s.fileAt(name)
+	if !ok || id.Level == 0 && id.Num > uint64(s.wal.Active()) {
+		return
+	}
+	for c := (&scrubber{queue: []checkpoint.FileID{id}}); len(c.queue) > 0; {
+		s.scrubStep(c)
+	}
+}
+
+// scrubStep verifies the next part of c.queue[0], and returns the bytes that it has read.
+func (s *Store) scrubStep(c *scrubber) (bytes int64) {
 	var err error
 	more := false
 	switch id := c.queue[0]; {
@@ -65,10 +89,7 @@ func (s *Store) Scrub() (bytes int64, passed bool) {
 	if !more {
 		c.queue, c.f, c.data, c.off = c.queue[1:], nil, nil, 0
 	}
-	if len(c.queue) == 0 {
-		s.stats.LastScrub.Store(s.o.Clock.Now().UnixMilli())
-	}
-	return bytes, len(c.queue) == 0
+	return bytes
 }
 
 // toScrub lists all data files. The starting point of the list depends on the current time, so

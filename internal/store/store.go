@@ -52,6 +52,8 @@ type Options struct {
 	// least time from the start of one pass over all files to the start of the next.
 	ScrubRate     int64
 	ScrubInterval time.Duration
+	// FoundDamage, if not nil, is called like the function of OnDamage, but also during Open.
+	FoundDamage func()
 	// Replicated reports whether a group with the given GroupCut.Conf has other members. For
 	// such a group, Open tolerates damage in entries that the checkpoint covers. If Replicated
 	// is nil, no group is treated as replicated.

@@ -36,6 +36,15 @@ func (q *shardQueues) registerSettled(x *Queue) {
 	q.shard.KeepSettled(x.part.ID(), settledPages{})
 }
 
+// UnsettledTail returns an offset from which on no record is settled, so that the store has dropped
+// none. It is the queue's end if records were settled out of order. Only the shard's loop may call it.
+func (q *Queue) UnsettledTail() record.Offset {
+	if q.set == nil || q.set.SettledAbove() > 0 {
+		return q.part.LastReplica().State().HighWatermark()
+	}
+	return q.set.FirstUnsettled()
+}
+
 // noteSettledAhead reports settled bytes to the store when many records are settled above an
 // old unsettled record, which keeps the log start offset from advancing. In the usual case the
 // store learns of settled bytes as the log start offset advances.

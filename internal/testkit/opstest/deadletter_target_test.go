@@ -3,6 +3,8 @@ package opstest
 import (
 	"strings"
 	"testing"
+
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 )
 
 // A script may create a dead-letter target after its source, so a missing one is accepted, with warnings.
@@ -21,4 +23,26 @@ func TestMissingDeadLetterTarget(t *testing.T) {
 			t.Errorf("with the target, the command prints %s", out)
 		}
 	}
+}
+
+// A target that has a target of its own keeps its dead letters, unless a TTL moves them on.
+func TestDeadLettersInAChainedTarget(t *testing.T) {
+	t.Parallel()
+	n := single(t)
+	n.cli("queue", "create", "last")
+	n.cli("queue", "create", "second", "--dead-letter-queue", "last")
+	n.cli("queue", "create", "retry", "--dead-letter-queue", "second", "--argument", "x-message-ttl=3600000")
+	n.cli("queue", "create", "delay", "--dead-letter-queue", "second", "--argument", "x-message-ttl=1")
+	for from, to := range map[string]string{"to-second": "second", "to-retry": "retry"} {
+		n.cli("queue", "create", from, "--dead-letter-queue", to, "--argument", "x-max-length=1")
+	}
+	n.enqueue("to-retry", "retried", "stays")
+	n.queueHolds("retry", "retried")
+	n.enqueue("delay", "delayed")
+	n.queueHolds("second", "delayed")
+	n.contains(n.cli("check", "dead-letters"), "0 waiting")
+
+	n.enqueue("to-second", "failed", "stays")
+	n.reports("dead-letters", apitypes.HarmLag, `"second" holds 1`)
+	n.contains(n.fails(1, "check", "dead-letters", "second"), `"second" holds 1`)
 }

@@ -63,7 +63,7 @@ var checkMarks = map[string]string{apitypes.StatusWarning: "warn", apitypes.Stat
 var checkPages = map[string]string{
 	"placement": "cluster", "tier": "storage", "backup": "storage", "schemas": "schemas", "queries": "sql-queries", "lag": "groups", "dead-letters": "dead-letters",
 	"connectors": "connectors", "clock": "cluster", "losses": "queues", "queues": "queues", "redrives": "dead-letters", "mirrors": "mirrors",
-	"shovels": "shovels", "federation": "upstreams",
+	"shovels": "shovels", "federation": "upstreams", "records": "cluster",
 }
 
 // administratorPages are those of checkPages that a monitoring user may not open.
