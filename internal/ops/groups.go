@@ -64,9 +64,9 @@ type Group struct {
 	Generation int32
 	Members    []Member   // sorted by client
 	Positions  []Position // sorted by topic and number
-	// Lag, Pending and Missed are sums over Positions, and Behind is the maximum.
-	Lag, Pending, Missed int64
-	Behind               time.Duration
+	// Lag, Pending, Missed and DeletedBacklog are sums over Positions, and Behind is the maximum.
+	Lag, Pending, Missed, DeletedBacklog int64
+	Behind                               time.Duration
 	// PendingFor is how long the oldest pending entry of a Redis group has waited for its acknowledgement.
 	PendingFor time.Duration
 	// Archived is the number of records that a share group has archived and that can be
@@ -102,6 +102,8 @@ type Position struct {
 	Missed     int64
 	BelowStart bool
 	MissedAt   time.Time
+	// DeletedBacklog is as in lag.Progress.
+	DeletedBacklog int64
 	// Lag is the number of waiting records, and Behind is the age of the oldest one.
 	Lag    int64
 	Behind time.Duration
@@ -129,7 +131,7 @@ func (p *Position) Committed() int64 {
 func (p *Position) setProgress(facts lag.Partition) {
 	at := facts.Progress()
 	p.Start, p.At, p.End, p.NoCommit = facts.Start, facts.Committed, facts.End, facts.Committed < 0
-	p.Lag, p.Missed, p.BelowStart = at.Lag, at.Missed, at.BelowStart
+	p.Lag, p.Missed, p.BelowStart, p.DeletedBacklog = at.Lag, at.Missed, at.BelowStart, at.DeletedBacklog
 	if p.NoCommit {
 		p.At = at.Next
 	}
@@ -239,9 +241,10 @@ func (g *Group) sortPositions() {
 
 // sumPositions computes the group's totals.
 func (g *Group) sumPositions() {
-	g.Lag, g.Pending, g.Missed, g.Behind = 0, 0, 0, 0
+	g.Lag, g.Pending, g.Missed, g.DeletedBacklog, g.Behind = 0, 0, 0, 0, 0
 	for i := range g.Positions {
 		p := &g.Positions[i]
 		g.Lag, g.Pending, g.Missed, g.Behind = g.Lag+p.Lag, g.Pending+p.Pending, g.Missed+p.Missed, max(g.Behind, p.Behind)
+		g.DeletedBacklog += p.DeletedBacklog
 	}
 }

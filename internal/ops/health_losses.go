@@ -16,7 +16,7 @@ import (
 const LossWarningTime = time.Hour
 
 // checkLosses warns of groups that are missing records, and of the missed records and undeliverable dead
-// letters of the last LossWarningTime.
+// letters of the last LossWarningTime. A deleted backlog may be no loss, so it keeps the rank of the lag that it was.
 func checkLosses(ctx context.Context, c *checkup) report {
 	groups, err := c.groups()
 	if err != nil {
@@ -35,6 +35,9 @@ func checkLosses(ctx context.Context, c *checkup) report {
 			found, err = c.appendShareLosses(ctx, found, g)
 		} else if g.MissedRecently(c.meter.Now()) {
 			found = append(found, missedFinding(g, g.Missed))
+		} else if n := g.DeletedBacklog; n > 0 {
+			text := fmt.Sprintf("%q has never committed, and has missed %d unless it starts at the end (deleted since it came)", g.GroupID, n)
+			found = append(found, finding{lagging, n, text})
 		}
 	}
 	if err != nil {

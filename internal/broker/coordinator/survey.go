@@ -141,6 +141,7 @@ func missedFields(f *codec.Fields, m *group.MissedRecords) {
 	codec.Int(f, &m.Count)
 	codec.Int(f, &m.CountedTo)
 	codec.Int(f, &m.At)
+	codec.Int(f, &m.Backlog)
 }
 
 func trackedFields(f *codec.Fields, t *group.TrackedTopic) {

@@ -33,6 +33,8 @@ type Partition struct {
 	// Tracked is set if the server has stored those two numbers. Without a commit, CountedTo is then the offset
 	// from which deletions are missed records.
 	Tracked bool
+	// Backlog is the number of offsets right below CountedTo that a group without any commit found when it came.
+	Backlog int64
 }
 
 // Topic holds the facts about a group in one topic.
@@ -65,6 +67,10 @@ type Progress struct {
 	Missed int64
 	// BelowStart is set while the committed offset, or the tracked one, is below a removed record.
 	BelowStart bool
+	// DeletedBacklog is how much of Partition.Backlog has been deleted. Consumers that are stuck at their first
+	// record have missed those records, and consumers that start at the end have not. The server cannot tell
+	// which, so they are no part of Missed.
+	DeletedBacklog int64
 }
 
 // Read reports whether the partition belongs to the group's lag: the group has committed in it, a
@@ -77,11 +83,12 @@ func (p Partition) Read() bool {
 // Progress computes the group's progress.
 func (p Partition) Progress() Progress {
 	next, from, removedEnd := max(p.Committed, p.Start), p.Committed, p.Start-p.Gaps
-	added := p.Topic.Tracked && p.Topic.Committed && p.Number >= p.Topic.Partitions
+	added := p.Topic.Tracked && p.Number >= p.Topic.Partitions
 	if from < 0 && (p.Tracked || added) {
 		from = p.CountedTo
 	}
 	at := Progress{Next: next, Lag: max(p.End-next, 0), Missed: p.Counted}
+	at.DeletedBacklog = min(max(removedEnd-(p.CountedTo-p.Backlog), 0), p.Backlog)
 	if at.BelowStart = from >= 0 && from < removedEnd && (!p.Topic.Left || p.Assigned); at.BelowStart {
 		at.Missed += max(removedEnd-max(from, p.CountedTo), 0)
 	}

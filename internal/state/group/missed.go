@@ -31,6 +31,9 @@ type MissedRecords struct {
 	// CountedTo is the offset below which nothing more is counted. At is when Count last rose.
 	CountedTo record.Offset
 	At        record.LogTime
+	// Backlog is the number of offsets right below CountedTo that the partition held when the group came. It is
+	// 0 once the group has a commit.
+	Backlog int64
 }
 
 // missedCount is the stored part of MissedRecords.
@@ -110,34 +113,35 @@ func (s *State) AppendReplaced(dst []Missed, c Command) []Missed {
 		g := s.groups[c.Group]
 		for i := 0; g != nil && i < len(c.Topics); i++ {
 			for _, p := range c.Topics[i].Partitions {
-				dst = g.appendReplaced(dst, c.Topics[i].Topic, p.Partition)
+				dst = g.appendReplaced(dst, c.Topics[i].Topic, p)
 			}
 		}
 	case *Resolve:
 		if g := s.groups[c.Group]; g != nil && c.Commit && g.txns[c.Producer] != nil {
 			for _, p := range g.txns[c.Producer].offsets {
-				dst = g.appendReplaced(dst, p.topic, p.Partition)
+				dst = g.appendReplaced(dst, p.topic, p.CommitPartition)
 			}
 		}
 	}
 	return dst
 }
 
-func (g *group) appendReplaced(dst []Missed, id record.TopicID, partition int32) []Missed {
-	t := g.topics[id]
-	if t == nil {
-		return dst
-	}
-	m, tracked := g.missed[id][partition]
-	tracked = tracked || g.tracked[id] != nil && partition >= g.tracked[id].partitions
-	from, o := m.countedTo, t.parts[partition]
+func (g *group) appendReplaced(dst []Missed, id record.TopicID, p CommitPartition) []Missed {
+	_, committed := g.nameAndOffsets(id)
+	t := g.tracked[id]
+	m, tracked := g.missed[id][p.Partition]
+	tracked = tracked || t != nil && p.Partition >= t.partitions
+	from, o := m.countedTo, committed[p.Partition]
 	switch {
 	case o == nil && !tracked, o != nil && o.offset < 0:
 		return dst
 	case o != nil:
 		from = max(from, o.offset)
+	case t != nil && p.Partition >= 0 && int(p.Partition) < len(t.arrival) && p.Offset >= 0 && p.Offset < t.arrival[p.Partition].End:
+		// The first commit shows that the group reads the records that it has found.
+		from = min(from, t.arrival[p.Partition].Start)
 	}
-	return append(dst, Missed{Group: g.id, Topic: id, Partition: partition, From: from})
+	return append(dst, Missed{Group: g.id, Topic: id, Partition: p.Partition, From: from})
 }
 
 func appendMissedPage(dst []byte, counts map[int32]missedCount) []byte {

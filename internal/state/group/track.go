@@ -247,16 +247,34 @@ func (g *group) missedRecords() (all []MissedRecords) {
 		return nil
 	}
 	for _, id := range slices.Sorted(maps.Keys(g.missed)) {
-		t := g.topics[id]
-		if t == nil { // without any commit, nothing counts as missed
-			continue
-		}
+		name, committed := g.nameAndOffsets(id)
 		for _, partition := range slices.Sorted(maps.Keys(g.missed[id])) {
-			m, o := g.missed[id][partition], t.parts[partition]
+			m, o := g.missed[id][partition], committed[partition]
 			if m.count > 0 || o == nil || o.offset >= 0 && o.offset < m.countedTo {
-				all = append(all, MissedRecords{id, t.name, partition, m.count, m.countedTo, m.at})
+				all = append(all, MissedRecords{id, name, partition, m.count, m.countedTo, m.at, g.backlog(id, partition)})
 			}
 		}
 	}
 	return all
+}
+
+// nameAndOffsets returns the name of a committed or tracked topic, and its committed offsets, which may be nil.
+func (g *group) nameAndOffsets(id record.TopicID) (string, map[int32]*offset) {
+	if t := g.topics[id]; t != nil {
+		return t.name, t.parts
+	}
+	if t := g.tracked[id]; t != nil {
+		return t.name, nil
+	}
+	return "", nil
+}
+
+// backlog returns MissedRecords.Backlog. A commit in any topic shows that the consumers are not stuck at
+// their first record.
+func (g *group) backlog(id record.TopicID, partition int32) int64 {
+	t := g.tracked[id]
+	if len(g.topics) > 0 || t == nil || partition < 0 || int(partition) >= len(t.arrival) {
+		return 0
+	}
+	return max(int64(g.missed[id][partition].countedTo-t.arrival[partition].Start), 0)
 }

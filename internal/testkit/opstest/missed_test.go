@@ -15,6 +15,8 @@ func TestWhatCountsAsMissed(t *testing.T) { //nolint:tparallel // the steps shar
 		skipEarlierRecords(n)
 		moveToAnotherTopic(n)
 		addPartitionWhileStopped(n)
+		neverCommit(n)
+		commitWithinBacklog(n)
 		reportOldPendingEntries(n)
 	})
 }
@@ -79,6 +81,39 @@ func addPartitionWhileStopped(n *node) {
 	n.produceLines("1\n2\n3\n", "growing", "-p", "1")
 	n.cli("topic", "trim", "growing", "--before", "end")
 	n.wantMissed("sleeper", "", 3)
+}
+
+// The consumer is stuck at its first record, while its backlog and then later records are deleted.
+func neverCommit(n *node) {
+	n.produceLines("1\n2\n3\n", "poisoned")
+	joined, _ := n.joinAlone("stuck", "poisoned", 0)
+	n.awaitTracked("stuck", "poisoned")
+	n.wantNoneMissed("stuck")
+
+	n.cli("topic", "trim", "poisoned", "--before", "end")
+	n.reports("losses&name=stuck", apitypes.HarmLag, "never committed, and has missed 3 unless")
+	n.contains(n.page("/group", "name", "stuck"), "Deleted since they came: 3 records")
+
+	n.produceLines("4\n5\n", "poisoned")
+	n.cli("topic", "trim", "poisoned", "--before", "end")
+	n.wantMissed("stuck", "", 2)
+
+	n.produceLines("6\n", "poisoned")
+	n.commitFirst("stuck", joined, "poisoned", 6)
+	n.awaitCounts("stuck", 1, 2)
+	n.wantMissed("stuck", "", 2)
+}
+
+// The consumer's first commit shows that it reads the backlog, of which a part is gone by then.
+func commitWithinBacklog(n *node) {
+	n.produceLines("1\n2\n3\n4\n5\n", "heavy")
+	joined, _ := n.joinAlone("tardy", "heavy", 0)
+	n.awaitTracked("tardy", "heavy")
+	n.cli("topic", "trim", "heavy", "--before", "2")
+	n.reports("losses&name=tardy", apitypes.HarmLag, "has missed 2 unless")
+	n.commitFirst("tardy", joined, "heavy", 3)
+	n.awaitCounts("tardy", 1, 2)
+	n.wantMissed("tardy", "", 2)
 }
 
 func reportOldPendingEntries(n *node) {

@@ -193,6 +193,8 @@ func (g *groupTrack) judge(p *partTrack) status {
 	switch {
 	case p.BelowStart:
 		return status{Mark: "bad", Word: "Missed records"}
+	case p.DeletedBacklog > 0:
+		return status{Mark: "warn", Word: "No commit"}
 	case p.NoCommit && p.Lag > 0 && p.Behind < behindTime:
 		return status{Word: "No commit"}
 	case p.Behind < behindTime && g.PendingFor >= pendingTime:
@@ -215,6 +217,9 @@ func (g *groupTrack) explain(v status) (headline, why string) {
 	case "No commit":
 		headline = "No commit yet."
 		why = capital(count(g.Lag, "record")) + " unread. Its consumers have just started, are stuck at their first record, or do not commit."
+		if g.DeletedBacklog > 0 {
+			why += fmt.Sprintf(" Deleted since they came: %s, which they have missed unless they start at the end.", count(g.DeletedBacklog, "record"))
+		}
 	case "Unacknowledged":
 		headline = fmt.Sprintf("An entry has been pending for %s.", span(g.PendingFor))
 		why = fmt.Sprintf("Delivered and not acknowledged: %s. If their consumer is gone, claim them for another.", count(g.Pending, "record"))
