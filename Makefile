@@ -1,8 +1,8 @@
 # `make help` lists the targets. `run`, `test` and `lint` need nothing but Go.
 
 GO       ?= go
-VERSION  ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo devel)
-LDFLAGS  := -s -w -X main.version=$(VERSION)
+# VERSION replaces the version in the source.
+LDFLAGS  := -s -w $(if $(VERSION),-X main.version=$(VERSION))
 FUZZTIME ?= 600
 BENCH    ?= .
 ROUNDS   ?= 200
@@ -205,7 +205,7 @@ bench-test: ## the tests of the benchmarks' own code
 	cd bench && $(GO) test -vet=off $(PACKAGES)
 
 packages: ## build this machine's packages, and install them into empty systems; needs root, debootstrap, rpm
-	packaging/release 0.0.0 linux/$$($(GO) env GOARCH)
+	packaging/release linux/$$($(GO) env GOARCH)
 	packaging/check
 
 ##@ Benchmarks

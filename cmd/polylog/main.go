@@ -2,7 +2,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -14,17 +13,6 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/cli"
 )
-
-// version is set by the Makefile.
-var version string
-
-// release returns the version, which 'go install' and 'go build' know by themselves.
-func release() string {
-	if info, ok := debug.ReadBuildInfo(); ok && version == "" && info.Main.Version != "(devel)" {
-		version = info.Main.Version
-	}
-	return cmp.Or(version, "devel")
-}
 
 // restart runs the same command anew in this process, so that a supervisor notices nothing.
 func restart() error {
@@ -38,8 +26,9 @@ func restart() error {
 func main() {
 	abortOnCrash()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	info, _ := debug.ReadBuildInfo()
 	app := &cli.App{
-		Version: release(), Name: os.Args[0], In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Environ: os.Environ(),
+		Version: release(info), Name: os.Args[0], In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Environ: os.Environ(),
 		Restart: restart,
 	}
 	code := app.Run(ctx, os.Args[1:])

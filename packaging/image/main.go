@@ -1,4 +1,4 @@
-// Command image writes a container image that holds nothing but the binary, as a file
+// Command image writes a container image that holds nothing but the binary and its licences, as a file
 // for "docker load" and "podman load". It needs no registry and no daemon.
 package main
 
@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 
 	"github.com/google/go-containerregistry/pkg/name"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
@@ -22,23 +23,24 @@ const user = 65532
 
 func main() {
 	binary := flag.String("binary", "", "the static binary for Linux")
+	licenses := flag.String("licenses", "", "folder with LICENSE and THIRD-PARTY-LICENSES")
 	arch := flag.String("arch", "amd64", "its processor, as Go names it")
 	tag := flag.String("tag", "polylog:latest", "name of the image")
 	version := flag.String("version", "", "version, for the image's labels")
 	out := flag.String("out", "image.tar", "file to write")
 	flag.Parse()
-	if err := write(*binary, *arch, *tag, *version, *out); err != nil {
+	if err := write(*binary, *licenses, *arch, *tag, *version, *out); err != nil {
 		fmt.Fprintln(os.Stderr, "image:", err)
 		os.Exit(1)
 	}
 }
 
-func write(binary, arch, tag, version, out string) error {
+func write(binary, licenses, arch, tag, version, out string) error {
 	ref, err := name.NewTag(tag)
 	if err != nil {
 		return fmt.Errorf("the image's name: %w", err)
 	}
-	files, err := contents(binary)
+	files, err := contents(binary, licenses)
 	if err != nil {
 		return err
 	}
@@ -93,25 +95,21 @@ func settings(version string) v1.Config {
 
 // contents returns the image's files as a tar archive, without times, so that the same
 // binary makes the same image.
-func contents(binary string) ([]byte, error) {
-	program, err := os.ReadFile(binary)
-	if err != nil {
-		return nil, fmt.Errorf("read the binary: %w", err)
-	}
+func contents(binary, licenses string) ([]byte, error) {
 	var b bytes.Buffer
 	w := tar.NewWriter(&b)
 	for _, f := range []struct {
 		header tar.Header
-		body   []byte
+		source string // empty for a folder
 	}{
-		{tar.Header{Typeflag: tar.TypeReg, Name: "polylog", Mode: 0o755, Size: int64(len(program))}, program},
-		{tar.Header{Typeflag: tar.TypeDir, Name: "data/", Mode: 0o750, Uid: user, Gid: user}, nil},
-		{tar.Header{Typeflag: tar.TypeDir, Name: "tmp/", Mode: 0o1777}, nil},
+		{tar.Header{Typeflag: tar.TypeReg, Name: "polylog", Mode: 0o755}, binary},
+		{tar.Header{Typeflag: tar.TypeDir, Name: "licenses/", Mode: 0o755}, ""},
+		{tar.Header{Typeflag: tar.TypeReg, Name: "licenses/LICENSE", Mode: 0o644}, filepath.Join(licenses, "LICENSE")},
+		{tar.Header{Typeflag: tar.TypeReg, Name: "licenses/THIRD-PARTY-LICENSES", Mode: 0o644}, filepath.Join(licenses, "THIRD-PARTY-LICENSES")},
+		{tar.Header{Typeflag: tar.TypeDir, Name: "data/", Mode: 0o750, Uid: user, Gid: user}, ""},
+		{tar.Header{Typeflag: tar.TypeDir, Name: "tmp/", Mode: 0o1777}, ""},
 	} {
-		if err := w.WriteHeader(&f.header); err != nil {
-			return nil, fmt.Errorf("add %s: %w", f.header.Name, err)
-		}
-		if _, err := w.Write(f.body); err != nil {
+		if err := add(w, &f.header, f.source); err != nil {
 			return nil, fmt.Errorf("add %s: %w", f.header.Name, err)
 		}
 	}
@@ -119,4 +117,20 @@ func contents(binary string) ([]byte, error) {
 		return nil, fmt.Errorf("end the archive: %w", err)
 	}
 	return b.Bytes(), nil
+}
+
+// add writes an entry with the contents of the file source, or without contents if source is "".
+func add(w *tar.Writer, header *tar.Header, source string) (err error) {
+	var body []byte
+	if source != "" {
+		if body, err = os.ReadFile(source); err != nil {
+			return err
+		}
+	}
+	header.Size = int64(len(body))
+	if err := w.WriteHeader(header); err != nil {
+		return err
+	}
+	_, err = w.Write(body)
+	return err
 }
