@@ -28,6 +28,8 @@ type Sample struct {
 	// ClientSeconds is the load generator's CPU time, which is unavailable to a server on the
 	// same machine. It is 0 if it was not measured.
 	ClientSeconds float64 `json:"client_cpu_seconds,omitempty"`
+	// CompileSeconds is the CPU time of a JVM's compilers, including the unmeasured start of the round.
+	CompileSeconds float64 `json:"server_compile_seconds,omitempty"`
 	// DiskUsed is the size of the server's folder in bytes at the end of the round.
 	DiskUsed int64 `json:"server_disk_bytes"`
 	// Allocations and AllocatedBytes are the server's heap allocations, or 0 if they were not counted.

@@ -211,6 +211,7 @@ func measure(ctx context.Context, work Load, t Target) (report.Sample, error) {
 		own = peer.OwnTime() - own
 		s.DiskUsed = t.Server.DiskUsed()
 	}
+	compiled := t.Server.CompileTime()
 	err := t.Server.While(ctx, func(ctx context.Context) (err error) {
 		s.Result, err = work(ctx, t, count, end)
 		return err
@@ -219,6 +220,7 @@ func measure(ctx context.Context, work Load, t Target) (report.Sample, error) {
 		return report.Sample{}, err
 	}
 	s.CPUSeconds, s.ClientSeconds = (after.CPU - before.CPU).Seconds(), own.Seconds()
+	s.CompileSeconds = max(t.Server.CompileTime()-compiled, 0).Seconds()
 	s.Resident, s.BytesWritten = after.Resident, after.Written-before.Written
 	s.Allocations, s.AllocatedBytes = after.allocations-before.allocations, after.allocatedBytes-before.allocatedBytes
 	return s, errors.Join(errBefore, errAfter)

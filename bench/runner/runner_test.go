@@ -120,6 +120,16 @@ func TestSlowRiseIsNoPlateau(t *testing.T) {
 	}
 }
 
+func TestBusyCompilerIsNoPlateau(t *testing.T) {
+	var steps []report.Sample
+	for i, seconds := range []float64{0.9, 0.5, 0.05, 0.05, 0.05, 0.05} {
+		steps = append(steps, report.Sample{Result: load.Result{Records: 100, Seconds: 1}, CompileSeconds: seconds})
+		if got, want := compiling(steps), i < 5; got != want {
+			t.Errorf("after %d steps, compiling = %v, want %v", i+1, got, want)
+		}
+	}
+}
+
 func TestFallingLatencyAtFixedRate(t *testing.T) {
 	var steps []report.Sample
 	for i, p50 := range []int64{900, 700, 500, 500, 500, 500} {

@@ -15,6 +15,8 @@ const (
 	minWindow = 2
 	// tolerance is the factor by which a server must improve to count as still getting faster.
 	tolerance = 1.03
+	// idleCompiler is the share of one core below which a JVM's compilers count as finished.
+	idleCompiler = 0.1
 )
 
 // improving reports whether a server may still be getting faster: its rate is rising, or its
@@ -41,8 +43,18 @@ func improving(steps []report.Sample) bool {
 	return rate > oldRate*tolerance || latency*tolerance < oldLatency
 }
 
-// warm runs work in steps until the server stops getting faster. On its first line, and on a line
-// with NewCode, a server is warmed for at least -first-warmup, because a JVM can be slow and steady while it compiles.
+// compiling reports whether a JVM was still compiling in the last steps. With few cores its rate can be flat
+// for minutes meanwhile, far below what it reaches later.
+func compiling(steps []report.Sample) bool {
+	var compiled, elapsed float64
+	for _, s := range steps[max(len(steps)-2*minWindow, 0):] {
+		compiled, elapsed = compiled+s.CompileSeconds, elapsed+max(s.Seconds, warmupStep.Seconds())
+	}
+	return compiled > idleCompiler*elapsed
+}
+
+// warm runs work in steps until the server stops getting faster and compiling. On its first line,
+// and on a line with NewCode, a server is warmed for at least -first-warmup.
 // If -max-warmup or the line's share of -budget ends the warm-up, the report becomes partial.
 func (r *run) warm(ctx context.Context, name string, work Load, t Target, expired func() bool) error {
 	o, began := r.options, r.now()
@@ -52,7 +64,7 @@ func (r *run) warm(ctx context.Context, name string, work Load, t Target, expire
 	}
 	t.Warmup, t.Duration = 0, warmupStep
 	var steps []report.Sample
-	for improving(steps) || r.now().Sub(began) < least {
+	for improving(steps) || compiling(steps) || r.now().Sub(began) < least {
 		if r.now().Sub(began) >= o.maxWarmup || expired() {
 			r.report.Disqualify("a warm-up was cut short")
 			r.report.Note("%s on %s: the warm-up was cut short after %d steps", name, t.Column, len(steps))
