@@ -109,8 +109,8 @@ bin/polylog-%:
 	source=$$(mktemp -d) && trap 'rm -rf "$$source"' EXIT && git archive $* | tar -x -C "$$source" && \
 	  $(GO) -C "$$source" build -ldflags '-s -w -X main.version=$*' -o $(CURDIR)/$@ ./cmd/polylog
 
-examples: ## the programs of examples/, each against a server of its own
-	cd examples && $(GO) test -count=1 -vet=off $(PACKAGES)
+examples: build ## the programs of examples/, each against a server of its own
+	cd examples && POLYLOG_BINARY=$(CURDIR)/bin/polylog $(GO) test -count=1 -vet=off $(PACKAGES)
 
 ##@ Before a release
 
