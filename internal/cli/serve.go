@@ -161,6 +161,9 @@ func (a *App) welcome(s *server.Server, c *config.Config) error {
 	// localhost is bound to two addresses; the first is shown.
 	listeners := slices.CompactFunc(s.Listening(), func(a, b ops.Listener) bool { return a.Protocol == b.Protocol && a.TLS == b.TLS })
 	for _, l := range listeners {
+		if l.Protocol == "amqp" && c.RequireLogin {
+			l.Hint = "" // it names the user guest
+		}
 		if !l.TLS {
 			fmt.Fprintln(&text, strings.TrimRight(fmt.Sprintf("  %-9s %s   %s", l.Protocol, l.Address, l.Hint), " "))
 		}
@@ -171,7 +174,7 @@ func (a *App) welcome(s *server.Server, c *config.Config) error {
 		}
 	}
 	kafka := s.Address("kafka", false)
-	if kafka != "" {
+	if kafka != "" && !c.RequireLogin {
 		own := ""
 		if kafka != defaultBrokers {
 			own = " -b " + kafka

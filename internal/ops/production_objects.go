@@ -122,7 +122,7 @@ func (x *queueReview) addVhost(ctx context.Context, b *broker.Broker, tenant str
 	}
 	for _, q := range consumedTopics {
 		if s := q.Settings(); s != nil {
-			routes.follow(s)
+			routes.follow("", s)
 		}
 	}
 	var candidates []*shard.Topic
@@ -135,7 +135,7 @@ func (x *queueReview) addVhost(ctx context.Context, b *broker.Broker, tenant str
 		if err != nil {
 			return fmt.Errorf("the settings of %q: %w", t.Name, err)
 		}
-		if list := x.listFor(s, routes.follow(s)); list != nil && isWorkQueue(t) {
+		if list := x.listFor(s, routes.follow(t.Name, s) && routes.routesKeptKeys(t.Name, s)); list != nil && isWorkQueue(t) {
 			candidates, lists[t] = append(candidates, t), list
 		}
 	}
@@ -175,7 +175,10 @@ type deadLetterRoutes struct {
 	tenant   string
 	router   *queues.Router
 	bindings map[string][]metadata.Binding // by source
+	into     map[string][]metadata.Binding // by destination queue
 	reaches  map[deadLetterRoute]bool
+	// loops has the first source of a route, if the route leads back to it. It is a target only if the route has another.
+	loops map[deadLetterRoute]string
 	// targets has the queues that the routes followed so far reach, and those of SNS subscriptions.
 	targets map[string]bool
 }
@@ -195,10 +198,14 @@ func newDeadLetterRoutes(ctx context.Context, b *broker.Broker, tenant string) (
 	r := &deadLetterRoutes{
 		meta: b.Metadata, tenant: tenant, router: b.Queues.NewRouter(tenant),
 		bindings: map[string][]metadata.Binding{}, reaches: map[deadLetterRoute]bool{}, targets: map[string]bool{},
+		into: map[string][]metadata.Binding{}, loops: map[deadLetterRoute]string{},
 	}
 	r.router.Inside()
 	for x := range all {
 		r.bindings[x.Source] = append(r.bindings[x.Source], x)
+		if !x.ToExchange {
+			r.into[x.Destination] = append(r.into[x.Destination], x)
+		}
 		if name := metadata.DeadLetterQueue(tenant, x.Arguments); name != "" {
 			r.targets[name] = true
 		}
@@ -207,21 +214,43 @@ func newDeadLetterRoutes(ctx context.Context, b *broker.Broker, tenant string) (
 }
 
 // follow notes the targets of a queue with the given settings, and reports whether it has any.
-func (r *deadLetterRoutes) follow(s *lease.Settings) bool {
+func (r *deadLetterRoutes) follow(source string, s *lease.Settings) bool {
 	if !s.DeadLetter {
 		return false
 	}
 	way := deadLetterRoute{s.DeadLetterExchange, s.DeadLetterKey, s.KeepKeys}
 	reaches, known := r.reaches[way]
+	if first, loops := r.loops[way]; loops {
+		r.targets[first] = true
+	}
 	if !known {
 		names := r.destinations(way)
 		for _, name := range names {
-			r.targets[name] = true
+			if name == source {
+				r.loops[way] = source
+			} else {
+				r.targets[name] = true
+			}
 		}
 		reaches = len(names) > 0
 		r.reaches[way] = reaches
 	}
 	return reaches
+}
+
+// routesKeptKeys is false if a queue's dead letters keep their routing keys, and none of the keys by which a message
+// can arrive has a route. Those keys are known only if no exchange other than a direct one leads to the queue.
+func (r *deadLetterRoutes) routesKeptKeys(queue string, s *lease.Settings) bool {
+	if x := r.meta.Exchange(r.tenant, s.DeadLetterExchange); !s.KeepKeys || x == nil || x.Kind != route.Direct && x.Kind != route.Topic {
+		return true
+	}
+	routed := func(key string) bool {
+		return len(r.destinations(deadLetterRoute{exchange: s.DeadLetterExchange, key: key})) > 0
+	}
+	return routed(queue) || slices.ContainsFunc(r.into[queue], func(b metadata.Binding) bool {
+		from := r.meta.Exchange(r.tenant, b.Source)
+		return from == nil || from.Kind != route.Direct || routed(b.Key)
+	})
 }
 
 // destinations returns the queues that a route reaches, or may reach if that depends on the message.

@@ -103,6 +103,8 @@ func reviewObjects(n *node) {
 		{"to-gone", `{"arguments":{"x-dead-letter-exchange":"gone"}}`},
 		{"to-unbound", `{"arguments":{"x-dead-letter-exchange":"unbound"}}`},
 		{"to-wrong-key", `{"arguments":{"x-dead-letter-exchange":"second","x-dead-letter-routing-key":"typo"}}`},
+		{"with-own-key", `{"arguments":{"x-dead-letter-exchange":"second"}}`},
+		{"own-target", `{"arguments":{"x-dead-letter-exchange":"","x-dead-letter-routing-key":"own-target"}}`},
 		{"aging", `{"type":"stream","arguments":{"x-max-age":"1D"}}`},
 	} {
 		n.api("PUT", "/v1/queues/"+q[0], q[1])
@@ -124,8 +126,8 @@ func reviewObjects(n *node) {
 	n.eventually("the policy applies", func() bool { return !strings.Contains(fmt.Sprint(n.review()), "by-policy") })
 	n.wantProblems("queues topics",
 		`2 queues without a dead-letter target: "bare", "bare" in vhost "other"`,
-		`3 queues whose dead letters reach no queue: "to-gone", "to-unbound", "to-wrong-key"`,
-		`1 queue without a delivery limit: "looping"`,
+		`4 queues whose dead letters reach no queue: "to-gone", "to-unbound", "to-wrong-key", "with-own-key"`,
+		`2 queues without a delivery limit: "looping", "own-target"`,
 		`1 topic without any limit: "endless"`,
 		`1 stream without any limit but what clients trim: "entries"`)
 }
