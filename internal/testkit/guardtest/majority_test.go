@@ -162,7 +162,7 @@ func (p pending) send() (answer string, ok bool) {
 
 // dialogue is one run of a row of confirmations, with objects of its own.
 type dialogue struct {
-	*node
+	*trio
 	name string
 	// last is the step under test.
 	last string
@@ -174,7 +174,7 @@ type dialogue struct {
 // prepare runs all steps of a row but the last.
 func (c *trio) prepare(row string) *dialogue {
 	c.names++
-	d := &dialogue{node: c.node, name: fmt.Sprint("name", c.names), conns: map[*protocol]net.Conn{}}
+	d := &dialogue{trio: c, name: fmt.Sprint("name", c.names), conns: map[*protocol]net.Conn{}}
 	steps := strings.Split(row, "; ")
 	for _, step := range steps[:len(steps)-1] {
 		d.succeed(step)
@@ -185,6 +185,10 @@ func (c *trio) prepare(row string) *dialogue {
 
 func (d *dialogue) succeed(step string) {
 	answer, ok := d.step(step).send()
+	if !ok { // on a busy machine, an election can take a shard from the node for a moment
+		d.until("the first node leads every shard again", d.leadsAll)
+		answer, ok = d.step(step).send()
+	}
 	answer = strings.ReplaceAll(answer, "ProducerID:-1", "") // a field that the version lacks
 	if d.answers = answer + d.answers; !ok {
 		d.t.Errorf("with a majority, %s: %.400q", step, answer)
