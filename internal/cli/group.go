@@ -46,6 +46,8 @@ type groupDetail struct {
 	LagSeconds *float64     `json:"lagSeconds" yaml:"lagSeconds"`
 	Missed     int64        `json:"missed" yaml:"missed"`
 	Partitions []lagLine    `json:"partitions" yaml:"partitions"`
+	// DeletedBacklog is as in lag.Progress.
+	DeletedBacklog int64 `json:"deletedBacklog,omitempty" yaml:"deletedBacklog,omitempty"`
 	// Epoch is the generation of a classic group.
 	Epoch     int32          `json:"epoch" yaml:"epoch"`
 	Rebalance *rebalanceLine `json:"lastRebalance,omitempty" yaml:"lastRebalance,omitempty"`
@@ -92,6 +94,8 @@ type lagLine struct {
 	Member     string   `json:"member,omitempty" yaml:"member,omitempty"`
 	Client     string   `json:"client,omitempty" yaml:"client,omitempty"`
 	Host       string   `json:"host,omitempty" yaml:"host,omitempty"`
+
+	deletedBacklog int64
 }
 
 func (a *App) groupDescribe() *cobra.Command {
@@ -165,7 +169,7 @@ func describeGroup(ctx context.Context, c *kafkaclient.Client, name string) (*gr
 	}
 	for _, m := range g.Missed {
 		if i := slices.IndexFunc(reads, func(r *read) bool { return r.topic == m.Topic }); i >= 0 {
-			reads[i].missed[m.Partition] = lag.Partition{Tracked: true, Counted: m.Count, CountedTo: m.CountedTo}
+			reads[i].missed[m.Partition] = lag.Partition{Tracked: true, Counted: m.Count, CountedTo: m.CountedTo, Backlog: m.Backlog, DeletedBacklog: m.DeletedBacklog}
 		}
 	}
 	return d, d.measure(ctx, c, reads)
@@ -242,7 +246,7 @@ func (d *groupDetail) measure(ctx context.Context, c *kafkaclient.Client, reads 
 	none := 0.0
 	d.LagSeconds = &none
 	for _, l := range d.Partitions {
-		d.Lag, d.Missed = d.Lag+l.Lag, d.Missed+l.Missed
+		d.Lag, d.Missed, d.DeletedBacklog = d.Lag+l.Lag, d.Missed+l.Missed, d.DeletedBacklog+l.deletedBacklog
 		if l.LagSeconds != nil && *l.LagSeconds > *d.LagSeconds {
 			d.LagSeconds = l.LagSeconds
 		}
@@ -325,7 +329,7 @@ func (r *read) lines(ctx context.Context, c *kafkaclient.Client, topic kafkaclie
 
 func (r *read) line(facts lag.Partition) lagLine {
 	partition, at := facts.Number, facts.Progress()
-	l := lagLine{Topic: r.topic, Partition: partition, Committed: facts.Committed, End: facts.End, Lag: at.Lag, Missed: at.Missed}
+	l := lagLine{Topic: r.topic, Partition: partition, Committed: facts.Committed, End: facts.End, Lag: at.Lag, Missed: at.Missed, deletedBacklog: at.DeletedBacklog}
 	if told := r.lag[partition]; told != nil {
 		l.Lag, l.Missed = *told, 0
 	}
@@ -342,6 +346,9 @@ func (d *groupDetail) write(w io.Writer, wide bool) error {
 		fmt.Fprintf(w, "missed       %d offsets, deleted before commit\n", d.Missed)
 	} else if d.Missed > 0 {
 		fmt.Fprintf(w, "missed       %d offsets, deleted before delivery\n", d.Missed)
+	}
+	if d.DeletedBacklog > 0 {
+		fmt.Fprintf(w, "backlog      %d offsets deleted before the first commit: missed, unless the group starts at the end\n", d.DeletedBacklog)
 	}
 	fmt.Fprintf(w, "type         %s\n", d.Type)
 	if d.Stream != "" {

@@ -153,6 +153,17 @@ func (g *Group) MissedRecently(now time.Time) bool {
 	})
 }
 
+// BacklogDeletedRecently reports whether Position.BacklogDeletedRecently holds in some partition.
+func (g *Group) BacklogDeletedRecently(now time.Time) bool {
+	return slices.ContainsFunc(g.Positions, func(p Position) bool { return p.BacklogDeletedRecently(now) })
+}
+
+// BacklogDeletedRecently reports whether there is a DeletedBacklog, and the first commit is still due or lies
+// within LossWarningTime.
+func (p *Position) BacklogDeletedRecently(now time.Time) bool {
+	return p.DeletedBacklog > 0 && (p.NoCommit || now.Sub(p.MissedAt) < LossWarningTime)
+}
+
 // MissedReason says what Missed counts. For a consumer group it is an estimate of the loss, because a
 // consumer may have fetched the records.
 func (g *Group) MissedReason() string {

@@ -164,7 +164,7 @@ func (o *Operator) measureGroup(ctx context.Context, id GroupID, silent Silent) 
 func (o *Operator) DescribeGroup(g *Group) apitypes.Group {
 	d := apitypes.Group{
 		Name: g.Name, Kind: string(g.Kind), Stream: g.StreamKey(), State: "Stable", Lag: g.Lag, LagSeconds: g.Behind.Seconds(),
-		Missed: g.Missed, Pending: g.Pending, PendingSeconds: g.PendingFor.Seconds(), DeadLetters: g.Archived,
+		Missed: g.Missed, DeletedBacklog: g.DeletedBacklog, Pending: g.Pending, PendingSeconds: g.PendingFor.Seconds(), DeadLetters: g.Archived,
 		Members: []apitypes.GroupMember{}, Partitions: []apitypes.GroupPartition{},
 	}
 	if g.Rebalancing {

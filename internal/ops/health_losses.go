@@ -35,8 +35,8 @@ func checkLosses(ctx context.Context, c *checkup) report {
 			found, err = c.appendShareLosses(ctx, found, g)
 		} else if g.MissedRecently(c.meter.Now()) {
 			found = append(found, missedFinding(g, g.Missed))
-		} else if n := g.DeletedBacklog; n > 0 {
-			text := fmt.Sprintf("%q has never committed, and has missed %d unless it starts at the end (deleted since it came)", g.GroupID, n)
+		} else if n := g.DeletedBacklog; g.BacklogDeletedRecently(c.meter.Now()) {
+			text := fmt.Sprintf("%q has missed %d unless it starts at the end (deleted before its first commit)", g.GroupID, n)
 			found = append(found, finding{lagging, n, text})
 		}
 	}

@@ -142,6 +142,7 @@ func missedFields(f *codec.Fields, m *group.MissedRecords) {
 	codec.Int(f, &m.CountedTo)
 	codec.Int(f, &m.At)
 	codec.Int(f, &m.Backlog)
+	codec.Int(f, &m.DeletedBacklog)
 }
 
 func trackedFields(f *codec.Fields, t *group.TrackedTopic) {

@@ -17,6 +17,9 @@ type Group struct {
 	LagSeconds float64 `json:"lagSeconds" yaml:"lagSeconds"`
 	// Missed counts the records that were deleted before the group committed them or, in a Redis group, read them.
 	Missed int64 `json:"missed" yaml:"missed"`
+	// DeletedBacklog counts the records that are older than the group, and were deleted before its first commit. It has
+	// missed them unless its consumers start at the end.
+	DeletedBacklog int64 `json:"deletedBacklog,omitempty" yaml:"deletedBacklog,omitempty"`
 	// Pending counts the records that were delivered and not acknowledged.
 	Pending int64 `json:"pending" yaml:"pending"`
 	// PendingSeconds is how long the oldest pending entry of a Redis group has waited for its acknowledgement.

@@ -34,7 +34,8 @@ type Partition struct {
 	// from which deletions are missed records.
 	Tracked bool
 	// Backlog is the number of offsets right below CountedTo that a group without any commit found when it came.
-	Backlog int64
+	// DeletedBacklog is the part of it that the server has stored as deleted, at the group's first commit.
+	Backlog, DeletedBacklog int64
 }
 
 // Topic holds the facts about a group in one topic.
@@ -88,7 +89,7 @@ func (p Partition) Progress() Progress {
 		from = p.CountedTo
 	}
 	at := Progress{Next: next, Lag: max(p.End-next, 0), Missed: p.Counted}
-	at.DeletedBacklog = min(max(removedEnd-(p.CountedTo-p.Backlog), 0), p.Backlog)
+	at.DeletedBacklog = p.DeletedBacklog + min(max(removedEnd-(p.CountedTo-p.Backlog), 0), p.Backlog)
 	if at.BelowStart = from >= 0 && from < removedEnd && (!p.Topic.Left || p.Assigned); at.BelowStart {
 		at.Missed += max(removedEnd-max(from, p.CountedTo), 0)
 	}

@@ -44,7 +44,9 @@ func describeGroups(c *call, req *kmsg.DescribeGroupsRequest) {
 func (c *call) visibleMissed(d *group.Description) (all []wire.MissedRecords) {
 	for _, m := range d.Missed {
 		if c.may(access.Describe, access.Topic, m.Name) {
-			all = append(all, wire.MissedRecords{Topic: m.Name, Partition: m.Partition, Count: m.Count, CountedTo: int64(m.CountedTo)})
+			all = append(all, wire.MissedRecords{
+				Topic: m.Name, Partition: m.Partition, Count: m.Count, CountedTo: int64(m.CountedTo), Backlog: m.Backlog, DeletedBacklog: m.DeletedBacklog,
+			})
 		}
 	}
 	return all

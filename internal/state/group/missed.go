@@ -12,7 +12,8 @@ import (
 // Missed counts offsets that were deleted before a group committed them. The shard's leader proposes it
 // when a commit replaces an offset that was below the log start offset, because the loss could not be
 // seen afterwards. It ignores offsets that are already counted, and a partition in which the group has
-// no committed offset. It needs feature level 3.
+// no committed offset. Offsets that the group may have skipped on purpose count as MissedRecords.DeletedBacklog.
+// It needs feature level 3.
 type Missed struct {
 	Group     string
 	Topic     record.TopicID
@@ -28,19 +29,21 @@ type MissedRecords struct {
 	Name      string // as in Offset
 	Partition int32
 	Count     int64
-	// CountedTo is the offset below which nothing more is counted. At is when Count last rose.
+	// CountedTo is the offset below which nothing more is counted. At is when Count or DeletedBacklog last rose.
 	CountedTo record.Offset
 	At        record.LogTime
 	// Backlog is the number of offsets right below CountedTo that the partition held when the group came. It is
 	// 0 once the group has a commit.
 	Backlog int64
+	// DeletedBacklog is how many of those offsets were gone at the group's first commit, if that lay beyond them.
+	DeletedBacklog int64
 }
 
 // missedCount is the stored part of MissedRecords.
 type missedCount struct {
-	count     int64
-	countedTo record.Offset
-	at        record.LogTime
+	count, deletedBacklog int64
+	countedTo             record.Offset
+	at                    record.LogTime
 }
 
 // AppendTo implements Command.
@@ -59,9 +62,17 @@ func (s *State) countMissed(now record.LogTime, c *Missed) {
 	}
 	g := s.groups[c.Group]
 	was := g.missed[c.Topic][c.Partition]
+	m := was
 	if n := int64(c.To - max(c.From, was.countedTo)); n > 0 {
+		m.count, m.countedTo = was.count+min(n, math.MaxInt64-was.count), c.To
+	}
+	if found, ok := g.arrival(c.Topic, c.Partition); ok && c.From == found.Start {
+		m.deletedBacklog = max(was.deletedBacklog, int64(min(c.To, found.End)-c.From))
+	}
+	if m != was {
+		m.at = now
 		s.touchMissed(g, c.Topic)
-		g.setMissed(c.Topic, c.Partition, missedCount{was.count + min(n, math.MaxInt64-was.count), c.To, now})
+		g.setMissed(c.Topic, c.Partition, m)
 	}
 }
 
@@ -132,14 +143,14 @@ func (g *group) appendReplaced(dst []Missed, id record.TopicID, p CommitPartitio
 	m, tracked := g.missed[id][p.Partition]
 	tracked = tracked || t != nil && p.Partition >= t.partitions
 	from, o := m.countedTo, committed[p.Partition]
-	switch {
+	switch found, undecided := g.arrival(id, p.Partition); {
 	case o == nil && !tracked, o != nil && o.offset < 0:
 		return dst
 	case o != nil:
 		from = max(from, o.offset)
-	case t != nil && p.Partition >= 0 && int(p.Partition) < len(t.arrival) && p.Offset >= 0 && p.Offset < t.arrival[p.Partition].End:
-		// The first commit shows that the group reads the records that it has found.
-		from = min(from, t.arrival[p.Partition].Start)
+	case undecided && p.Offset >= 0 && (p.Offset <= found.End || len(g.topics) == 0):
+		// The commit shows that the group reads its backlog, or else it ends MissedRecords.Backlog.
+		from = min(from, found.Start)
 	}
 	return append(dst, Missed{Group: g.id, Topic: id, Partition: p.Partition, From: from})
 }
@@ -149,6 +160,7 @@ func appendMissedPage(dst []byte, counts map[int32]missedCount) []byte {
 		m := counts[partition]
 		dst = codec.AppendVarint(codec.AppendVarint(dst, partition), m.count)
 		dst = codec.AppendVarint(codec.AppendVarint(dst, m.countedTo), m.at)
+		dst = codec.AppendVarint(dst, m.deletedBacklog)
 	}
 	return dst
 }
@@ -156,6 +168,6 @@ func appendMissedPage(dst []byte, counts map[int32]missedCount) []byte {
 func (g *group) loadMissed(t record.TopicID, r *reader) {
 	for r.Len() > 0 && r.Err() == nil {
 		partition := r.int32()
-		g.setMissed(t, partition, missedCount{r.Varint(0, math.MaxInt64), r.offset(), r.time()})
+		g.setMissed(t, partition, missedCount{count: r.Varint(0, math.MaxInt64), countedTo: r.offset(), at: r.time(), deletedBacklog: r.Varint(0, math.MaxInt64)})
 	}
 }

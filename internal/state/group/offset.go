@@ -155,8 +155,9 @@ func (s *State) store(g *group, t *CommitTopic, p CommitPartition, now, expires 
 		topic: topic, partition: p.Partition, offset: p.Offset, epoch: p.Epoch, metadata: p.Metadata,
 		at: now, expires: expires,
 	}
+	first := o == nil
 	switch {
-	case o == nil:
+	case first:
 		o = &fresh
 		topic.parts[p.Partition] = o
 		s.place(g, o)
@@ -174,7 +175,7 @@ func (s *State) store(g *group, t *CommitTopic, p CommitPartition, now, expires 
 			g.room = min(g.room, int(o.page.number))
 		}
 	}
-	s.noteCommit(g, o)
+	s.noteCommit(g, o, first)
 	if fault.On(fault.CommitClearsMissed) {
 		s.eraseMissed(g, o)
 	}

@@ -148,12 +148,13 @@ func (s *State) beginTracking(g *group, c *Track) {
 		}
 	}
 	for _, o := range committed {
-		s.noteCommit(g, o)
+		s.noteCommit(g, o, false)
 	}
 }
 
 // noteCommit makes the records that the group has found at its arrival count, if a commit shows that it reads them.
-func (s *State) noteCommit(g *group, o *offset) {
+// A member's first commit in a partition shows the consumers' reset policy, which applies to all of their topics.
+func (s *State) noteCommit(g *group, o *offset, first bool) {
 	id := o.topic.id
 	t := g.tracked[id]
 	if t == nil || o.partition < 0 || int(o.partition) >= len(t.arrival) {
@@ -162,9 +163,23 @@ func (s *State) noteCommit(g *group, o *offset) {
 	if b := t.arrival[o.partition]; b.Start == b.End || o.offset < 0 || o.offset > b.End {
 		return
 	}
+	s.countFromStart(g, id)
+	if !first || len(g.members) == 0 {
+		return
+	}
+	for _, other := range slices.Sorted(maps.Keys(g.tracked)) {
+		if g.topics[other] == nil && g.tracked[other].arrival != nil {
+			s.countFromStart(g, other)
+		}
+	}
+}
+
+// countFromStart lets a tracked topic's missed records count from the log start offsets at the group's arrival.
+func (s *State) countFromStart(g *group, id record.TopicID) {
+	t := g.tracked[id]
 	s.touchMissed(g, id)
 	for i, b := range t.arrival {
-		if m, ok := g.missed[id][int32(i)]; ok && m.count == 0 {
+		if m, ok := g.missed[id][int32(i)]; ok && m.count == 0 && m.deletedBacklog == 0 {
 			g.missed[id][int32(i)] = missedCount{countedTo: min(m.countedTo, b.Start)}
 		}
 	}
@@ -250,8 +265,8 @@ func (g *group) missedRecords() (all []MissedRecords) {
 		name, committed := g.nameAndOffsets(id)
 		for _, partition := range slices.Sorted(maps.Keys(g.missed[id])) {
 			m, o := g.missed[id][partition], committed[partition]
-			if m.count > 0 || o == nil || o.offset >= 0 && o.offset < m.countedTo {
-				all = append(all, MissedRecords{id, name, partition, m.count, m.countedTo, m.at, g.backlog(id, partition)})
+			if m.count > 0 || m.deletedBacklog > 0 || o == nil || o.offset >= 0 && o.offset < m.countedTo {
+				all = append(all, MissedRecords{id, name, partition, m.count, m.countedTo, m.at, g.backlog(id, partition), m.deletedBacklog})
 			}
 		}
 	}
@@ -272,9 +287,18 @@ func (g *group) nameAndOffsets(id record.TopicID) (string, map[int32]*offset) {
 // backlog returns MissedRecords.Backlog. A commit in any topic shows that the consumers are not stuck at
 // their first record.
 func (g *group) backlog(id record.TopicID, partition int32) int64 {
-	t := g.tracked[id]
-	if len(g.topics) > 0 || t == nil || partition < 0 || int(partition) >= len(t.arrival) {
+	found, ok := g.arrival(id, partition)
+	if !ok || len(g.topics) > 0 {
 		return 0
 	}
-	return max(int64(g.missed[id][partition].countedTo-t.arrival[partition].Start), 0)
+	return max(int64(g.missed[id][partition].countedTo-found.Start), 0)
+}
+
+// arrival returns a partition's bounds when the group came, while it is unknown whether it reads the records within.
+func (g *group) arrival(id record.TopicID, partition int32) (_ Bounds, ok bool) {
+	t := g.tracked[id]
+	if t == nil || partition < 0 || int(partition) >= len(t.arrival) {
+		return Bounds{}, false
+	}
+	return t.arrival[partition], true
 }

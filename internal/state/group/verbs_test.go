@@ -243,6 +243,9 @@ var questions = map[string]func(*harness, *args){
 		d, _ := h.s.Describe(a.word(0))
 		for _, m := range d.Missed {
 			h.printf("%s/%d: %d below %d, at %d", m.Name, m.Partition, m.Count, m.CountedTo, m.At)
+			if m.Backlog+m.DeletedBacklog > 0 {
+				h.printf("  backlog %d, deleted %d", m.Backlog, m.DeletedBacklog)
+			}
 		}
 		h.printf("%d partitions", len(d.Missed))
 		for _, t := range d.Tracked {

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/server/config"
 )
@@ -17,6 +18,7 @@ func TestWhatCountsAsMissed(t *testing.T) { //nolint:tparallel // the steps shar
 		addPartitionWhileStopped(n)
 		neverCommit(n)
 		commitWithinBacklog(n)
+		commitBeyondBacklog(n)
 		reportOldPendingEntries(n)
 	})
 }
@@ -91,8 +93,7 @@ func neverCommit(n *node) {
 	n.wantNoneMissed("stuck")
 
 	n.cli("topic", "trim", "poisoned", "--before", "end")
-	n.reports("losses&name=stuck", apitypes.HarmLag, "never committed, and has missed 3 unless")
-	n.contains(n.page("/group", "name", "stuck"), "Deleted since they came: 3 records")
+	n.wantDeletedBacklog("stuck", 3)
 
 	n.produceLines("4\n5\n", "poisoned")
 	n.cli("topic", "trim", "poisoned", "--before", "end")
@@ -110,10 +111,39 @@ func commitWithinBacklog(n *node) {
 	joined, _ := n.joinAlone("tardy", "heavy", 0)
 	n.awaitTracked("tardy", "heavy")
 	n.cli("topic", "trim", "heavy", "--before", "2")
-	n.reports("losses&name=tardy", apitypes.HarmLag, "has missed 2 unless")
-	n.commitFirst("tardy", joined, "heavy", 3)
+	n.wantDeletedBacklog("tardy", 2)
+	n.commitFirst("tardy", joined, "heavy", 5)
 	n.awaitCounts("tardy", 1, 2)
 	n.wantMissed("tardy", "", 2)
+}
+
+// The first commit shows nothing about the backlog, so the warning outlasts it.
+func commitBeyondBacklog(n *node) {
+	n.produceLines("1\n2\n3\n", "doubtful")
+	joined, _ := n.joinAlone("recovered", "doubtful", 0)
+	n.awaitTracked("recovered", "doubtful")
+	n.cli("topic", "trim", "doubtful", "--before", "2")
+	n.wantDeletedBacklog("recovered", 2)
+	n.produceLines("4\n", "doubtful")
+	n.commitFirst("recovered", joined, "doubtful", 4)
+	n.awaitGroup("recovered", "has stored its deleted backlog", func(g *broker.GroupSurvey) bool {
+		return len(g.Missed) == 1 && g.Missed[0].DeletedBacklog > 0
+	})
+	n.wantDeletedBacklog("recovered", 2)
+}
+
+// wantDeletedBacklog waits for a group's deleted backlog in health, and checks the other front ends.
+func (n *node) wantDeletedBacklog(name string, want int64) {
+	n.t.Helper()
+	n.reports("losses&name="+name, apitypes.HarmLag, fmt.Sprintf("has missed %d unless it starts at the end", want))
+	if g := decoded[apitypes.Group](n, n.api("GET", "/v1/groups/"+name, "")); g.DeletedBacklog != want || g.Missed != 0 {
+		n.t.Errorf("%s has a deleted backlog of %d and has missed %d, want %d and 0", name, g.DeletedBacklog, g.Missed, want)
+	}
+	n.contains(n.cli("group", "describe", name), fmt.Sprintf("backlog      %d offsets deleted", want))
+	n.contains(n.page("/group", "name", name), fmt.Sprintf("Deleted before its first commit: %d records", want))
+	if n.Broker().Groups.CoordinatorOf(name) == n.Broker().NodeID() {
+		n.contains(n.api("GET", "/metrics/per-object", ""), fmt.Sprintf("polylog_group_deleted_backlog_records{group=%q", name))
+	}
 }
 
 func reportOldPendingEntries(n *node) {

@@ -70,7 +70,7 @@ func (h *history) row(g *groupTrack) *groupRow {
 
 // say writes the headline: the groups that need attention, or that all is well.
 func (p *groupsPage) say(all []*groupRow) {
-	var unknown, missed, stalled, silent, pending, behind, idle []string
+	var unknown, missed, deleted, stalled, silent, pending, behind, idle []string
 	reading := 0
 	for _, r := range all {
 		if r.Members > 0 {
@@ -81,6 +81,8 @@ func (p *groupsPage) say(all []*groupRow) {
 			unknown = append(unknown, r.FullName)
 		case r.Verdict.Word == "Missed records":
 			missed = append(missed, r.FullName)
+		case r.Verdict.Word == "Backlog deleted":
+			deleted = append(deleted, r.FullName)
 		case r.Verdict.Word == "No commit":
 			silent = append(silent, r.FullName)
 		case r.Verdict.Word == "Unacknowledged":
@@ -106,6 +108,9 @@ func (p *groupsPage) say(all []*groupRow) {
 	}
 	if missed != nil {
 		said = append(said, verb(missed, "has missed records", "have missed records"))
+	}
+	if deleted != nil {
+		said = append(said, verb(deleted, "may have missed records", "may have missed records"))
 	}
 	if stalled != nil {
 		said = append(said, verb(stalled, "has stalled", "have stalled"))
@@ -193,8 +198,8 @@ func (g *groupTrack) judge(p *partTrack) status {
 	switch {
 	case p.BelowStart:
 		return status{Mark: "bad", Word: "Missed records"}
-	case p.DeletedBacklog > 0:
-		return status{Mark: "warn", Word: "No commit"}
+	case p.BacklogDeletedRecently(g.At):
+		return status{Mark: "warn", Word: "Backlog deleted"}
 	case p.NoCommit && p.Lag > 0 && p.Behind < behindTime:
 		return status{Word: "No commit"}
 	case p.Behind < behindTime && g.PendingFor >= pendingTime:
@@ -217,9 +222,9 @@ func (g *groupTrack) explain(v status) (headline, why string) {
 	case "No commit":
 		headline = "No commit yet."
 		why = capital(count(g.Lag, "record")) + " unread. Its consumers have just started, are stuck at their first record, or do not commit."
-		if g.DeletedBacklog > 0 {
-			why += fmt.Sprintf(" Deleted since they came: %s, which they have missed unless they start at the end.", count(g.DeletedBacklog, "record"))
-		}
+	case "Backlog deleted":
+		headline = fmt.Sprintf("Deleted before its first commit: %s.", count(g.DeletedBacklog, "record"))
+		why = "They are older than the group. Its consumers have missed them, unless they start at the end."
 	case "Unacknowledged":
 		headline = fmt.Sprintf("An entry has been pending for %s.", span(g.PendingFor))
 		why = fmt.Sprintf("Delivered and not acknowledged: %s. If their consumer is gone, claim them for another.", count(g.Pending, "record"))

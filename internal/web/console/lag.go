@@ -227,8 +227,8 @@ func (g *groupTrack) status() status {
 	if g.MissedRecently(g.At) {
 		return status{"bad", "Missed records", count(g.Missed, "record") + " " + g.MissedReason(), -1}
 	}
-	if g.DeletedBacklog > 0 {
-		return status{"warn", "No commit", "its backlog was deleted", 1}
+	if g.BacklogDeletedRecently(g.At) {
+		return status{"warn", "Backlog deleted", count(g.DeletedBacklog, "record") + " before its first commit", 1}
 	}
 	return g.progress()
 }

@@ -198,10 +198,8 @@ func (q *request) needOfGroup(g *groupTrack) *want {
 	switch v.Word {
 	case "Missed records":
 		n.harm, n.check, n.Count = apitypes.HarmLoss, "losses", g.Missed
-	case "No commit":
-		if g.DeletedBacklog > 0 {
-			n.check = "losses"
-		}
+	case "Backlog deleted":
+		n.check = "losses"
 	case "Stalled":
 		n.harm = apitypes.HarmStopped
 	}

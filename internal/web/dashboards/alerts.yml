@@ -148,6 +148,13 @@ groups:
         annotations:
           summary: "{{ $value }} records of {{ $labels.topic }} were deleted before {{ $labels.group }} had consumed them."
           description: Lengthen the retention or add consumers. Delete the group if it is unused.
+      - alert: PolylogGroupBacklogDeleted
+        expr: sum by (job, vhost, group, topic) (polylog_group_deleted_backlog_records) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} records of {{ $labels.topic }} were deleted before the first commit of {{ $labels.group }}."
+          description: Its consumers have missed them, unless they start at the end. Check whether they are stuck.
       - alert: PolylogQueueFull
         expr: max by (job, vhost, queue) (polylog_queue_full) > 0
         for: 1m

@@ -94,6 +94,9 @@ func writeEachGroup(s *scrape) {
 func writeMissed(s *scrape, groups []*ops.Group, byPartition func(position) labels) {
 	newTable(s, slices.DeleteFunc(positionsOf(groups), func(p position) bool { return !p.NoCommit }), byPartition).
 		ints(gauge, "polylog_group_no_commit", "1 for a partition without a commit, whose lag is all its records.", func(position) int64 { return 1 })
+	newTable(s, slices.DeleteFunc(positionsOf(groups), func(p position) bool { return !p.BacklogDeletedRecently(s.meter.Now()) }), byPartition).
+		ints(gauge, "polylog_group_deleted_backlog_records", "Records older than the group that were deleted before its first commit; absent an hour after that commit.",
+			func(p position) int64 { return p.DeletedBacklog })
 	t := newTable(s, slices.DeleteFunc(positionsOf(groups), func(p position) bool { return p.Missed == 0 }), byPartition)
 	t.ints(gauge, "polylog_group_missed_records", "Records that were deleted before the group committed or read them; absent if none.", func(p position) int64 { return p.Missed })
 	t.floats(gauge, "polylog_group_missed_age_seconds", "Time since the group moved past missed records; 0 while it is below the log start offset.", func(p position) float64 {

@@ -13,6 +13,9 @@ type MissedRecords struct {
 	Partition int32  `json:"partition"`
 	Count     int64  `json:"count"`
 	CountedTo int64  `json:"countedTo"`
+	// Backlog and DeletedBacklog are as in group.MissedRecords.
+	Backlog        int64 `json:"backlog,omitempty"`
+	DeletedBacklog int64 `json:"deletedBacklog,omitempty"`
 }
 
 // TrackedTopic is a topic to which a group's consumers have come. It then had the given number of Partitions.
