@@ -180,7 +180,7 @@ func findListsUnsearched(n *node) {
 	n.cli("queue", "create", "freeing", "retaining")
 	n.cli("queue", "alter", "retaining", "retention=24h")
 	for _, name := range []string{"freeing", "retaining"} {
-		n.enqueue(name, "settled")
+		n.exits(0, "settled\n", "produce "+name) // with a timestamp, from which retention counts
 		n.cli("queue", "purge", name)
 	}
 	n.eventually("the queue has freed its message", func() bool { return len(n.find("settled", "--in", "freeing").Matches) == 0 })
