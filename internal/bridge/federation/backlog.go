@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"time"
 
@@ -126,6 +127,10 @@ func (x *exchangeEnd) moveBacklog(ctx context.Context, former *exchangeEnd, own 
 	s, err := former.open(ctx)
 	if err != nil && ctx.Err() == nil { // a server is often replaced because it is gone, so the link must go on
 		x.log.Warn("cannot reach the former upstream, which keeps the link's queue and its messages", "from", former.uri, "error", err)
+		x.mu.Lock()
+		defer x.mu.Unlock()
+		x.stranded = append(x.stranded, fmt.Sprintf("the former upstream %s could not be reached, and keeps the backlog of %q; "+
+			"set uri back to fetch it, or restart the link to dismiss this", former.uri, former.key.remote))
 		return true, nil
 	}
 	if err != nil {
@@ -219,8 +224,11 @@ func (x *exchangeEnd) declareQueue(c link.End, m *wire.QueueDeclare) (outdated b
 
 // reportOutdated sets the link's warning. A link with an outdated queue restarts when it is idle, to replace the queue.
 func (x *exchangeEnd) reportOutdated(ctx context.Context, queue string, outdated bool) {
+	x.mu.Lock()
+	stranded := x.stranded
+	x.mu.Unlock()
 	if !outdated {
-		x.Warn("")
+		x.Warn(strings.Join(stranded, "; "))
 		return
 	}
 	until := "you delete it"
@@ -228,7 +236,8 @@ func (x *exchangeEnd) reportOutdated(ctx context.Context, queue string, outdated
 		until = "it is empty and the link is idle"
 		go x.whenIdle(ctx, x.Restart)
 	}
-	x.Warn(fmt.Sprintf("the upstream's queue %q keeps its former expires, message-ttl and queue-type until %s", queue, until))
+	text := fmt.Sprintf("the upstream's queue %q keeps its former expires, message-ttl and queue-type until %s", queue, until)
+	x.Warn(strings.Join(append([]string{text}, stranded...), "; "))
 }
 
 // whenIdle calls fn once the link has moved no message for its reconnect delay, unless ctx ends first.

@@ -124,6 +124,9 @@ func (l *Links) Status() []Status {
 func (l *Links) Restart(vhost, id string) bool {
 	for _, m := range l.fleet.Members() {
 		if m.key.vhost == vhost && m.key.id() == id {
+			m.mu.Lock()
+			m.stranded = nil
+			m.mu.Unlock()
 			m.Restart()
 			return true
 		}

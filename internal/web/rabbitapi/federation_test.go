@@ -133,6 +133,26 @@ func TestChangedUpstreamKeepsItsBacklog(t *testing.T) {
 	}
 }
 
+func TestUnreachableFormerUpstreamIsReported(t *testing.T) {
+	m := upstreamed(t, `,"reconnect-delay":0.1`)
+	m.ok(201, "PUT", "/api/vhosts/other", `{}`)
+	m.ok(201, "PUT", "/api/exchanges/%2F/x", `{"type":"topic"}`)
+	m.ok(201, "PUT", "/api/policies/%2F/p", `{"pattern":"^x$","definition":{"federation-upstream":"u"}}`)
+	eventually(m, "/api/federation-links", linked("running"))
+	m.ok(204, "DELETE", "/api/vhosts/up", "")
+	m.ok(204, "PUT", "/api/parameters/federation-upstream/%2F/u", `{"value":{"uri":"amqp:///other"}}`)
+	var id any
+	eventually(m, "/api/federation-links", func(all []object) bool {
+		if !linked("running")(all) {
+			return false
+		}
+		id = all[0]["id"]
+		return strings.Contains(fmt.Sprint(all[0]["error"]), `could not be reached, and keeps the backlog of "x"`)
+	})
+	m.ok(204, "DELETE", fmt.Sprintf("/api/federation-links/vhost/%%2F/%s/node/restart", id), "")
+	eventually(m, "/api/federation-links", func(all []object) bool { return linked("running")(all) && all[0]["error"] == nil })
+}
+
 // The upstream's queue is named after the cluster, so a new name would lose its messages.
 func TestFederatedClusterKeepsItsName(t *testing.T) {
 	m := upstreamed(t, "")
