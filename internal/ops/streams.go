@@ -50,6 +50,9 @@ func isStream(t *shard.Topic) bool {
 	return d != nil || t.Definition != nil && t.Definition.IsStream()
 }
 
+// compactedWarning explains a count that only a read of the whole stream could correct.
+const compactedWarning = "the number of entries includes those that compaction has removed; XLEN counts the remaining ones"
+
 // countEntries sets the entries and bytes of a stream.
 func (o *Operator) countEntries(ctx context.Context, t *shard.Topic, s *apitypes.Stream) error {
 	if err := o.broker.RenewBounds(ctx, t.Partitions, shard.Recent); err != nil {
@@ -63,6 +66,9 @@ func (o *Operator) countEntries(ctx context.Context, t *shard.Topic, s *apitypes
 		}
 		bounds, _ := log.LastBounds()
 		s.Entries, s.Bytes = s.Entries+entries.Len, s.Bytes+bounds.Bytes
+		if entries.Compacted() {
+			s.Warnings = []string{compactedWarning}
+		}
 	}
 	return nil
 }
@@ -107,9 +113,11 @@ func (o *Operator) Stream(ctx context.Context, name string) (s apitypes.Stream, 
 		return s, err
 	}
 	s.Account = o.topicAccount(ctx, t)
-	if s.Warnings, err = o.settingWarnings(ctx, t); err != nil {
+	warnings, err := o.settingWarnings(ctx, t)
+	if err != nil {
 		return s, err
 	}
+	s.Warnings = append(s.Warnings, warnings...)
 	withGroups, err := silent.partitionsWithGroups(ctx, o.broker)
 	if err != nil {
 		return s, err

@@ -18,6 +18,7 @@ func (s *Shard) compact(i record.Index, st *topic.Partition) {
 	if p == nil || st.Dropped() {
 		return
 	}
+	p.compactedBelow.Store(int64(st.Compaction().Below))
 	set := st.Settings()
 	if !set.Compact || p.listener != nil {
 		if p.compacted {

@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 	"github.com/polylog-mq/polylog/internal/store"
 )
@@ -192,6 +193,9 @@ type EntryCount struct {
 	// Transactional means that the partition has, or is known to have had, offsets that hold no entry
 	// because of a transaction.
 	Transactional bool
+	// CompactedBelow is the offset below which compaction may have removed records, even if it has been switched off
+	// since. They still count as entries here, because each replica compacts in its own time.
+	CompactedBelow record.Offset
 	// From has the number of entries at and above each offset of CountRequest.From.
 	From []int64
 	// Kept is the offset from which CountRequest.Keep entries remain, or all if there are fewer.
@@ -201,6 +205,9 @@ type EntryCount struct {
 	Exclude *topic.Exclude
 	Logged  bool
 }
+
+// Compacted reports whether the count may include records that compaction has removed.
+func (c *EntryCount) Compacted() bool { return c.CompactedBelow > c.Start }
 
 // CountRequest asks for the optional parts of an EntryCount.
 type CountRequest struct {
@@ -223,8 +230,11 @@ func (p *Partition) CountEntries(request CountRequest, prepare func()) (EntryCou
 		}
 	}
 	prepare()
-	q := &countQuery{id: p.id, request: request}
+	q := &countQuery{id: p.id, request: request, withCompaction: p.shard.node.FeatureLevel() >= member.Level3}
 	err := p.shard.node.AwaitQuery(p.shard.id, q, Recent)
+	if t := p.Topic(); !q.withCompaction && t != nil && t.Settings.Compact {
+		q.count.CompactedBelow = q.count.End
+	}
 	return q.count, err
 }
 
@@ -235,6 +245,7 @@ func (p *Replica) count(request *CountRequest, prepare func()) (EntryCount, erro
 		return EntryCount{}, err
 	}
 	c := EntryCount{Start: e.Start, End: e.End, Gaps: e.Gaps, Transactional: e.Gaps > 0 || p.InOpenTransaction(), Logged: logged != nil}
+	c.CompactedBelow = record.Offset(p.compactedBelow.Load())
 	if request.Exclude {
 		c.Exclude = e.Exclusion(logged)
 		return c, nil

@@ -52,6 +52,8 @@ type Partition struct {
 	gaps  gapIndex
 	// tiered holds the result of Tiered, nil if it is empty.
 	tiered atomic.Pointer[[]tier.Object]
+	// compactedBelow is topic.Compaction.Below.
+	compactedBelow atomic.Int64
 	// txnOpen means that an open transaction has written to this partition.
 	txnOpen atomic.Bool
 

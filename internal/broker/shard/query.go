@@ -70,6 +70,7 @@ const (
 	QueryGroupsWithMissed
 	QueryRedisGroupsWithMissed
 	QueryLogStarts
+	queryCountWithCompaction
 	numQueryKinds
 )
 

@@ -41,7 +41,7 @@ type Stream struct {
 	Groups  []Group `json:"groups,omitempty" yaml:"groups,omitempty"`
 
 	Account  *Account `json:"account,omitempty" yaml:"account,omitempty" doc:"Where the messages went. Lists omit it, as does a server below feature level 3 or without an answer from a shard."`
-	Warnings []string `json:"warnings,omitempty" yaml:"warnings,omitempty" doc:"Settings that have no effect. A list of streams omits them."`
+	Warnings []string `json:"warnings,omitempty" yaml:"warnings,omitempty" doc:"A count that is too high, and settings that have no effect. A list of streams omits the latter."`
 }
 
 // StreamShard is a shard of a Kinesis stream.

@@ -21,12 +21,12 @@ func xlen(s *session, args [][]byte) {
 	case !ok:
 	case st == nil:
 		s.Int(0)
-	case st.compacted():
-		if n, err := s.compactedLength(st); !s.failed(err) {
-			s.Int(n)
-		}
 	default:
-		if e, err := st.part.CountEntries(shard.CountRequest{}, nil); !s.failed(err) {
+		e, err := st.part.CountEntries(shard.CountRequest{}, nil)
+		if err == nil && st.compacted(&e) {
+			e.Len, err = s.compactedLength(st)
+		}
+		if !s.failed(err) {
 			s.Int(e.Len)
 		}
 	}
@@ -39,6 +39,9 @@ func (s *session) logGaps(st *stream, t *redisstream.Trim, adding int64) error {
 	b := s.server.opts.Broker
 	for {
 		e, err := st.part.CountEntries(shard.CountRequest{Exclude: true}, s.leavePoller)
+		if err == nil && e.Compacted() {
+			err = s.trimByReading(st, t, adding)
+		}
 		if err != nil {
 			return err
 		}
@@ -82,7 +85,7 @@ func trimByOffset(st *stream, t *redisstream.Trim, adding int64) error {
 // offsets, so a group's lag is counted in the log instead.
 func recount(st *stream, x *streamInfo) error {
 	e, err := st.part.CountEntries(shard.CountRequest{}, nil)
-	if err != nil || !e.Transactional {
+	if x.compacted = st.compacted(&e); err != nil || !e.Transactional {
 		return err
 	}
 	next, err := nextOffsets(st, x.groups, e.End)

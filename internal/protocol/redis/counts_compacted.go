@@ -5,18 +5,21 @@ import (
 	"math"
 	"slices"
 
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/redisstream"
 )
 
 // Compaction removes records in the store, on each replica in its own time, and the shard does not learn which. So
 // the entries of a compacted topic are counted by reading them.
 
-var errUncounted = errors.New("the entries of a compacted topic are counted by reading them, and this one has too many: page through XRANGE")
+var errUncounted = errors.New("the entries of a compacted topic are counted by reading them, and this one has too many: page through XRANGE, and trim with MINID")
 
-// compacted reports whether compaction removes entries of the stream.
-func (st *stream) compacted() bool {
+// compacted reports whether the stream may lack entries that e counts. The setting suffices for that, because a
+// mirror copies what its source has compacted.
+func (st *stream) compacted(e *shard.EntryCount) bool {
 	t := st.part.Topic()
-	return t != nil && t.Settings.Compact
+	return e.Compacted() || t != nil && t.Settings.Compact
 }
 
 // countByReading returns the number of entries from each of the given offsets on, of which there must be at least one.
@@ -51,6 +54,30 @@ func (s *session) compactedLength(st *stream) (int64, error) {
 		return 0, err
 	}
 	return counts[0], nil
+}
+
+// trimByReading converts a trim by count to a trim by offset, if the entries to keep reach into the compacted part of
+// the stream. The shard would count the removed records too, and keep too few. As with trimByOffset, entries in flight
+// are not counted. Errors are those of countByReading.
+func (s *session) trimByReading(st *stream, t *redisstream.Trim, adding int64) error {
+	if t.By != redisstream.TrimByCount {
+		return nil
+	}
+	keep := t.Keep - adding
+	e, err := st.part.CountEntries(shard.CountRequest{Keep: &keep}, s.leavePoller)
+	if err != nil || e.Kept >= e.CompactedBelow || e.Len <= keep {
+		return err
+	}
+	s.leavePoller()
+	n, err := s.compactedLength(st)
+	t.By, t.Before = redisstream.TrimByID, e.Start
+	if err != nil || n <= keep {
+		return err
+	}
+	return s.walk(st.part, e.Start, e.End, n-keep, func(_ id, r *record.Record) bool {
+		t.Before, n = r.Offset+1, n-1
+		return n > keep
+	})
 }
 
 // recountCompactedLag corrects the lag of a compacted stream's groups. If that takes too long, it is unknown, which

@@ -2,6 +2,7 @@ package redis
 
 import (
 	"testing"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -24,10 +25,11 @@ func createTopic(t *testing.T, b *broker.Broker, name string, partitions int32, 
 }
 
 // appendCompacted appends a record as compaction leaves it, after the offsets of two that it has replaced.
+// Its timestamp follows the alphabet.
 func appendCompacted(t *testing.T, b *broker.Broker, p *shard.Partition, value string) {
 	t.Helper()
 	var builder record.Builder
-	if err := builder.AddAt(record.Record{Offset: 2, Timestamp: 1, Key: []byte(value), Value: []byte(value)}); err != nil {
+	if err := builder.AddAt(record.Record{Offset: 2, Timestamp: 10 * int64(value[0]), Key: []byte(value), Value: []byte(value)}); err != nil {
 		t.Fatal(err)
 	}
 	batch, err := builder.Batch()
@@ -66,4 +68,42 @@ func TestCompactedRecordsAreNotEntries(t *testing.T) {
 	c.expectPart("lag $-1 ", "XINFO", "GROUPS", "s")
 	c.doAll("XGROUP DESTROY s behind")
 	c.expectPart("lag :1 ", "XINFO", "GROUPS", "s")
+}
+
+// Switching compaction off does not bring the removed records back.
+func TestMaxLenKeepsEntriesOfACompactedStream(t *testing.T) {
+	t.Parallel()
+	b, end := openBroker(t, vfs.NewMem())
+	t.Cleanup(end)
+	topic := createTopic(t, b, "s", 1, metadata.Config{Name: "cleanup.policy", Value: "compact,delete"},
+		metadata.Config{Name: "retention.ms", Value: "-1"}, metadata.Config{Name: "max.compaction.lag.ms", Value: "1"})
+	address, _ := serveOver(t, b, b)
+	c, p := dial(t, address), topic.Partitions[0]
+	for _, v := range []string{"a", "b", "c", "d", "e"} {
+		appendCompacted(t, b, p, v)
+	}
+	c.doAll("XADD s * key f value f") // in the active segment, which is never compacted
+	for poll, deadline := time.Tick(20*time.Millisecond), time.Now().Add(time.Minute); ; <-poll {
+		if e, err := p.CountEntries(shard.CountRequest{}, nil); e.CompactedBelow >= 15 {
+			break
+		} else if err != nil || time.Now().After(deadline) {
+			t.Fatalf("compacted below %d: %v", e.CompactedBelow, err)
+		}
+	}
+	c.doAll("XTRIM s MAXLEN 7")
+	c.expectEntries("a b c d e f")
+	c.doAll("XTRIM s MAXLEN 5")
+	c.expectEntries("b c d e f")
+
+	change := []metadata.AlterTopic{{Name: "s", Changes: []metadata.ConfigChange{{Name: "cleanup.policy", Value: "delete"}}}}
+	if err := broker.Await(func(done func(error)) {
+		b.Metadata.AlterTopics(nil, change, false, func(r []metadata.TopicResult) { done(r[0].Err) })
+	}); err != nil {
+		t.Fatal(err)
+	}
+	c.expectEntries("b c d e f")
+	c.doAll("XTRIM s MAXLEN 4")
+	c.expectEntries("c d e f")
+	c.doAll("XADD s MAXLEN 3 * value g")
+	c.expectEntries("e f g")
 }

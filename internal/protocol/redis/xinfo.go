@@ -37,7 +37,7 @@ func xinfoStream(s *session, args [][]byte) {
 		maxPending = int(min(atMost(count), maxListed))
 	}
 	x, err := s.survey(st, maxPending)
-	if err == nil && st.compacted() {
+	if err == nil && x.compacted {
 		x.Len, err = s.compactedLength(st)
 	}
 	mark := len(s.B)

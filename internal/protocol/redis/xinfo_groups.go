@@ -30,6 +30,8 @@ type streamInfo struct {
 	state  redisstream.Stream
 	first  id
 	groups []groupInfo // by name
+	// compacted means that Len and the lags may include records that compaction has removed.
+	compacted bool
 }
 
 // survey collects a stream's state for XINFO, without the groups that the client may not describe.
@@ -54,7 +56,7 @@ func (s *session) survey(st *stream, maxPending int) (*streamInfo, error) {
 	if err == nil {
 		err = recount(st, x)
 	}
-	if err == nil && st.compacted() {
+	if err == nil && x.compacted {
 		err = s.recountCompactedLag(st, x)
 	}
 	return x, err
