@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
-	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/record/removal"
@@ -23,7 +22,7 @@ func checkLosses(ctx context.Context, c *checkup) report {
 	if err != nil {
 		return reportWarning("the losses are unknown: %v", err)
 	}
-	undelivered := c.subscriptionLosses()
+	undelivered := append(c.subscriptionLosses(), c.kinesisLosses()...)
 	if c.Name != "" && len(groups)+len(undelivered) == 0 && !c.hasQueue() {
 		return reportWarning("there is no group or queue %q", c.Name)
 	}
@@ -90,57 +89,6 @@ func (c *checkup) queueLosses(ctx context.Context) (found []finding, _ error) {
 // missedRecently reports whether retention has recently deleted messages that an account still held.
 func (c *checkup) missedRecently(a *removal.Account) bool {
 	return slices.ContainsFunc(a.History.Ranges, func(r removal.Range) bool { return r.Reason == removal.Retention && c.recent(r.Until) })
-}
-
-// appendWorkerLosses appends a finding for each topic whose retention has recently passed the clients that consume it
-// as a queue. It needs a client that is connected or holds a message: a topic that was consumed only once would
-// otherwise warn permanently, and there is no group to delete.
-func (c *checkup) appendWorkerLosses(ctx context.Context, found []finding) ([]finding, error) {
-	b := c.node.Broker()
-	for tenant := range b.Metadata.Tenants() {
-		for t := range b.Metadata.TopicsOf(tenant) {
-			if t.Definition != nil || c.Name != "" && c.Name != t.Name {
-				continue
-			}
-			n, err := c.missedByWorkers(ctx, slices.DeleteFunc(b.QueuesOf(tenant, t.Name), func(q *queues.Queue) bool {
-				return !ConsumedAsQueue(q) || c.silent().Hides(q.Partition())
-			}))
-			if err != nil {
-				return nil, err
-			}
-			if n > 0 {
-				found = append(found, finding{loss, n, fmt.Sprintf("the workers of topic %q in vhost %q have missed %d (deleted before delivery)", t.Name, tenant, n)})
-			}
-		}
-	}
-	return found, nil
-}
-
-// missedByWorkers returns how many messages retention has taken from a topic's queues, or 0 if it has taken none
-// recently, or no client consumes them now.
-func (c *checkup) missedByWorkers(ctx context.Context, consumed []*queues.Queue) (n int64, _ error) {
-	if len(consumed) == 0 {
-		return 0, nil
-	}
-	inUse := func(q *queues.Queue) bool { s := q.Stats(); return s.Consumers > 0 || s.Unacked > 0 }
-	if err := Recount(ctx, consumed); err != nil || !slices.ContainsFunc(consumed, inUse) {
-		return 0, err
-	}
-	parts := make([]*shard.Partition, len(consumed))
-	for i, q := range consumed {
-		parts[i] = q.Partition()
-	}
-	all, err := c.accounts(ctx, parts, shard.WithHistory)
-	recently := false
-	for _, a := range all {
-		if a.Queue != nil {
-			n, recently = n+a.Queue.Removed.Of(removal.Retention), recently || c.missedRecently(a.Queue)
-		}
-	}
-	if !recently {
-		return 0, err
-	}
-	return n, err
 }
 
 // appendShareLosses appends a share group's recent losses.

@@ -129,11 +129,11 @@ func (r *request) read(p *page) (progress, error) {
 	if err != nil {
 		return progress{}, err
 	}
-	for p.next = max(p.next, x.From); p.next < x.To && !p.full; {
+	for r.skipTo(p.cursor, log, x.From); p.next < x.To && !p.full; {
 		next, err := p.readStep(res, log, x.To)
 		switch {
 		case errors.Is(err, broker.ErrOffsetOutOfRange) && log.LogStartOffset() > p.next: // deleted by retention meanwhile
-			p.next = log.LogStartOffset()
+			r.skipTo(p.cursor, log, min(log.LogStartOffset(), x.To))
 		case errors.Is(err, broker.ErrMalformed) && p.count > 0: // the next request gets the error
 			p.next, p.full = p.last+1, true
 		case err != nil:

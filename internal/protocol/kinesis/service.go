@@ -19,6 +19,8 @@ type Options struct {
 	Clock clock.Clock
 	// Ages receives the iterator age of every read; default: a tracker of the service's own.
 	Ages *IteratorAges
+	// Missed receives the records that reads skip; default: a counter that keeps nothing.
+	Missed *MissedRecords
 }
 
 // service carries out the operations.
@@ -36,6 +38,9 @@ func New(opts Options) aws.Service {
 	}
 	if opts.Ages == nil {
 		opts.Ages = NewIteratorAges(opts.Clock)
+	}
+	if opts.Missed == nil {
+		opts.Missed = NewMissedRecords(opts.Clock, 0)
 	}
 	s := &service{Options: opts}
 	s.puts.New = func() any { return &put{filling: map[int32]*batch{}} }

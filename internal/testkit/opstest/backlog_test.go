@@ -8,6 +8,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/server/config"
 )
 
 func showBacklogOfTopicWorkers(n *node) {
@@ -43,29 +44,59 @@ func TestRetentionPassesTopicWorkers(t *testing.T) {
 	n := single(t)
 	n.cli("topic", "create", "chores", "-p", "1", "-c", "retention.ms=-1")
 	n.produceLines("1000 a\n1000 b\n1000 c\n", "chores", "-f", `%d %v\n`)
-	q, session := n.Broker().QueuesOf("/", "chores")[0], n.Broker().Queues.OpenSession()
-	defer session.Close(nil)
-	get := func(settled bool) {
-		n.must(broker.Await(func(done func(error)) {
-			q.Get(session, settled, func(_ *queues.Delivery, _ int64, _ bool, err error) { done(err) })
-		}))
-	}
-	get(true)
+	n.takeFirst("chores")
 	n.cli("topic", "alter", "chores", "-c", "retention.ms=3600000")
-	n.eventually("retention deletes the records", func() bool {
-		return decoded[apitypes.Topic](n, n.api("GET", "/v1/topics/chores", "")).Partitions[0].Start == 3
-	})
-	n.cli("check", "losses") // the topic may have been consumed only once
-	n.produceLines("d\n", "chores")
-	get(false)
 	n.reports("losses", apitypes.HarmLoss, `the workers of topic "chores" in vhost "/" have missed 2`)
+}
+
+func TestTrimPassesReadersWithoutAGroup(t *testing.T) {
+	t.Parallel()
+	onBoth(t, func(*config.Config) {}, func(n *node) {
+		n.cli("topic", "create", "chores", "-p", "1")
+		n.produceLines("a\nb\nc\nd\ne\n", "chores")
+		n.awaitAccounting("chores")
+		n.takeFirst("chores")
+		n.eventually("the acknowledgement counts", func() bool {
+			b := decoded[apitypes.Topic](n, n.api("GET", "/v1/topics/chores", "")).AsQueue
+			return b != nil && b.Ready == 4 && b.Unacked == 0
+		})
+		read := func(iterator string) string {
+			response := n.aws("Kinesis_20131202.GetRecords", fmt.Sprintf(`{"ShardIterator":%q,"Limit":2}`, iterator))
+			return decoded[struct{ NextShardIterator string }](n, response).NextShardIterator
+		}
+		oldest := n.oldestIterator("chores")
+		third := read(oldest)
+		n.cli("check", "losses")
+
+		n.cli("topic", "trim", "chores", "--before", "4", "--partition", "0")
+		n.reports("losses", apitypes.HarmLoss, `the workers of topic "chores" in vhost "/" have missed 3`)
+		if read(oldest); strings.Contains(n.health("losses").Message, "Kinesis") {
+			n.t.Error("a reader that asks for the oldest record has missed some")
+		}
+		for range 2 {
+			read(third)
+			n.reports("losses", apitypes.HarmLoss, `a Kinesis reader of "chores" in vhost "/" has missed 2 `)
+		}
+	})
+}
+
+// takeFirst consumes a topic's first message as a queue.
+func (n *node) takeFirst(topic string) {
+	session := n.Broker().Queues.OpenSession()
+	defer session.Close(nil)
+	n.must(broker.Await(func(done func(error)) {
+		n.Broker().QueuesOf("/", topic)[0].Get(session, true, func(_ *queues.Delivery, _ int64, _ bool, err error) { done(err) })
+	}))
+}
+
+func (n *node) oldestIterator(stream string) string {
+	request := fmt.Sprintf(`{"StreamName":%q,"ShardId":"shardId-000000000000","ShardIteratorType":"TRIM_HORIZON"}`, stream)
+	return decoded[struct{ ShardIterator string }](n, n.aws("Kinesis_20131202.GetShardIterator", request)).ShardIterator
 }
 
 func showIteratorAge(n *node) {
 	n.produceLines("1\n", "sensors")
-	request := `{"StreamName":"sensors","ShardId":"shardId-000000000000","ShardIteratorType":"TRIM_HORIZON"}`
-	iterator := decoded[struct{ ShardIterator string }](n, n.aws("Kinesis_20131202.GetShardIterator", request)).ShardIterator
-	n.aws("Kinesis_20131202.GetRecords", fmt.Sprintf(`{"ShardIterator":%q}`, iterator))
+	n.aws("Kinesis_20131202.GetRecords", fmt.Sprintf(`{"ShardIterator":%q}`, n.oldestIterator("sensors")))
 	n.contains(n.api("GET", "/metrics/per-object", ""), `polylog_kinesis_iterator_age_seconds{stream="sensors",vhost="/"} `)
 }
 
