@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -117,27 +118,35 @@ func TestRandom(t *testing.T) {
 	for i := range *count {
 		ds = append(ds, &dialogue{name: fmt.Sprintf("go test ./oracle -run TestRandom -random 1 -seed %d", *seed+uint64(i))})
 	}
-	differ := 0
-	var mu sync.Mutex
+	var differ atomic.Int64
+	meant := differences(t)
 	each(map[string][]*dialogue{"": ds}, func(_ string, d *dialogue, n int) {
+		from := *seed + uint64(n-1)
 		r := &run{address: address, api: api, prefix: fmt.Sprintf("r%d-", n), patience: 5 * time.Second, quiet: 150 * time.Millisecond}
-		said, err := newRandom(*seed+uint64(n-1)).dialogue(r, d.name)
+		said, err := newRandom(from).dialogue(r, d.name)
 		if err != nil {
 			t.Errorf("%s: RabbitMQ: %v", d.name, err)
 			return
 		}
-		differs, err := hold(s, said, n, false)
-		mu.Lock()
-		defer mu.Unlock()
-		if err != nil {
+		reason := meant[fmt.Sprint(randomSeed, from)]
+		differs, err := hold(s, said, n, reason != "")
+		switch {
+		case err != nil:
 			t.Errorf("%s: %v", d.name, err)
-		} else if differs != "" {
-			differ++
+		case differs == "" && reason != "":
+			t.Errorf("%s: no difference any more; it is listed: %s", d.name, reason)
+		case differs != "" && reason == "":
 			t.Errorf("%s\n%s\nin\n%s", d.name, differs, write([]*dialogue{said}))
 		}
+		if differs != "" {
+			differ.Add(1)
+		}
 	})
-	t.Logf("%d random dialogues, %d differ", *count, differ)
+	t.Logf("%d random dialogues, %d differ", *count, differ.Load())
 }
+
+// randomSeed begins the name of a random dialogue in differences.txt.
+const randomSeed = "random: seed "
 
 // differences reads the dialogues in which Polylog is meant to differ: file and
 // name, and the reason.
@@ -201,11 +210,11 @@ func TestDialogues(t *testing.T) {
 		t.Fatalf("no dialogue's name contains %q", *only)
 	}
 	for name := range meant {
-		if !seen[name] && *only == "" {
+		if !seen[name] && *only == "" && !strings.HasPrefix(name, randomSeed) {
 			t.Errorf("differences.txt names %q, which is no dialogue", name)
 		}
 	}
-	t.Logf("%d dialogues, %d the same frame by frame, %d listed as different", len(seen), same, len(meant))
+	t.Logf("%d dialogues, %d the same frame by frame, %d listed as different", len(seen), same, len(seen)-same)
 }
 
 // hold runs a dialogue and returns the first difference, or "". A method without a reply may be
@@ -234,7 +243,8 @@ func hold(s *harness.Server, d *dialogue, n int, listed bool) (differs string, e
 // if all match.
 func compare(d *dialogue, answers [][]string) string {
 	for i, s := range d.steps {
-		if slices.Equal(s.answers, answers[i]) || sameTogether(d, answers, i) || sameTogether(d, answers, i-1) {
+		if slices.Equal(s.answers, answers[i]) || sameTogether(d, answers, i, i+1) || sameTogether(d, answers, i-1, i) ||
+			sameTogether(d, answers, i, i+2) || sameTogether(d, answers, i-2, i) {
 			continue
 		}
 		return fmt.Sprintf("  %s\n    RabbitMQ: %s\n    here:     %s", s.say,
@@ -243,13 +253,18 @@ func compare(d *dialogue, answers [][]string) string {
 	return ""
 }
 
-// sameTogether reports whether step i closes a channel, the next step confirms the close, and
-// their combined answers match. Polylog requeues the channel's messages at the close, RabbitMQ
+// sameTogether reports whether step i closes a channel, a later step confirms the close after at most a
+// wait, and their combined answers match. Polylog requeues the channel's messages at the close, RabbitMQ
 // only at the close-ok.
-func sameTogether(d *dialogue, answers [][]string, i int) bool {
-	if i < 0 || i+1 >= len(d.steps) || !strings.HasSuffix(d.steps[i+1].say, " channel.close-ok") {
+func sameTogether(d *dialogue, answers [][]string, i, confirms int) bool {
+	if i < 0 || confirms >= len(d.steps) || !strings.HasSuffix(d.steps[confirms].say, " channel.close-ok") ||
+		confirms > i+1 && d.steps[i+1].say != outlive {
 		return false
 	}
-	both := func(a, b []string) []string { return slices.Sorted(slices.Values(slices.Concat(a, b))) }
-	return slices.Equal(both(d.steps[i].answers, d.steps[i+1].answers), both(answers[i], answers[i+1]))
+	var recorded []string
+	for _, s := range d.steps[i : confirms+1] {
+		recorded = append(recorded, s.answers...)
+	}
+	slices.Sort(recorded)
+	return slices.Equal(recorded, slices.Sorted(slices.Values(slices.Concat(answers[i:confirms+1]...))))
 }
