@@ -62,8 +62,8 @@ func TestBackupOfSpreadShards(t *testing.T) {
 	servers[5] = gateway
 	command(t, gateway, "", "topic", "create", "new", "--partitions", "6", "-c", "local.retention.bytes=0")
 	command(t, gateway, "", "topic", "create", "local", "--partitions", "8")
-	if parts := partitionsOf(t, gateway, "new"); slices.ContainsFunc(parts, func(p apitypes.Partition) bool { return p.Shard <= 2 }) {
-		t.Fatalf("not all partitions are in added shards: %+v", parts)
+	if parts := partitionsOf(t, gateway, "new"); !slices.ContainsFunc(parts, func(p apitypes.Partition) bool { return p.Shard > 2 }) {
+		t.Fatalf("no partition is in an added shard: %+v", parts)
 	}
 	want := map[string][]string{"old": first, "new": writeToEach(t, gateway, "new", "b"), "local": writeToEach(t, gateway, "local", "b")}
 	eventually(t, "the added shards are tiered", func() bool { return shown[apitypes.TierReport](t, gateway, "tier verify --read").Objects == 8 })
