@@ -7,10 +7,12 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"os/exec"
 	"os/signal"
 	"runtime"
 	"runtime/debug"
 	"runtime/pprof"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -110,6 +112,8 @@ func (f *flags) run() error {
 		go endProfileOnInterrupt()
 	}
 	switch {
+	case f.planted && f.only == "":
+		return f.plantAll()
 	case f.planted:
 		return f.plant()
 	case f.scenario != "":
@@ -207,24 +211,36 @@ func (f *flags) campaign() error {
 	return nil
 }
 
-// plant plants every bug and reports how soon each is caught.
+// plant plants the bug that -bug names, and reports how soon it is caught.
 func (f *flags) plant() error {
-	missed := 0
-	for _, b := range fault.All() {
-		if f.only != "" && b.String() != f.only {
-			continue
-		}
-		c := sim.Plant(b, f.plantedSeeds)
-		if c.Failure == nil {
-			missed++
-			fmt.Printf("%-18s NOT CAUGHT within %d seeds\n", b, f.plantedSeeds)
-			continue
-		}
-		what, _, _ := strings.Cut(c.Failure.Err.Error(), "\n")
-		fmt.Printf("%-18s %s: %s\n", b, c.By, what)
+	i := slices.IndexFunc(fault.All(), func(b fault.Bug) bool { return b.String() == f.only })
+	if i < 0 {
+		return fmt.Errorf("there is no bug %q: package fault lists them", f.only)
 	}
-	if missed > 0 {
-		return fmt.Errorf("%d planted bugs were not caught", missed)
+	c := sim.Plant(fault.All()[i], f.plantedSeeds)
+	if c.Failure == nil {
+		return fmt.Errorf("%-18s NOT CAUGHT within %d seeds", f.only, f.plantedSeeds)
+	}
+	what, _, _ := strings.Cut(c.Failure.Err.Error(), "\n")
+	fmt.Printf("%-18s %s: %s\n", f.only, c.By, what)
+	return nil
+}
+
+// plantAll plants each bug in a process of its own, because a run that has failed may never be freed.
+func (f *flags) plantAll() error {
+	self, err := os.Executable()
+	if err != nil {
+		return err
+	}
+	var missed []string
+	for _, b := range fault.All() {
+		cmd := exec.Command(self, "-planted", "-bug", b.String(), "-within", strconv.FormatUint(f.plantedSeeds, 10))
+		if cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr; cmd.Run() != nil {
+			missed = append(missed, b.String())
+		}
+	}
+	if missed != nil {
+		return fmt.Errorf("planted bugs were not caught: %s", strings.Join(missed, ", "))
 	}
 	return nil
 }
