@@ -10,8 +10,10 @@ import (
 	"github.com/polylog-mq/polylog/internal/testkit/brokertest"
 )
 
+// startDocuments never starts a gateway, because the limits are those of a node that runs tasks.
 func startDocuments(t *testing.T, limits job.MemoryLimits) *node {
-	n := startLimitedNode(t, brokertest.Running(t), 16<<20, limits)
+	b, _ := brokertest.RunningAlone(t)
+	n := startLimitedNode(t, b, 16<<20, limits)
 	n.run("CREATE STREAM s (k INT, doc STRING) WITH (kafka_topic='s', value_format='DELIMITED', partitions=1)")
 	return n
 }
