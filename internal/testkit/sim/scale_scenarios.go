@@ -93,11 +93,15 @@ func (w *world) moveAwayAndBack() {
 	restarted := false
 	w.after(2*time.Second, func() {
 		from, to := w.moveEnds()
+		former := from.host.Group(1).Self()
 		w.moveReplica(from, to, func() {
 			from.host.StartCheckpoint()
 			from.touch()
 			w.after(time.Second, func() {
 				w.moveReplica(to, from, func() {
+					if from.host.Group(1).Self() == former { // that does harm only if an old message arrives late
+						w.fail("node %d has returned without its data under its former Raft id", from.id)
+					}
 					from.stop()
 					from.restart()
 					restarted = true
