@@ -33,11 +33,11 @@ func fullDisk(w *world) {
 		}
 		return nil
 	})
-	runaway.stop()
-	if !w.single() {
+	if !w.single() { // the producer still runs, because the node may free some space before another has heard of it
 		w.other(n).awaitReport("cluster")
 		w.awaitProgress()
 	}
+	runaway.stop()
 
 	w.other(n).run("topic delete %s", topic)
 	w.await(func() error {
