@@ -161,7 +161,7 @@ func (s *formatSource) begin() error {
 			return err
 		}
 		s.count++
-		if !s.lines || len(s.parts) == 2 {
+		if !s.lines || len(s.parts) <= 2 {
 			return nil
 		}
 		blank := s.peekBlankLine()

@@ -12,6 +12,7 @@ func TestLinesOfWhiteSpaceAreSkipped(t *testing.T) {
 		{`%k:%v\n`, "a:1\n \t \n\n b:2\r\n  \r\nc:3\n  ", "a=1| b=2|c=3|"},
 		{`%k\t%v\n`, "a\t1\n  \n\t\n", "a=1|=|"},
 		{`%v\n`, "a\n \n", "=a|= |"},
+		{`\n`, "\n\n", "=|=|"},
 	} {
 		source, err := NewSource(strings.NewReader(c.input), c.format, nil)
 		var got string
