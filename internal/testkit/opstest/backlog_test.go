@@ -50,7 +50,6 @@ func TestRetentionPassesTopicWorkers(t *testing.T) {
 }
 
 func TestTrimPassesReadersWithoutAGroup(t *testing.T) {
-	t.Parallel()
 	onBoth(t, func(*config.Config) {}, func(n *node) {
 		n.cli("topic", "create", "chores", "-p", "1")
 		n.produceLines("a\nb\nc\nd\ne\n", "chores")

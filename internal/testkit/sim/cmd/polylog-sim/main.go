@@ -2,6 +2,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"flag"
 	"fmt"
@@ -234,7 +235,7 @@ func (f *flags) plantAll() error {
 	}
 	var missed []string
 	for _, b := range fault.All() {
-		cmd := exec.Command(self, "-planted", "-bug", b.String(), "-within", strconv.FormatUint(f.plantedSeeds, 10))
+		cmd := exec.CommandContext(context.Background(), self, "-planted", "-bug", b.String(), "-within", strconv.FormatUint(f.plantedSeeds, 10))
 		if cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr; cmd.Run() != nil {
 			missed = append(missed, b.String())
 		}
