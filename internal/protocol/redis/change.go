@@ -131,7 +131,7 @@ func (s *session) seekWith(find func(*shard.Log, id, record.Offset) (record.Offs
 	if o, err := find(log, i, end); err != nil || o < end {
 		return o, err
 	}
-	if s.openBatch(st) != nil || slices.ContainsFunc(s.flying, func(a *adding) bool { return a.part == st.part }) {
+	if s.addsInFlight(st) {
 		s.settle()
 	}
 	if err := s.barrier(st.part.Shard()); err != nil {
@@ -141,6 +141,11 @@ func (s *session) seekWith(find func(*shard.Log, id, record.Offset) (record.Offs
 		return 0, err
 	}
 	return find(log, i, log.HighWatermark())
+}
+
+// addsInFlight reports whether the pipeline has entries for a stream whose outcome it has not seen yet.
+func (s *session) addsInFlight(st *stream) bool {
+	return s.openBatch(st) != nil || slices.ContainsFunc(s.flying, func(a *adding) bool { return a.part == st.part })
 }
 
 // entriesOf converts each id to a redisstream.Run of one entry, for a shard command. The Run's

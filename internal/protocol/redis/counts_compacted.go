@@ -57,8 +57,8 @@ func (s *session) compactedLength(st *stream) (int64, error) {
 }
 
 // trimByReading converts a trim by count to a trim by offset, if the entries to keep reach into the compacted part of
-// the stream. The shard would count the removed records too, and keep too few. As with trimByOffset, entries in flight
-// are not counted. Errors are those of countByReading.
+// the stream. The shard would count the removed records too, and keep too few. It first waits for the pipeline's
+// entries in flight, which the count would lack. Errors are those of countByReading.
 func (s *session) trimByReading(st *stream, t *redisstream.Trim, adding int64) error {
 	if t.By != redisstream.TrimByCount {
 		return nil
@@ -69,6 +69,10 @@ func (s *session) trimByReading(st *stream, t *redisstream.Trim, adding int64) e
 		return err
 	}
 	s.leavePoller()
+	if s.addsInFlight(st) {
+		s.settle()
+		return s.trimByReading(st, t, adding)
+	}
 	n, err := s.compactedLength(st)
 	t.By, t.Before = redisstream.TrimByID, e.Start
 	if err != nil || n <= keep {

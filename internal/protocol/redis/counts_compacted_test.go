@@ -102,8 +102,8 @@ func TestMaxLenKeepsEntriesOfACompactedStream(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.expectEntries("b c d e f")
-	c.doAll("XTRIM s MAXLEN 4")
-	c.expectEntries("c d e f")
-	c.doAll("XADD s MAXLEN 3 * value g")
-	c.expectEntries("e f g")
+	c.doAll("MULTI", "XADD s MAXLEN 5 * value g", "XADD s MAXLEN 5 * value h", "EXEC")
+	c.expectEntries("d e f g h")
+	c.doAll("XADD s MAXLEN 3 * value i")
+	c.expectEntries("g h i")
 }
