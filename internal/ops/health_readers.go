@@ -21,7 +21,7 @@ func (c *checkup) kinesisLosses() (found []finding) {
 		}
 		for s, n := range readers.MissedRecords() {
 			if c.Name == "" || c.Name == s.Name {
-				found = append(found, finding{loss, n, fmt.Sprintf("a Kinesis reader of %q in vhost %q has missed %d (deleted before they were read)", s.Name, s.Tenant, n)})
+				found = append(found, finding{loss, n, fmt.Sprintf("a Kinesis reader of %q in vhost %q has missed at least %d (deleted before they were read)", s.Name, s.Tenant, n)})
 			}
 		}
 	}
@@ -36,7 +36,7 @@ func (c *checkup) appendWorkerLosses(ctx context.Context, found []finding) ([]fi
 		var n int64
 		t := topics[i]
 		if n, err = c.missedByWorkers(ctx, t); n > 0 {
-			found = append(found, finding{loss, n, fmt.Sprintf("the workers of topic %q in vhost %q have missed %d (deleted before delivery)", t.Name, t.Tenant, n)})
+			found = append(found, finding{loss, n, fmt.Sprintf("the workers of topic %q in vhost %q have missed %d (deleted before acknowledgement)", t.Name, t.Tenant, n)})
 		}
 	}
 	return found, err

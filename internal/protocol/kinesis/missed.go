@@ -48,7 +48,10 @@ func (m *MissedRecords) add(s shardOfStream, from, to record.Offset) {
 		m.pruneLocked(now)
 	}
 	x := m.shards[s]
-	m.shards[s] = missed{x.records + int64(max(to-max(from, x.below), 0)), max(to, x.below), now}
+	x.records += int64(max(to-max(from, x.below), 0))
+	x.records = max(x.records, int64(to-from)) // a second reader may have been further behind
+	x.below, x.at = max(to, x.below), now
+	m.shards[s] = x
 }
 
 func (m *MissedRecords) pruneLocked(now time.Duration) {
@@ -56,7 +59,7 @@ func (m *MissedRecords) pruneLocked(now time.Duration) {
 	maps.DeleteFunc(m.shards, func(_ shardOfStream, x missed) bool { return now-x.at >= m.keep })
 }
 
-// Recent returns the counts of the streams. Another reader may have missed more. The caller owns the map.
+// Recent returns a lower bound for the missed records of each stream. The caller owns the map.
 func (m *MissedRecords) Recent() map[StreamName]int64 {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -17,9 +17,11 @@ func TestMissedRecordsCountEachOffsetOnce(t *testing.T) {
 	}
 	m.add(shardOfStream{s, 1}, 10, 20)
 	m.add(shardOfStream{s, 1}, 15, 25)
+	want("overlapping reads", map[StreamName]int64{s: 15})
+	m.add(shardOfStream{s, 1}, 5, 25)
 	c.skip(40 * time.Minute)
 	m.add(shardOfStream{s, 2}, 10, 12)
-	want("overlapping reads, and a second shard", map[StreamName]int64{s: 17})
+	want("a slower reader, and a second shard", map[StreamName]int64{s: 22})
 	c.skip(40 * time.Minute)
 	want("the first shard's loss is over", map[StreamName]int64{s: 2})
 	c.skip(40 * time.Minute)

@@ -74,7 +74,7 @@ func TestTrimPassesReadersWithoutAGroup(t *testing.T) {
 		}
 		for range 2 {
 			read(third)
-			n.reports("losses", apitypes.HarmLoss, `a Kinesis reader of "chores" in vhost "/" has missed 2 `)
+			n.reports("losses", apitypes.HarmLoss, `a Kinesis reader of "chores" in vhost "/" has missed at least 2 `)
 		}
 	})
 }
