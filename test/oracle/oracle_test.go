@@ -122,14 +122,23 @@ func TestRandom(t *testing.T) {
 	meant := differences(t)
 	each(map[string][]*dialogue{"": ds}, func(_ string, d *dialogue, n int) {
 		from := *seed + uint64(n-1)
-		r := &run{address: address, api: api, prefix: fmt.Sprintf("r%d-", n), patience: 5 * time.Second, quiet: 150 * time.Millisecond}
-		said, err := newRandom(from).dialogue(r, d.name)
-		if err != nil {
-			t.Errorf("%s: RabbitMQ: %v", d.name, err)
-			return
-		}
 		reason := meant[fmt.Sprint(randomSeed, from)]
-		differs, err := hold(s, said, n, reason != "")
+		var said *dialogue
+		var differs string
+		var err error
+		// On a busy machine, a late answer of RabbitMQ is recorded under a later step. So an unexpected result is
+		// recorded again, with a longer wait for answers.
+		for attempt, quiet := range []time.Duration{150 * time.Millisecond, time.Second} {
+			number := n + attempt*len(ds)
+			r := &run{address: address, api: api, prefix: fmt.Sprintf("r%d-", number), patience: 5 * time.Second, quiet: quiet}
+			if said, err = newRandom(from).dialogue(r, d.name); err != nil {
+				t.Errorf("%s: RabbitMQ: %v", d.name, err)
+				return
+			}
+			if differs, err = hold(s, said, number, reason != ""); err != nil || (differs != "") == (reason != "") {
+				break
+			}
+		}
 		switch {
 		case err != nil:
 			t.Errorf("%s: %v", d.name, err)
