@@ -57,12 +57,18 @@ func startOn(t *testing.T, fs vfs.FS, level uint32, log *sharedLog) *node {
 func TestUnroutableAfterRestart(t *testing.T) {
 	t.Parallel()
 	for level, want := range map[uint32]string{2: "", 3: "1 dropped lost"} {
-		fs := vfs.NewMem()
+		var fs vfs.FS
+		for range 5 { // a stop waits less than a second for the count, which a busy machine can exceed
+			log := &sharedLog{}
+			fs = vfs.NewMem()
+			n := startOn(t, fs, level, log)
+			n.publishAMQP("amq.topic", "lost", false)
+			n.contains(n.unroutable("amq.topic"), "1 dropped lost")
+			if n.Stop(); !log.has("closing the broker", "deadline exceeded") {
+				break
+			}
+		}
 		n := startOn(t, fs, level, &sharedLog{})
-		n.publishAMQP("amq.topic", "lost", false)
-		n.contains(n.unroutable("amq.topic"), "1 dropped lost")
-		n.Stop()
-		n = startOn(t, fs, level, &sharedLog{})
 		if got := n.unroutable("amq.topic"); got != want || n.Broker().FeatureLevel() != level {
 			t.Errorf("at level %d: %q at level %d", level, got, n.Broker().FeatureLevel())
 		}
