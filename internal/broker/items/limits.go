@@ -12,9 +12,12 @@ const (
 	// size.
 	memoryDivisor = 8
 
-	// A move counts as interrupted from longestMove after its beginning, until its mark expires. Both are in ms.
-	longestMove  = 60_000
+	// A Redis transaction counts as interrupted from longestMulti after its beginning, until its mark expires. Both are
+	// in ms.
+	longestMulti = 60_000
 	markLifetime = 3_600_000
+	// splitPeriod is how long new transactions share a SplitMark.
+	splitPeriod = time.Second
 
 	// An iteration reads firstPage items of each shard at first, and doubles that up to maxPage.
 	firstPage = 8

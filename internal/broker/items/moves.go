@@ -40,16 +40,27 @@ func (x *Items) EndMove(m *Mark, done func(error)) {
 // InterruptedMoves passes done the keys of the moves that began in the last hour, and are too old to be still running.
 // They are in no order. done and the errors are as for shard.Node.Query.
 func (x *Items) InterruptedMoves(done func(from []string, err error)) {
-	create := func() *tableQuery { return &tableQuery{items: x, table: tableID{name: movesTable}, list: true} }
+	x.staleMarks(movesTable, func(marks []*item.Item, err error) {
+		from := make([]string, len(marks))
+		for i, mark := range marks {
+			from[i] = string(mark.Value)
+		}
+		done(from, err)
+	})
+}
+
+// staleMarks passes done the marks of a table whose transactions cannot be running any more.
+func (x *Items) staleMarks(table string, done func([]*item.Item, error)) {
+	create := func() *tableQuery { return &tableQuery{items: x, table: tableID{name: table}, list: true} }
 	shard.QueryAll(x.node, shard.Recent, create, func(replies []*tableQuery, err error) {
-		var from []string
+		var stale []*item.Item
 		for _, q := range replies {
 			for _, mark := range q.found {
-				if began := mark.Ends - markLifetime; x.now()-began >= longestMove {
-					from = append(from, string(mark.Value))
+				if began := mark.Ends - markLifetime; x.now()-began >= longestMulti {
+					stale = append(stale, mark.Item)
 				}
 			}
 		}
-		done(from, err)
+		done(stale, err)
 	})
 }

@@ -84,6 +84,57 @@ func (s *session) trimByReading(st *stream, t *redisstream.Trim, adding int64) e
 	})
 }
 
+// trimCompacted answers an XTRIM of a compacted stream, which commits by itself.
+func (s *session) trimCompacted(st *stream, c *redisstream.Shorten) {
+	s.settle()
+	if s.refused(s.multi.haltRefusal(s.answering)) || s.multi.running && s.failed(s.beginSplit()) {
+		return
+	}
+	n, err := s.trimAndCount(st, c)
+	if s.multi.noteFailure(err); !s.failed(err) {
+		s.Int(n)
+	}
+}
+
+// trimAndCount returns the number of entries that a trim has removed. The shard's result includes the records that
+// compaction had removed, so the entries within the trim's reach are counted before and after it.
+func (s *session) trimAndCount(st *stream, c *redisstream.Shorten) (int64, error) {
+	t := &c.Trim
+	e, err := st.part.CountEntries(shard.CountRequest{Keep: &t.Keep}, nil)
+	if err != nil {
+		return 0, err
+	}
+	reach := e.Kept
+	switch {
+	case t.By == redisstream.TrimByID:
+		reach = t.Before
+	case t.Refs == redisstream.OnlyAcked && t.Step == 0: // later entries make up for those that groups still need
+		reach = e.End
+	}
+	before, reach, err := s.countBelow(st, reach, atMost(t.Limit))
+	if err != nil {
+		return 0, err
+	}
+	offsets, err := propose[int](s, st, c)
+	if err != nil || offsets == 0 {
+		return 0, err
+	}
+	if err := s.barrier(st.part.Shard()); err != nil {
+		return 0, err
+	}
+	after, _, err := s.countBelow(st, reach, math.MaxInt64)
+	return min(before-after, int64(offsets)), err // another client may have trimmed too
+}
+
+// countBelow counts the entries below an offset, up to a limit, and returns the offset after the last one counted.
+func (s *session) countBelow(st *stream, below record.Offset, limit int64) (n int64, end record.Offset, err error) {
+	err = s.walk(st.part, 0, below, limit, func(_ id, r *record.Record) bool {
+		n, end = n+1, r.Offset+1
+		return n < limit
+	})
+	return n, end, err
+}
+
 // recountCompactedLag corrects the lag of a compacted stream's groups. If that takes too long, it is unknown, which
 // Redis clients expect.
 func (s *session) recountCompactedLag(st *stream, x *streamInfo) error {

@@ -1,6 +1,7 @@
 package redis
 
 import (
+	"regexp"
 	"testing"
 	"time"
 
@@ -70,6 +71,24 @@ func TestCompactedRecordsAreNotEntries(t *testing.T) {
 	c.expectPart("lag :1 ", "XINFO", "GROUPS", "s")
 }
 
+func TestTrimOfACompactedStreamRepliesWithItsEntries(t *testing.T) {
+	b, end := openBroker(t, vfs.NewMem())
+	t.Cleanup(end)
+	p := createTopic(t, b, "s", 1, metadata.Config{Name: "cleanup.policy", Value: "compact,delete"}, metadata.Config{Name: "retention.ms", Value: "-1"}).Partitions[0]
+	address, _ := serveOver(t, b, b)
+	c := dial(t, address)
+	for _, v := range []string{"a", "b", "c", "d", "e", "f", "g"} {
+		appendCompacted(t, b, p, v)
+	}
+	idOfC := regexp.MustCompile(`\d+-\d+`).FindAllString(c.do("XRANGE", "s", "-", "+"), -1)[2]
+	c.expect(":2", "XTRIM", "s", "MINID", idOfC)
+	c.expectEntries("c d e f g")
+	c.doAll("XGROUP CREATE s g 0", "XREADGROUP GROUP g c COUNT 2 NOACK STREAMS s >")
+	c.expect(":2", "XTRIM", "s", "MAXLEN", "0", "ACKED")
+	c.expectEntries("e f g")
+	c.transact("*3 $15 9000000000000-0 :4 :0", "XADD s 9000000000000-0 key h value h", "XTRIM s MAXLEN 0", "XLEN s")
+}
+
 // Switching compaction off does not bring the removed records back.
 func TestMaxLenKeepsEntriesOfACompactedStream(t *testing.T) {
 	t.Parallel()
@@ -90,9 +109,9 @@ func TestMaxLenKeepsEntriesOfACompactedStream(t *testing.T) {
 			t.Fatalf("compacted below %d: %v", e.CompactedBelow, err)
 		}
 	}
-	c.doAll("XTRIM s MAXLEN 7")
+	c.expect(":0", "XTRIM", "s", "MAXLEN", "7")
 	c.expectEntries("a b c d e f")
-	c.doAll("XTRIM s MAXLEN 5")
+	c.expect(":1", "XTRIM", "s", "MAXLEN", "5")
 	c.expectEntries("b c d e f")
 
 	change := []metadata.AlterTopic{{Name: "s", Changes: []metadata.ConfigChange{{Name: "cleanup.policy", Value: "delete"}}}}

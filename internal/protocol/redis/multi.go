@@ -49,6 +49,11 @@ type transaction struct {
 	entriesFrom []byte
 	move        *items.Mark
 
+	// writesLater is set until the last write has run. split is set once the writes are known to take several commits; see
+	// multi_splits.go.
+	writesLater bool
+	split       *items.SplitMark
+
 	// guard is the watched key that the running command must find unchanged, and conflict is set if it has not.
 	guard    *watched
 	conflict bool
@@ -220,16 +225,22 @@ func (s *session) abortTransaction(refused string) {
 // runTransaction runs the commands of a transaction, and writes the reply of EXEC. Unless locks is nil, it releases
 // the keys that the remaining commands do not use.
 func (s *session) runTransaction(queue []queued, locks *lockRequest) {
-	t, mark, lastAddition := &s.multi, len(s.B), s.lastAddition(queue)
+	t, mark, lastAddition, last := &s.multi, len(s.B), s.lastAddition(queue), lastWrite(queue)
 	s.Array(len(queue))
 	t.running, t.started = true, s.server.opts.Clock.Mono()
 	var n int // commands in the present step
 	for at := 0; at < len(queue); at += n {
 		s.server.keyLocks.unlockBefore(locks, at)
 		n, t.addsLater = max(setCommandsAt(queue[at:]), 1), at <= lastAddition
-		if t.holding = at+n <= lastAddition; queue[at].command.onSet != nil {
+		t.holding, t.writesLater = at+n <= lastAddition, at <= last
+		switch err := s.markStep(queue[at:at+n], at+n <= last); {
+		case err != nil:
+			for range n {
+				s.failed(err)
+			}
+		case queue[at].command.onSet != nil:
 			s.runSetCommands(queue[at : at+n])
-		} else {
+		default:
 			s.run(queue[at].command, queue[at].args)
 		}
 		if t.guard = nil; t.conflict { // nothing was written, and lockWatchers has left no gaps before mark
@@ -249,10 +260,11 @@ func (s *session) runTransaction(queue []queued, locks *lockRequest) {
 		}
 	}
 	s.server.keyLocks.unlock(locks)
-	t.addsLater = false
+	t.addsLater, t.writesLater = false, false
 	s.commit()
 	s.endHolds()
 	s.endMove()
+	s.settleSplit()
 	s.multi = transaction{}
 }
 
@@ -302,6 +314,9 @@ func (s *session) commit() {
 	t := &s.multi
 	if t.overtaken && t.halted {
 		err = errSkipped
+	}
+	if err == nil && (len(t.bundles) > 1 || len(t.bundles) == 1 && t.writesLater) {
+		err = s.beginSplit()
 	}
 	if t.entriesFrom != nil && t.addsLater && err == nil {
 		err = s.beginMove(t.entriesFrom)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/items"
 	"github.com/polylog-mq/polylog/internal/lib/budget"
 	"github.com/polylog-mq/polylog/internal/lib/clock"
 	"github.com/polylog-mq/polylog/internal/lib/mismatch"
@@ -69,6 +70,7 @@ type Server struct {
 	tuning   tuning
 	watchers sync.Mutex // see lockWatchers
 	keyLocks keyLocks
+	splits   *items.SplitMarks
 	// creations are shared by the keys with the same hash; see creationLock.
 	creations [creationLocks]sync.RWMutex
 
@@ -98,7 +100,7 @@ func New(opts Options) *Server {
 		opts: opts, table: newTable(), log: opts.Logger.With("protocol", protocolName), started: opts.Clock.Now(),
 		readTimeout: readTimeout, poller: listen.NewPoller(max(1, runtime.GOMAXPROCS(0)/2)),
 		flushers: listen.NewFlushers(runtime.GOMAXPROCS(0) / 2), countedBytes: maxCountedBytes,
-		keyLocks: keyLocks{queues: map[uint64]keyQueue{}},
+		keyLocks: keyLocks{queues: map[uint64]keyQueue{}}, splits: opts.Broker.Items.NewSplitMarks(),
 	}
 	s.inCluster = func() bool { return opts.Broker.Replicated(record.MetadataShard) }
 	s.tuning.init()
@@ -115,4 +117,8 @@ func (s *Server) Serve(l net.Listener) error { return s.gate.Serve(l) }
 func (s *Server) Shutdown(ctx context.Context) {
 	s.gate.Shutdown(ctx)
 	s.poller.Close()
+	select {
+	case <-s.splits.Close():
+	case <-ctx.Done():
+	}
 }

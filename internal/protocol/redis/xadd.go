@@ -120,8 +120,16 @@ func xtrim(s *session, args [][]byte) {
 	}
 	// Catch up with the shard first, so that the trim accounts for transactions that were ended
 	// through other nodes.
-	if !s.failed(s.barrier(st.part.Shard())) && !s.failed(s.prepare(st, &a.trim, 0)) {
-		s.submit(st, &redisstream.Shorten{In: in(st, nil), Trim: a.trim.Trim})
+	if s.failed(s.barrier(st.part.Shard())) || s.failed(s.prepare(st, &a.trim, 0)) {
+		return
+	}
+	c := &redisstream.Shorten{In: in(st, nil), Trim: a.trim.Trim}
+	switch e, err := st.part.CountEntries(shard.CountRequest{Exclude: true}, nil); {
+	case s.failed(err):
+	case !st.compacted(&e):
+		s.submit(st, c)
+	default:
+		s.trimCompacted(st, c)
 	}
 }
 
