@@ -257,3 +257,63 @@ func TestSourceAfterADiskRollback(t *testing.T) {
 	w.awaitStatus("busy", "streaming")
 	w.awaitStatus("busy", `"unacknowledged_losses","number":1,`)
 }
+
+// A row that no event can express stops the source between a table's snapshot and the stream.
+func TestSourceAfterARollbackOfASnapshot(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.createTables("old", "kept", "lost")
+	capture := func(tables string) {
+		w.must("PUT", "/source/config", w.source("shop", settings{"publication.autocreate.mode": "all_tables", "table.include.list": "public.(" + tables + ")"}))
+		w.must("PUT", "/source/resume", nil)
+	}
+	failAfterSnapshot := func(table, tables string) {
+		w.sql("shop", fmt.Sprintf(`SET synchronous_commit = off; INSERT INTO %s VALUES (2);
+			CREATE TABLE unfit_%[1]s (id int PRIMARY KEY, v int[]); INSERT INTO unfit_%[1]s VALUES (1, '{{1}}')`, table))
+		capture(tables + "|unfit_" + table)
+		w.awaitEvents("shop.public."+table, 2)
+		w.awaitStatus("source", `"state":"FAILED"`)
+		w.must("PUT", "/source/pause", nil)
+	}
+	pause := func() {
+		w.must("PUT", "/source/pause", nil)
+		w.awaitRows("shop", "SELECT count(*) FROM pg_replication_slots WHERE active", "0")
+	}
+	capture("old")
+	w.awaitEvents("shop.public.old", 1)
+	pause()
+	failAfterSnapshot("kept", "old|kept")
+	w.db.Crash()
+	w.db.Restart()
+	capture("old|kept")
+	w.awaitEvents("shop.public.kept", 3)
+	w.awaitStatus("source", `"healthy":true`)
+
+	pause()
+	w.db.CopyToStandby()
+	failAfterSnapshot("lost", "old|kept|lost")
+	w.db.RollBack()
+	w.sql("copy", "CREATE TABLE filler (n int); SELECT pg_switch_wal()") // the new log outgrows the lost one
+	capture("old|kept|lost")
+	w.awaitStatus("source", "its log lacks the transaction that was committed at")
+}
+
+// The stream never had the lost rows, and the table's new row in the publication gets the OID of the lost one.
+func TestSourceAfterARollbackOfAPublishing(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.createTables("old")
+	w.must("PUT", "/source/config", w.source("shop", nil))
+	w.awaitEvents("shop.public.old", 1)
+	w.must("PUT", "/source/pause", nil)
+	w.awaitRows("shop", "SELECT count(*) FROM pg_replication_slots WHERE active", "0")
+	w.createTables("t")
+	w.db.CopyToStandby()
+	w.whilePaused("INSERT INTO t VALUES (2)")
+	w.awaitEvents("shop.public.t", 2)
+	w.must("PUT", "/source/pause", nil)
+	w.db.RollBack()
+	w.whilePaused("SELECT pg_current_xact_id(), pg_switch_wal()")
+	w.awaitStatus("source", "it was removed from the publication")
+	w.awaitEvents("shop.public.t", 3)
+}

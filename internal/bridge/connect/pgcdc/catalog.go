@@ -26,8 +26,9 @@ type session struct {
 	// replication is nil until Server is called, and after Start has passed it to reader.
 	replication *postgres.Conn
 	version     int
-	// exported names the snapshot of a slot that was just created.
-	exported string
+	// exported names the snapshot of a slot that was just created, and exportedAt is its position.
+	exported   string
+	exportedAt LSN
 	// visible is the last transaction of the stream that other sessions are known to see.
 	visible uint32
 	// builtIn has the types that cannot change.
@@ -72,7 +73,7 @@ func explainPooler(err error) error {
 
 // Close implements Database.
 func (s *session) Close() {
-	s.reader.close()
+	s.Stop()
 	s.replication.Close()
 	s.sql.Close()
 }
@@ -90,9 +91,7 @@ func (s *session) Server(ctx context.Context) (Server, error) {
 	}
 	server := Server{Version: int(r.Int(0)), Logical: r.Bool(1), Standby: r.Bool(2), FreeSlots: int(r.Int(3)), MayCreate: r.Bool(4)}
 	s.version = server.Version
-	parameters := maps.Clone(s.parameters)
-	parameters["replication"] = "database"
-	if s.replication, server.ReplicationError = s.endpoint.Connect(ctx, paced(s.host), parameters); s.replication == nil {
+	if server.ReplicationError = s.connectReplication(ctx); s.replication == nil {
 		return server, nil
 	}
 	if r, err = s.replication.Command(ctx, "IDENTIFY_SYSTEM", 3); err != nil {
@@ -104,6 +103,13 @@ func (s *session) Server(ctx context.Context) (Server, error) {
 	server.End = pgoutput.ParseLSN(r[2])
 	server.Timelines, err = s.timelines(ctx, r[1])
 	return server, err
+}
+
+func (s *session) connectReplication(ctx context.Context) (err error) {
+	parameters := maps.Clone(s.parameters)
+	parameters["replication"] = "database"
+	s.replication, err = s.endpoint.Connect(ctx, paced(s.host), parameters)
+	return err
 }
 
 // sqlList names tables in SQL, without the tables that inherit from them.
@@ -207,7 +213,8 @@ func (s *session) Describe(ctx context.Context, table uint32) (d Description, er
 }
 
 const writesQuery = `
-SELECT sum(pg_stat_get_tuples_deleted(leaf.oid)), bool_or(pg_relation_size(leaf.oid) > 0) FROM pg_class c, LATERAL ` + leavesOf + ` WHERE c.oid = $1`
+SELECT sum(pg_stat_get_tuples_deleted(leaf.oid)), bool_or(pg_relation_size(leaf.oid) > 0), pg_current_wal_flush_lsn()
+FROM pg_class c, LATERAL ` + leavesOf + ` WHERE c.oid = $1`
 
 // Writes implements Catalog.
 func (s *session) Writes(ctx context.Context, table uint32) (Writes, error) {
@@ -215,7 +222,7 @@ func (s *session) Writes(ctx context.Context, table uint32) (Writes, error) {
 	if err != nil || len(rows) == 0 {
 		return Writes{}, plugin.Temporary(err) // the table may just have been dropped
 	}
-	return Writes{Deleted: rows[0].Int(0), HasPages: rows[0].Bool(1)}, nil
+	return Writes{Deleted: rows[0].Int(0), HasPages: rows[0].Bool(1), End: pgoutput.ParseLSN(rows[0][2])}, nil
 }
 
 // Type implements Catalog.

@@ -56,7 +56,7 @@ type Slots interface {
 type Snapshots interface {
 	// BeginSnapshot starts a consistent view of the tables. Every change that the view lacks will be
 	// in the stream, if the tables were published before this call.
-	// end is after the commits of all transactions that the snapshot shows.
+	// end is after the commits of all transactions that the snapshot shows, and the stream reaches it without further writes.
 	BeginSnapshot(ctx context.Context, tables []Table) (end LSN, err error)
 	// Read passes each row to visit, which must not keep it. Rows come in the order of the key, and after
 	// the given key unless that is nil. Without a key, all rows come in any order. It leaves out the rows
@@ -82,6 +82,8 @@ type Stream interface {
 	Receive(wait time.Duration) (*pgoutput.Message, error)
 	// Confirm lets the database free its log before an LSN, which may be 0, and shows that the reader is alive.
 	Confirm(upTo LSN, askReply bool) error
+	// Stop ends the stream, so that another can start. The server frees the slot a moment later.
+	Stop()
 }
 
 // Server describes a server and the rights of the session's user.
@@ -190,6 +192,8 @@ type Writes struct {
 	Deleted int64
 	// HasPages says that the table's file is not empty, so that a row has been inserted.
 	HasPages bool
+	// End is after the commits of the deletes that are counted.
+	End LSN
 }
 
 // Sample says how rows have come into a table's new file.

@@ -11,13 +11,54 @@ import (
 // A database that is rolled back to a snapshot of its disk or its machine keeps its timeline, and assigns LSNs again.
 // Its slot goes back with it, and the log below the slot's position is still the one that the connector has read.
 // A slot also goes back in a plain crash, so the connector reads the rest up to its own position again (ADR 76).
+// A table's snapshot shows transactions that the stream has yet to reach, so it first takes the last of them as evidence.
 
 // landmark describes the end of what the stream has had: from lsn up to position.lsn, it has had only the transaction
-// that commits at lsn, or none if micros is 0. The zero value says nothing.
+// that commits at lsn, or none if micros is 0. After a snapshot it can be ahead of the stream. The zero value says nothing.
 type landmark struct {
 	lsn LSN
 	// micros is the time of the commit, which another transaction at that LSN would not have.
 	micros int64
+}
+
+// reach takes the start of a transaction that events will show.
+func (h *history) reach(begin *pgoutput.Message) {
+	if begin.LSN >= h.landmark.lsn {
+		h.landmark = landmark{begin.LSN, begin.Time}
+	}
+}
+
+// moveLandmark reads the stream up to the end of a snapshot, and neither emits nor confirms anything.
+func (r *run) moveLandmark(ctx context.Context, end LSN) error {
+	r.show("reading the database's log up to the snapshot")
+	reached := max(r.at.lsn, r.at.history.landmark.lsn)
+	if err := r.db.Start(ctx, reached); err != nil {
+		return err
+	}
+	defer r.db.Stop()
+	for asked := r.task.Mono(); reached < end; {
+		m, err := r.nextBoundary(&asked)
+		if err != nil {
+			return err
+		}
+		if reached = max(reached, m.LSN); m.Kind == pgoutput.Begin && m.LSN < end {
+			r.at.history.reach(m)
+		}
+	}
+	return nil
+}
+
+// nextBoundary returns the next Begin, Commit or Keepalive. asked is the time of the last request for a reply.
+func (r *run) nextBoundary(asked *time.Duration) (*pgoutput.Message, error) {
+	for {
+		m, err := r.db.Receive(confirmEvery)
+		if now := r.task.Mono(); err == nil && now-*asked >= confirmEvery {
+			*asked, err = now, r.db.Confirm(0, true) // the reply says how far the server has read
+		}
+		if err != nil || m != nil && (m.Kind == pgoutput.Begin || m.Kind == pgoutput.Commit || m.Kind == pgoutput.Keepalive) {
+			return m, err
+		}
+	}
 }
 
 // checkLandmark makes sure that the stream leads to the position as it did before. If that takes a look at the stream,
@@ -69,21 +110,16 @@ func (r *run) replay(ctx context.Context, want landmark) (found bool, unread LSN
 	}
 	found = want.micros == 0
 	for reached, asked := want.lsn, r.task.Mono(); !found || reached < r.at.lsn; {
-		m, err := r.db.Receive(confirmEvery)
-		if now := r.task.Mono(); err == nil && now-asked >= confirmEvery {
-			asked, err = now, r.db.Confirm(0, true) // the reply says how far the server has read
-		}
-		switch {
+		switch m, err := r.nextBoundary(&asked); {
 		case err != nil:
 			return false, 0, err
-		case m == nil:
 		case m.Kind == pgoutput.Begin && !found:
 			if found = (want == landmark{m.LSN, m.Time}); !found {
 				return false, 0, nil
 			}
 		case m.Kind == pgoutput.Begin && m.LSN < r.at.lsn:
 			return true, m.LSN, nil
-		case m.Kind == pgoutput.Begin, m.Kind == pgoutput.Commit, m.Kind == pgoutput.Keepalive:
+		default:
 			if reached = max(reached, m.LSN); !found && reached > want.lsn {
 				return false, 0, nil
 			}

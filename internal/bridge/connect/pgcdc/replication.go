@@ -50,8 +50,8 @@ func (s *session) CreateSlot(ctx context.Context) (LSN, error) {
 	if err != nil {
 		return 0, plugin.Temporary(fmt.Errorf("create the slot %q: %w", s.slot, err)) // a deposed task may have been faster
 	}
-	s.exported = r[2]
-	return pgoutput.ParseLSN(r[1]), nil
+	s.exported, s.exportedAt = r[2], pgoutput.ParseLSN(r[1])
+	return s.exportedAt, nil
 }
 
 // Evict implements Slots.
@@ -62,6 +62,11 @@ func (s *session) Evict(ctx context.Context, slot *Slot) error {
 
 // Start implements Stream. The stream ends with the context.
 func (s *session) Start(ctx context.Context, from LSN) error {
+	if s.replication == nil { // the server streams only once on a connection
+		if err := s.connectReplication(ctx); err != nil {
+			return plugin.Temporary(err)
+		}
+	}
 	// The driver would watch a context and set a deadline for each message.
 	if err := s.replication.Driver.SyncConn(ctx); err != nil {
 		return postgres.Classify(err)
@@ -104,11 +109,13 @@ type reader struct {
 	message pgoutput.Message
 }
 
-func (r *reader) close() {
+// Stop implements Stream.
+func (r *reader) Stop() {
 	if r.conn != nil {
 		r.stop()
 		_ = r.conn.Close()
 	}
+	*r = reader{}
 }
 
 func (r *reader) send(m pgproto3.FrontendMessage) error {

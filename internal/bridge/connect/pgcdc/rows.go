@@ -39,7 +39,8 @@ func (s *session) BeginSnapshot(ctx context.Context, tables []Table) (LSN, error
 	}
 	list := "{" + strings.Join(oids, ",") + "}"
 	begin := "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY;"
-	if s.exported != "" {
+	isExported := s.exported != ""
+	if isExported {
 		begin += "SET TRANSACTION SNAPSHOT " + postgres.Literal(s.exported) + ";"
 	} else if err := s.awaitWriters(ctx, list); err != nil {
 		return 0, err
@@ -55,7 +56,11 @@ func (s *session) BeginSnapshot(ctx context.Context, tables []Table) (LSN, error
 	if len(rows) != 1 || rows[0].Int(0) > 0 {
 		return 0, plugin.Temporary(errors.New("a table was rewritten while the snapshot started"))
 	}
-	end, err := s.sql.Command(ctx, "SELECT CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_insert_lsn() END", 1)
+	if isExported {
+		return s.exportedAt, nil
+	}
+	// The stream ends where the log is flushed. A transaction with an id writes a commit, which the server soon flushes.
+	end, err := s.replication.Command(ctx, "SELECT pg_current_wal_insert_lsn(), pg_current_xact_id()", 1)
 	if err != nil {
 		return 0, err
 	}

@@ -65,6 +65,12 @@ func (r *run) readTables(ctx context.Context, tables []Table) error {
 	}
 	r.task.Report(nil)
 	r.at.history.snapshotEnd = end
+	looksAhead := r.at.history.timeline.ID != 0 && end > r.at.lsn
+	if looksAhead {
+		if err := r.moveLandmark(ctx, end); err != nil {
+			return err
+		}
+	}
 	r.origin = origin{micros: r.task.Now().UnixMicro(), lsn: r.at.lsn}
 	r.nanos = r.task.Now().UnixNano()
 	s := &snapshot{run: r, end: end}
@@ -86,7 +92,11 @@ func (r *run) readTables(ctx context.Context, tables []Table) error {
 	if err := s.release(ctx, nil); err != nil {
 		return err
 	}
-	return r.db.EndSnapshot(ctx)
+	if err := r.db.EndSnapshot(ctx); err != nil || !looksAhead {
+		return err
+	}
+	_, err = r.freeSlot(ctx) // the server may not have noticed the end of that stream yet
+	return err
 }
 
 func (s *snapshot) prepare(ctx context.Context, name Table) (*reading, error) {
@@ -143,6 +153,7 @@ func (s *snapshot) read(ctx context.Context, t *reading) error {
 	if isEmpty := s.heldTable != t && !t.begun && !t.startsOver; isEmpty && s.at.entry(t.Table).marks&filled != 0 {
 		s.note("the new table %q was written before it was published, and its snapshot is empty, so unless those rows were rolled back, "+
 			"they were deleted and have no events: "+publishAtOnce, t.Table)
+		s.at.entry(t.Table).early = earlyDeletes{}
 	}
 	s.finished = append(s.finished, t.Table)
 	return nil

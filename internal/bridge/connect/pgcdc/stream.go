@@ -40,6 +40,7 @@ type stream struct {
 	// The times of the last confirmation, the last idle work and the last message.
 	confirmed, idled, heard time.Duration
 	silent, tablesDue       bool
+	deleteWatches           map[uint32]*deleteWatch
 }
 
 func (r *run) stream(ctx context.Context) error {
@@ -55,7 +56,7 @@ func (r *run) stream(ctx context.Context) error {
 		return err
 	}
 	now := r.task.Mono()
-	s := &stream{run: r, relations: map[uint32]*table{}, confirmed: now, idled: now, heard: now}
+	s := &stream{run: r, relations: map[uint32]*table{}, deleteWatches: map[uint32]*deleteWatch{}, confirmed: now, idled: now, heard: now}
 	r.task.Report(nil)
 	s.showLag()
 	for {
@@ -113,7 +114,7 @@ func (s *stream) handle(ctx context.Context, m *pgoutput.Message) error {
 		s.mustAdvance = s.mustAdvance || m.ReplyWanted
 	case pgoutput.Begin:
 		s.commit, s.seen, s.atLSN = m.LSN, 0, 0
-		s.at.history.landmark = landmark{m.LSN, m.Time}
+		s.at.history.reach(m)
 		s.origin = origin{micros: m.Time, lastCommit: s.at.lastCommit, xid: data.Int(int64(m.Xid))}
 	case pgoutput.Origin:
 		s.name, s.nameLSN = data.String(m.Name), data.Int(int64(m.LSN))
@@ -184,6 +185,9 @@ func (s *stream) handleChange(ctx context.Context, m *pgoutput.Message) error {
 			messages := s.messages
 			if err = s.change(ctx, t, m, s.db); s.commit < s.at.routedBefore && s.messages != messages {
 				s.routedInsert(t.Table)
+			}
+			if m.Kind == pgoutput.Delete && err == nil && !s.repeating {
+				s.sawDelete(t)
 			}
 		}
 		if err != nil {
@@ -259,6 +263,9 @@ func (s *stream) findTables(ctx context.Context) error {
 		return err
 	}
 	due, err := s.track(ctx, &p, captured, added, false)
+	if err == nil {
+		err = s.watchDeletes(ctx)
+	}
 	if err != nil {
 		return err
 	}

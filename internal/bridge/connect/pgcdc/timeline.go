@@ -96,7 +96,7 @@ func (p *position) sharedEnd(s *Server) (end LSN, intact bool) {
 	}
 	last := len(s.Timelines) - 1
 	if own := p.history.timeline; own.ID == 0 || last < 0 || own.is(s.Timelines[last]) {
-		if max(p.lsn, emitted) > s.End { // the log has gone back, and may have grown again since
+		if max(p.lsn, emitted, p.history.landmark.lsn) > s.End { // the log has gone back, and may have grown again since
 			return 0, false
 		}
 		return s.End, true
@@ -115,7 +115,7 @@ func (p *position) sharedEnd(s *Server) (end LSN, intact bool) {
 func (r *run) checkHistory(s *Server) error {
 	r.serverEnd = s.End
 	if end, intact := r.at.sharedEnd(s); !intact {
-		detail := fmt.Sprintf("the connector is at %v, which is not in the database's log", r.at.lsn)
+		detail := fmt.Sprintf("the connector is at %v, which is not in the database's log", max(r.at.lsn, r.at.history.landmark.lsn))
 		if end != 0 {
 			detail = fmt.Sprintf("it left timeline %d at %v, and the connector has read beyond that", r.at.history.timeline.ID, end)
 		}

@@ -75,6 +75,7 @@ type tracked struct {
 	changedBy uint32
 	marks     marks
 	past      columnHistory
+	early     earlyDeletes
 }
 
 // identity finds an entry. A table goes by its name, which gives the topic, and a partition by its OID.
@@ -187,7 +188,7 @@ func (c *comparison) table(ctx context.Context, t Table, adopted bool) (e tracke
 	e = c.entryOf(t)
 	old, known := c.claim(&e)
 	if !known {
-		if e.marks, err = c.noteEarlyWrites(ctx, t); err != nil {
+		if err = c.noteEarlyWrites(ctx, t, &e); err != nil {
 			return e, false, err
 		}
 	}
@@ -209,7 +210,7 @@ func (c *comparison) table(ctx context.Context, t Table, adopted bool) (e tracke
 		cause = "it was not captured for a while"
 	case c.altered:
 		cause = "the publication was altered or created again"
-	case old.membership != e.membership:
+	case old.membership != e.membership || hasTable(c.added, t): // a database that was rolled back assigns the same OID again
 		cause = "it was removed from the publication, or its row filter or column list was changed"
 	case old.marks&renamed != 0:
 		cause = "it had another name for a while"
@@ -224,24 +225,6 @@ func (c *comparison) table(ctx context.Context, t Table, adopted bool) (e tracke
 	}
 	e.changedBy, e.past = old.changedBy, old.past
 	return c.afterGap(e, old, cause), true, nil
-}
-
-const publishAtOnce = "to avoid that, add a table to the publication in the transaction that creates it"
-
-// noteEarlyWrites notes a loss if rows were deleted from a new table before the connector has published it. Neither the
-// stream nor the table's snapshot has those rows. The statistics lack the latest deletes, so it otherwise returns
-// the mark with which the snapshot notices that all rows are gone, as those of an outbox are.
-func (c *comparison) noteEarlyWrites(ctx context.Context, t Table) (marks, error) {
-	if c.at.choice != c.choice || !hasTable(c.added, t) || !c.mayBeNew(t) {
-		return 0, nil
-	}
-	writes, err := c.db.Writes(ctx, t.OID)
-	if writes.Deleted > 0 {
-		c.note("rows were deleted from the new table %q before it was published (about %d), and have no events: "+publishAtOnce, t, writes.Deleted)
-	} else if writes.HasPages && t.Created != 0 { // otherwise it may be an old table, whose rows went long ago
-		return filled, err
-	}
-	return 0, err
 }
 
 // needsFirstSnapshot reports whether a table that is not tracked gets a snapshot.
