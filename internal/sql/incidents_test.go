@@ -2,13 +2,17 @@ package sql
 
 import (
 	"fmt"
+	"hash/crc32"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/sql/types"
+	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // declare declares streams or tables of keys and numbers, each with one partition and its name as the topic.
@@ -169,6 +173,30 @@ func TestChangeBeforeADeletionWarns(t *testing.T) {
 	}
 }
 
+func TestChangeBeforeADisplacedDeletionWarns(t *testing.T) {
+	t.Parallel()
+	n := startNode(t, plentyOfMemory)
+	n.declare("STREAM", "a")
+	n.declare("TABLE", "l", "r")
+	n.run(everyChange + `CREATE TABLE pairs AS SELECT l.k AS k, r.v AS v FROM l JOIN r ON l.k = r.k;
+		CREATE STREAM joined AS SELECT a.k, t.v FROM a JOIN pairs t ON a.k = t.k`)
+	slot := func(key string) uint32 {
+		return crc32.ChecksumIEEE(types.AppendValue(nil, types.Value{Bytes: []byte(key)})) % (1 << 14)
+	}
+	rival := "0"
+	for i := 1; slot(rival) != slot("x"); i++ {
+		rival = fmt.Sprint(i)
+	}
+	now := n.engine.now()
+	n.putFlushed("r", now-50, "x=1", rival+"=1")
+	n.putFlushed("r", now-30, "x")
+	n.putFlushed("r", now-10, rival)
+	n.putFlushed("l", now-20, "x=1", "x")
+	n.reportsNothing("pairs")
+	n.putFlushed("l", now-40, "x=1")
+	n.reports("pairs", "rows came after later rows of their key")
+}
+
 func TestJoinedTableKeepsItsChanges(t *testing.T) {
 	t.Parallel()
 	const counts = " AS SELECT k, COUNT(*) AS n FROM a GROUP BY k;"
@@ -190,10 +218,30 @@ func TestJoinedTableKeepsItsChanges(t *testing.T) {
 	}
 
 	n.putFlushed("a", start, "k=0")
-	n.reportsNothing("counts")
-	n.putFlushed("a", start-5000, "k=0")
 	n.reports("counts", "rows came after later rows of their key")
 	n.reportsNothing("recent")
+}
+
+func TestMergingTableToleratesOnlyTheMixingOfPartitions(t *testing.T) {
+	t.Parallel()
+	n := startNode(t, plentyOfMemory)
+	n.run("CREATE STREAM a (k STRING KEY, v STRING) WITH (KAFKA_TOPIC='a', VALUE_FORMAT='DELIMITED', PARTITIONS=2)")
+	for _, by := range []string{"k", "v"} {
+		n.run(fmt.Sprintf(`CREATE TABLE by_%s AS SELECT %[1]s, COUNT(*) AS n FROM a GROUP BY %[1]s;
+			CREATE STREAM joined_%[1]s AS SELECT a.%[1]s, n FROM a JOIN by_%[1]s t ON a.%[1]s = t.%[1]s; FLUSH`, by))
+	}
+	now := n.engine.now()
+	put := func(partition int, age int64, key, value string) {
+		n.putIn("a", partition, now-age, key, []byte(value))
+		n.run("FLUSH")
+	}
+	put(0, 0, "k", "1")
+	put(1, 20, "l", "1")
+	n.reportsNothing("by_k", "by_v")
+	put(0, 20, "k", "2")
+	n.reports("by_k", "rows came after later rows of their key")
+	put(1, 5000, "m", "1")
+	n.reports("by_v", "rows came after later rows of their key")
 }
 
 // putCompacted appends a record as compaction leaves it, after the offset of one that it has replaced.
@@ -231,6 +279,40 @@ func TestJoinWarnsOfRowsThatCompactionMayHaveRemoved(t *testing.T) {
 	n.putFlushed("a", then-1, "changed=1", "deleted=1", "unknown=1")
 	n.reports("with_compacted", "compaction may have removed the table's rows for 2 records")
 	n.reportsNothing("with_whole", "with_kept")
+}
+
+func TestJoinWarnsOfRowsThatLeftNoTraceInACompaction(t *testing.T) {
+	t.Parallel()
+	const day = 86_400_000
+	n := startNode(t, plentyOfMemory)
+	n.declare("STREAM", "a")
+	n.await(func(done func(error)) { n.broker.RequireLevel(member.Level3, done) })
+	for _, table := range []string{"compacted", "whole"} { // a topic that a statement creates would keep its tombstones
+		n.createTopic(table, metadata.Config{Name: "cleanup.policy", Value: "compact"})
+		n.declare("TABLE", table)
+	}
+	now := n.engine.now()
+	n.put("compacted", now-5*day, "first=x")
+	n.putCompacted("compacted", record.Record{Timestamp: now - day/2, Key: []byte("moved"), Value: []byte("y")})
+	n.put("whole", now-5*day, "first=x")
+	n.put("whole", now-day/2, "moved=y")
+	for _, table := range []string{"compacted", "whole"} {
+		n.run(fmt.Sprintf(`CREATE STREAM keyed_%s AS SELECT a.k, t.v FROM a LEFT JOIN %[1]s t ON a.k = t.k;
+			CREATE STREAM grouped_%[1]s AS SELECT a.v, n FROM a LEFT JOIN (SELECT v, COUNT(*) AS n FROM %[1]s GROUP BY v) t ON a.v = t.v; FLUSH`, table))
+	}
+	n.run("PAUSE ALL; RESUME ALL")
+	n.put("compacted", now, "later=x")
+	n.putFlushed("a", now-day/4, "unknown=x")
+	n.reportsNothing("keyed_compacted", "grouped_compacted")
+
+	// The key "moved" may have been in the group x then. A tombstone from that time would still exist.
+	n.putFlushed("a", now-day*3/4, "unknown=x")
+	n.reports("grouped_compacted", "compaction may have removed the table's rows for 1 records")
+	n.putFlushed("a", now-2*day, "first=x")
+	n.reportsNothing("keyed_compacted")
+	n.putFlushed("a", now-2*day, "unknown=x")
+	n.reports("keyed_compacted", "compaction may have removed the table's rows for 1 records")
+	n.reportsNothing("keyed_whole", "grouped_whole")
 }
 
 func TestJoinWarnsOfAPastRowThatItNoLongerKeeps(t *testing.T) {

@@ -138,10 +138,11 @@ func (n *node) produce(topic string, values ...string) {
 	check(n.t, publish(n.t.Context(), n.broker, n.topic(topic), records))
 }
 
-func (n *node) createTopic(name string) {
+func (n *node) createTopic(name string, configs ...metadata.Config) {
 	n.t.Helper()
 	n.await(func(done func(error)) {
-		n.broker.Metadata.CreateTopics(nil, []metadata.NewTopic{{Name: name, Partitions: 1, Replication: -1}}, false, func(r []metadata.TopicResult) { done(r[0].Err) })
+		topics := []metadata.NewTopic{{Name: name, Partitions: 1, Replication: -1, Config: configs}}
+		n.broker.Metadata.CreateTopics(nil, topics, false, func(r []metadata.TopicResult) { done(r[0].Err) })
 	})
 }
 

@@ -34,6 +34,8 @@ type Input struct {
 	next, committed record.Offset
 	flushEnd        record.Offset
 	lost            int64
+	// gapEnd is at or after the last offset for which a read has found no record, or 0 after TakeCompaction.
+	gapEnd record.Offset
 	// ignoresOutboxes is set by IgnoreOutboxes.
 	ignoresOutboxes bool
 	// free marks an input from Env.Read.
@@ -159,6 +161,21 @@ func (in *Input) bounds() shard.Bounds {
 // a trim had removed them. For sources the runtime also commits the total, and reports it.
 func (in *Input) Lost() int64 { return in.lost }
 
+// TakeCompaction returns, for a source, the offset below which records may have replaced those that Peek has found missing
+// since the last call, or 0. It also returns delete.retention.ms. Both are 0 if the topic is not compacted.
+func (in *Input) TakeCompaction() (below record.Offset, tombstoneAge int64) {
+	t := in.partition.Topic()
+	if below, in.gapEnd = in.gapEnd, 0; t == nil || !t.Settings.Compact {
+		return 0, 0
+	}
+	if below > 0 && in.foreign == nil && in.partition.LastReplica().CompactedBelow() >= below {
+		below = in.partition.LastReplica().CompactedBelow()
+	} else if below > 0 { // a mirror has copied the gap, and does not know how far its source had compacted
+		below = max(below, in.loadedTo-1)
+	}
+	return below, t.Settings.DeleteRetentionMs
+}
+
 // SeekTo makes a changelog or an input from Env.Read continue at an offset. It must not be called on a
 // source or an inbox.
 func (in *Input) SeekTo(offset record.Offset) {
@@ -248,11 +265,18 @@ func (in *Input) load(end record.Offset) error {
 func (in *Input) keep(read *shard.Result, aborted []topic.Aborted) error {
 	in.data, in.batches = withRoom(in.data[:0], read.Size), in.batches[:0]
 	in.runner.memory.lastUse = in.runner.now
-	return read.Walk(func(run *store.Run, h *record.Header, records []byte) (err error) {
+	expected := in.next
+	err := read.Walk(func(run *store.Run, h *record.Header, records []byte) (err error) {
 		if len(in.data) >= inflatedBytes {
 			in.loadedTo = h.BaseOffset
 			return record.SkipRest
 		}
+		if h.Count <= h.LastOffsetDelta {
+			in.gapEnd = h.LastOffset()
+		} else if h.BaseOffset > expected {
+			in.gapEnd = h.BaseOffset
+		}
+		expected = h.LastOffset() + 1
 		if h.Control() || h.Transactional() && shard.IsAborted(aborted, h) {
 			return nil
 		}
@@ -265,6 +289,10 @@ func (in *Input) keep(read *shard.Result, aborted []topic.Aborted) error {
 		in.batches = append(in.batches, b)
 		return err
 	})
+	if err == nil && in.loadedTo > expected {
+		in.gapEnd = in.loadedTo
+	}
+	return err
 }
 
 // beginBatch moves the cursor to the start of a loaded batch, or past the last one.

@@ -245,7 +245,7 @@ func (p *Replica) count(request *CountRequest, prepare func()) (EntryCount, erro
 		return EntryCount{}, err
 	}
 	c := EntryCount{Start: e.Start, End: e.End, Gaps: e.Gaps, Transactional: e.Gaps > 0 || p.InOpenTransaction(), Logged: logged != nil}
-	c.CompactedBelow = record.Offset(p.compactedBelow.Load())
+	c.CompactedBelow = p.CompactedBelow()
 	if request.Exclude {
 		c.Exclude = e.Exclusion(logged)
 		return c, nil

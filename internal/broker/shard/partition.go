@@ -109,6 +109,9 @@ func (p *Replica) HighWatermark() record.Offset { return record.Offset(p.highWat
 // there.
 func (p *Replica) LastStable() record.Offset { return record.Offset(p.lastStable.Load()) }
 
+// CompactedBelow returns the offset below which this cluster's compaction may have removed records.
+func (p *Replica) CompactedBelow() record.Offset { return record.Offset(p.compactedBelow.Load()) }
+
 // InOpenTransaction reports whether an open transaction has written to the partition.
 func (p *Replica) InOpenTransaction() bool { return p.txnOpen.Load() }
 

@@ -45,6 +45,8 @@ type Input interface {
 	HighWatermark() record.Offset
 	// Lost returns how many offsets Peek has skipped so far, because retention had removed them.
 	Lost() int64
+	// TakeCompaction describes the gaps among the records that Peek has read ahead.
+	TakeCompaction() Compaction
 }
 
 // Env connects a task to its inputs and outputs. The task calls it only from New, Step and Commit, and

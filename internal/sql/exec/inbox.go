@@ -315,8 +315,12 @@ func (s *inboxes) deliver() (int, error) {
 func (s *inboxes) process(side int, b *batch) (taken int, err error) {
 	c := s.c
 	if s.operator != nil {
-		if side == rightSide && s.merge != nil && s.merge.ahead != nil {
+		switch {
+		case s.merge == nil || s.merge.ahead == nil:
+		case side == rightSide:
 			s.merge.ahead.follow()
+		default:
+			s.merge.ahead.takeLostPast()
 		}
 		taken, err = s.operator.process(side, b)
 		s.disorder.note(c, b, taken)
@@ -394,7 +398,9 @@ func (s *inboxes) publish() {
 	m.time, m.idle, m.loaded = max(m.time, time), true, true
 	for _, in := range s.all {
 		m.idle, m.loaded = m.idle && !in.holdsBack(), m.loaded && in.mark.loaded
-		m.chained = m.chained || in.mark.chained && !in.timeless
+		if !in.timeless {
+			m.chained, m.lost = m.chained || in.mark.chained, m.lost.max(in.mark.lost)
+		}
 		if s.merge == nil {
 			m.progress = max(m.progress, in.mark.progress)
 		}

@@ -19,6 +19,7 @@ const (
 	BeforeOldestRow                  // a stream's row preceded all that was read of its key, which compaction may explain
 	TableGap                         // an offset of a joined table had no record
 	MissedSession                    // a row that is PartlyLate is known to belong to a session that had closed
+	BeforeCompaction                 // a stream's row is from a time of which compaction may have removed every trace: see lostPast
 
 	incidentCount
 )

@@ -30,6 +30,9 @@ type lookupJoin struct {
 	// chained means that queries write the stream. They may keep rows back although the join has caught up.
 	chained   bool
 	watermark int64
+	// lost is the latest of the table's marks. computed means that a subquery computes its rows from several records.
+	lost     lostPast
+	computed bool
 	// misses holds, in missSlots slots, the hash of a key that was missed, how often, and the highest
 	// timestamp of those rows. It serves only the counter JoinRowNewer, which tells users that they
 	// need polylog.join.table.first. A key displaces another that has the same slot.
@@ -48,7 +51,7 @@ const missSlots = 1 << 14
 
 func newLookupJoin(j *joiner, position []byte) *lookupJoin {
 	state := j.c.state
-	o := &lookupJoin{joiner: j, table: state.Space(rightSide), misses: state.Space(leftSide)}
+	o := &lookupJoin{joiner: j, table: state.Space(rightSide), misses: state.Space(leftSide), computed: computesRows(j.c.plan, j.c.stage.Inputs[rightSide])}
 	if j.Corrections {
 		o.past, position = newTimelines(j.c, versionsSpace, position)
 		o.versions = &o.past.rowVersions
@@ -186,6 +189,10 @@ func (o *lookupJoin) lookUp(b *batch, row int) {
 // the key, it returns the oldest row that is known, unless that row was only read ahead.
 func (o *lookupJoin) rowAt(key []byte, time int64) []byte {
 	current := o.match(o.table, key)
+	doubted := o.mayLackRow(key, current, time) && !o.hasNullKey()
+	if doubted {
+		o.c.incidents[BeforeCompaction]++
+	}
 	if since, _ := cutTime(current); current != nil && since <= time && o.past == nil || o.hasNullKey() {
 		return current
 	}
@@ -195,7 +202,7 @@ func (o *lookupJoin) rowAt(key []byte, time int64) []byte {
 	if o.c.plan.Settings.TableFirst || row != nil && since <= time {
 		return row
 	}
-	if o.precedesOldestRow(key, current, time) {
+	if !doubted && o.precedesOldestRow(key, current, time) {
 		o.c.incidents[BeforeOldestRow]++
 	}
 	switch {

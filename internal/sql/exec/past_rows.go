@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"hash/crc32"
 
-	"github.com/polylog-mq/polylog/internal/sql/plan"
 	"github.com/polylog-mq/polylog/internal/sql/store"
 )
 
@@ -20,15 +19,24 @@ func (t *Task) SetLookedUpFrom(time int64) { t.c.order.lookedUpFrom = time }
 type orderWatch struct {
 	// combines means that the stage computes each row of the sink, a table without windows, from several input rows.
 	combines bool
-	// exact means that it takes them in time order. Any other stage mixes its senders' rows even while all is well.
-	exact        bool
+	// exact means that it takes them in time order.
+	exact bool
+	// tolerance is 0 unless a key's rows come from several partitions, which the stage mixes even while all is well.
+	tolerance    int64
 	lookedUpFrom int64
 }
 
-func newOrderWatch(p *plan.Plan, stage int) orderWatch {
+func newOrderWatch(config *Config) orderWatch {
+	p, stage := config.Plan, config.ID.Stage
 	s, sink := p.Stages[stage], p.Sink
 	combines := s.CombinesRows() && sink != nil && sink.Table && sink.KeyFormat.Window == "" && !feedsLookups(p, stage)
-	return orderWatch{combines: combines, exact: s.InTimeOrder && p.WritesPastRows(), lookedUpFrom: Never}
+	w := orderWatch{combines: combines, exact: s.InTimeOrder && p.WritesPastRows(), tolerance: orderTolerance, lookedUpFrom: Never}
+	if len(s.Inputs) == 1 {
+		if input := p.Stages[s.Inputs[0]]; input.Source != nil && len(config.Senders) == 1 || input.SendsByRecordKey() {
+			w.tolerance = 0
+		}
+	}
+	return w
 }
 
 // active reports whether checkOrder can count a row.
@@ -36,17 +44,18 @@ func (w *orderWatch) active() bool { return w.combines && (w.exact || w.lookedUp
 
 // checkOrder counts a row with the given timestamp if its key already has a result from the later time latest.
 func (c *taskContext) checkOrder(time, latest int64) {
-	if w := &c.order; w.combines && time < latest && (w.exact || latest > w.lookedUpFrom && latest-time > orderTolerance) {
+	if w := &c.order; w.combines && time < latest && (w.exact || latest > w.lookedUpFrom && latest-time > w.tolerance) {
 		c.count(PartlyLate)
 		c.incidents[OutOfOrder]++
 	}
 }
 
-// deletionSlots is the most deletions on one side of a join that a task remembers.
+// deletionSlots is the most deletions on one side of a join whose keys a task remembers.
 const deletionSlots = 1 << 14
 
 // deletions remembers when rows left a join of tables. A deleted row has no stored timestamp by which checkOrder
-// could find an earlier change on the other side. A key displaces another that has the same slot.
+// could find an earlier change on the other side. A key displaces another that has the same slot, whose time then
+// stands for all keys of the slot. That can cause a false report, but cannot hide one.
 type deletions struct {
 	c     *taskContext
 	space *store.Space
@@ -58,27 +67,33 @@ func newDeletions(c *taskContext) deletions {
 	return deletions{c: c, space: c.state.Space(joinDeletionsSpace)}
 }
 
-// load sets d.slot, and returns the time of the latest deletion of a key on one side, or 0.
-func (d *deletions) load(side int, key []byte) int64 {
+// load sets d.slot, and returns the latest times at which a key and the slot's other keys can have left one side, or 0.
+func (d *deletions) load(side int, key []byte) (own, others int64) {
 	d.slot[0] = byte(side)
 	binary.BigEndian.PutUint16(d.slot[1:], uint16(crc32.ChecksumIEEE(key)%deletionSlots))
-	if time, stored := cutTime(storedRow(d.space, d.slot[:])); bytes.Equal(stored, key) {
-		return time
+	time, stored := cutTime(storedRow(d.space, d.slot[:]))
+	displaced, stored := cutTime(stored)
+	if bytes.Equal(stored, key) {
+		return max(time, displaced), displaced
 	}
-	return 0
+	return displaced, max(time, displaced)
 }
 
 // note records that a row with a key has left one side at a time.
 func (d *deletions) note(side int, key []byte, time int64) {
-	if d.c.order.active() && d.c.hasLevel3() && time > d.load(side, key) {
-		d.value = append(binary.AppendUvarint(d.value[:0], uint64(time)), key...)
+	if !d.c.order.active() || !d.c.hasLevel3() {
+		return
+	}
+	if own, others := d.load(side, key); time > own {
+		d.value = append(appendNumbers(d.value[:0], uint64(time), uint64(others)), key...)
 		d.space.Put(d.slot[:], d.value)
 	}
 }
 
-// checkOrder counts a change on one side if a row with its key has left the other side at a later time.
+// checkOrder counts a change on one side if a row with its key may have left the other side at a later time.
 func (d *deletions) checkOrder(side int, key []byte, time int64) {
 	if d.c.order.active() {
-		d.c.checkOrder(time, d.load(1-side, key))
+		left, _ := d.load(1-side, key)
+		d.c.checkOrder(time, left)
 	}
 }

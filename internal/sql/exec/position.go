@@ -18,6 +18,9 @@ const positionVersion = 1
 func (t *Task) AppendPosition(dst []byte) []byte {
 	dst = t.c.mark.append(append(dst, positionVersion))
 	if t.source != nil {
+		if t.source.compactedBelow > 0 {
+			return codec.AppendVarint(codec.AppendVarint(dst, t.source.loadEnd), t.source.compactedBelow)
+		}
 		if t.source.loadEnd >= 0 {
 			dst = codec.AppendVarint(dst, t.source.loadEnd)
 		}
@@ -72,7 +75,9 @@ func (t *Task) restore(position []byte) (rest []byte, err error) {
 	if t.c.mark.read(&r); t.inboxes != nil {
 		t.inboxes.restore(&r)
 	} else if r.Len() > 0 {
-		t.source.loadEnd = record.Offset(r.Varint(0, math.MaxInt64))
+		if t.source.loadEnd = record.Offset(r.Varint(-1, math.MaxInt64)); r.Len() > 0 {
+			t.source.compactedBelow = record.Offset(r.Varint(0, math.MaxInt64))
+		}
 	}
 	if err := r.Err(); err != nil {
 		return nil, fmt.Errorf("reading the task's position: %w", err)

@@ -29,6 +29,9 @@ type source struct {
 	chain *chainClock
 	// lookedUp means that the query joins a stream with the past rows of this table.
 	lookedUp bool
+	// compactedBelow is the highest Compaction.Below until the source has passed it, and then 0.
+	compactedBelow record.Offset
+	tombstoneAge   int64
 }
 
 func newSource(c *taskContext) (*source, error) {
@@ -62,7 +65,9 @@ func (s *source) step() (more bool, err error) {
 		}
 	}
 	before, lostBefore := in.Next(), s.lost
-	err = in.fill()
+	if err = in.fill(); s.lookedUp {
+		s.watchCompaction()
+	}
 	if n := in.Lost() - s.lost; n > 0 {
 		s.lost, c.counters[Removed] = s.lost+n, c.counters[Removed]+n
 		c.env.Report(Problem{
@@ -140,6 +145,7 @@ func (s *source) process(records []record.Record) (done int, err error) {
 		}
 	}
 	c.noteBuffer(&s.largestArena, d.arena.Size())
+	s.noteCompacted(b)
 	stop, err := c.run(c.next, b)
 	if stop < done {
 		done = stop

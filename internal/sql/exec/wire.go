@@ -26,6 +26,7 @@ const (
 	flagDone
 	flagLoaded
 	flagChained
+	flagLost
 )
 
 var errInbox = errors.New("an inbox holds a record that this version cannot read")
@@ -56,6 +57,8 @@ type mark struct {
 	loaded bool
 	// chained means that the time depends on queries that write a source: see Rounds.
 	chained bool
+	// lost is for the join that looks up the past rows of the sender's table. It is zero below feature level 3.
+	lost lostPast
 	// offsets are how far the source partitions above the sender have been processed, sorted by task.
 	offsets []SourceOffset
 }
@@ -65,7 +68,7 @@ func unheard() mark { return mark{time: noTime, progress: noTime} }
 
 func (m *mark) equal(o *mark) bool {
 	return m.time == o.time && m.progress == o.progress && m.idle == o.idle && m.done == o.done && m.loaded == o.loaded &&
-		m.chained == o.chained && slices.Equal(m.offsets, o.offsets)
+		m.chained == o.chained && m.lost == o.lost && slices.Equal(m.offsets, o.offsets)
 }
 
 // set makes m a copy of o.
@@ -89,7 +92,13 @@ func (m *mark) append(dst []byte) []byte {
 	if m.chained {
 		flags |= flagChained
 	}
+	if m.lost.rows > 0 {
+		flags |= flagLost
+	}
 	dst = codec.AppendVarint(codec.AppendVarint(append(dst, flags), m.time), m.progress)
+	if m.lost.rows > 0 {
+		dst = codec.AppendVarint(codec.AppendVarint(dst, m.lost.rows), m.lost.keys)
+	}
 	dst = codec.AppendUvarint(dst, uint(len(m.offsets)))
 	for _, o := range m.offsets {
 		dst = codec.AppendVarint(o.Task.append(dst), o.Offset)
@@ -101,6 +110,9 @@ func (m *mark) read(r *codec.Reader) {
 	flags := r.Byte()
 	m.idle, m.done, m.loaded, m.chained = flags&flagIdle != 0, flags&flagDone != 0, flags&flagLoaded != 0, flags&flagChained != 0
 	m.time, m.progress = r.Varint(noTime, math.MaxInt64), r.Varint(noTime, math.MaxInt64)
+	if m.lost = (lostPast{}); flags&flagLost != 0 {
+		m.lost = lostPast{rows: r.Varint(0, math.MaxInt64), keys: r.Varint(0, math.MaxInt64)}
+	}
 	m.offsets = m.offsets[:0]
 	for range r.Count(math.MaxInt32, 3) {
 		m.offsets = append(m.offsets, SourceOffset{Task: readTaskID(r), Offset: record.Offset(r.Varint(0, math.MaxInt64))})

@@ -117,6 +117,9 @@ func (c *reader) HighWatermark() record.Offset {
 // Lost implements exec.Input.
 func (c *reader) Lost() int64 { return c.lost }
 
+// TakeCompaction implements exec.Input. Only persistent queries report incidents.
+func (*reader) TakeCompaction() exec.Compaction { return exec.Compaction{} }
+
 // read fetches the next batches.
 func (c *reader) read() (atEnd bool, err error) {
 	start, end, err := c.partition.bounds()

@@ -122,6 +122,12 @@ func (in *input) Peek(limit int) ([]record.Record, error) {
 	return records, err
 }
 
+// TakeCompaction implements exec.Input.
+func (in *input) TakeCompaction() (c exec.Compaction) {
+	c.Below, c.TombstoneAge = in.Input.TakeCompaction()
+	return c
+}
+
 // Input implements exec.Env.
 func (e *environment) Input(number int) exec.Input { return e.inputs[number] }
 

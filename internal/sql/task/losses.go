@@ -49,7 +49,7 @@ type Losses struct {
 	Unordered    int64 `json:"unordered,omitempty"`
 	Overtaken    int64 `json:"overtaken,omitempty"`
 	MissedPast   int64 `json:"missedPast,omitempty"`
-	// Compacted counts exec.BeforeOldestRow, if a joined table had lost records to compaction before they were read.
+	// Compacted counts exec.BeforeCompaction, and BeforeOldestRow if a joined table had lost records to compaction before they were read.
 	Compacted int64 `json:"compacted,omitempty"`
 }
 
@@ -90,8 +90,8 @@ func LossesOf(p *plan.Plan, s *job.Status) (sum Losses, err error) {
 	}
 	sum.LateInBursts, sum.LateAhead = incidents[exec.LateInBurst], incidents[exec.LateAheadOfClock]
 	sum.Unordered, sum.Overtaken, sum.MissedPast = incidents[exec.OutOfOrder], incidents[exec.Overtaken], incidents[exec.MissedPast]
-	if incidents[exec.TableGap] > 0 {
-		sum.Compacted = incidents[exec.BeforeOldestRow]
+	if sum.Compacted = incidents[exec.BeforeCompaction]; incidents[exec.TableGap] > 0 {
+		sum.Compacted += incidents[exec.BeforeOldestRow]
 	}
 	return sum, err
 }
