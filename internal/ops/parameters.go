@@ -73,7 +73,7 @@ func AllParameters(b *broker.Broker, vhosts []string) []Parameter {
 	for _, p := range b.Metadata.Parameters() {
 		vhost := route.TenantName(p.Tenant)
 		switch p.Component {
-		case parameter.Global, parameter.UserLimits, parameter.TenantLimits, parameter.TenantMetadata, mirror.OwnedComponent, inactiveJobComponent:
+		case parameter.Global, parameter.UserLimits, parameter.TenantLimits, parameter.TenantMetadata, mirror.OwnedComponent, inactiveJobComponent, federation.LedgerComponent:
 		default:
 			if slices.Contains(vhosts, vhost) {
 				all = append(all, Parameter{vhost, p.Component, p.Name, p.Value, p.Author})

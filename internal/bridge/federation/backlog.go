@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"sync"
 	"time"
 
@@ -19,7 +18,7 @@ import (
 //	change                               the queue at the upstream
 //	another address of the same cluster  stays in use
 //	another server, vhost or exchange    is emptied into the local exchange, and then deleted
-//	other queue arguments                stays in use until it is empty, and is then replaced
+//	other queue arguments                stays in use until it is empty, and is then replaced (replace.go)
 
 // succeed returns, for each exchange's link that is about to start, the running links that it replaces. It marks as
 // superseded the links that are removed while their queues are still needed.
@@ -127,28 +126,46 @@ func (x *exchangeEnd) moveBacklog(ctx context.Context, former *exchangeEnd, own 
 	s, err := former.open(ctx)
 	if err != nil && ctx.Err() == nil { // a server is often replaced because it is gone, so the link must go on
 		x.log.Warn("cannot reach the former upstream, which keeps the link's queue and its messages", "from", former.uri, "error", err)
-		x.mu.Lock()
-		defer x.mu.Unlock()
-		x.stranded = append(x.stranded, fmt.Sprintf("the former upstream %s could not be reached, and keeps the backlog of %q; "+
-			"set uri back to fetch it, or restart the link to dismiss this", former.uri, former.key.remote))
+		x.ledger.strand(former.key)
 		return true, nil
 	}
 	if err != nil {
 		return false, err
 	}
 	defer s.Abort()
+	if locate(s.Source, former.queue(s.Source)) != own {
+		if finished, err = x.retire(ctx, former, s); !finished {
+			return false, err
+		}
+	}
+	x.ledger.forget(former.key)
+	return true, nil
+}
+
+// retire is moveBacklog for a session with the former upstream. A spare queue that an interrupted replacement has left
+// comes first.
+func (x *exchangeEnd) retire(ctx context.Context, former *exchangeEnd, s *link.Session) (finished bool, _ error) {
 	queue := former.queue(s.Source)
-	if locate(s.Source, queue) == own {
-		return true, nil
+	relays := relaysOf(queue)
+	spare, err := hasQueue(s.Source, spareOf(queue))
+	if err != nil {
+		return false, err
+	} else if spare {
+		queue = spareOf(queue)
 	}
 	left, err := inspect(s.Source, queue)
 	if err == nil && left.ConsumerCount == 0 {
-		left, err = retire(s.Source, queue)
+		for _, relay := range relays {
+			if err := s.Source.Call(&wire.ExchangeDelete{Exchange: []byte(relay)}, &wire.ExchangeDeleteOk{}); err != nil {
+				return false, err
+			}
+		}
+		left, err = deleteIfUnused(s.Source, queue)
 	}
 	again := former.contested
 	switch former.contested = left.ConsumerCount > 0; {
 	case link.NotFound(err), err == nil && isUnused(left):
-		return true, nil
+		return !spare, nil
 	case err != nil:
 		return false, err
 	case former.contested && again: // another link uses the queue
@@ -156,29 +173,29 @@ func (x *exchangeEnd) moveBacklog(ctx context.Context, former *exchangeEnd, own 
 	case former.contested: // the upstream may not have noticed the end of the last session yet
 		return false, errors.New("its queue still has a consumer")
 	}
-	s.Ack, s.Limit, s.Moved, s.Blocked = link.OnConfirm, uint64(left.MessageCount), &x.moved, x.ReportBlocked
-	s.Publish = former.publish(s)
-	if err := former.consume(s, queue); err != nil {
-		return false, err
+	return false, x.move(ctx, former, s, queue, left.MessageCount)
+}
+
+// move uses up a session of the link from to move the given number of messages out of a queue.
+func (x *exchangeEnd) move(ctx context.Context, from *exchangeEnd, s *link.Session, queue string, messages uint32) error {
+	s.Ack, s.Limit, s.Moved, s.Blocked = link.OnConfirm, uint64(messages), &x.moved, x.ReportBlocked
+	s.Publish = from.publish(s)
+	if err := from.consume(s, queue); err != nil {
+		return err
 	}
 	x.Report(link.Running, "")
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	go x.whenIdle(ctx, stop) // fewer messages arrive than were counted if some expire
 	if _, _, err := s.Run(ctx); !errors.Is(err, client.ErrFinished) && ctx.Err() == nil {
-		return false, err
+		return err
 	}
-	return false, nil
+	return nil
 }
 
-// retire cuts a queue off from its exchange, and deletes it if it then has neither messages nor consumers, which may
-// hold messages. It returns what is left. The delete has no if-empty, which RabbitMQ's quorum queues refuse.
-func retire(c link.End, queue string) (left wire.QueueDeclareOk, err error) {
-	for _, relay := range [...]string{queue + " A", queue + " B"} {
-		if err := c.Call(&wire.ExchangeDelete{Exchange: []byte(relay)}, &wire.ExchangeDeleteOk{}); err != nil {
-			return left, err
-		}
-	}
+// deleteIfUnused deletes a queue if it has neither messages nor consumers, which may hold messages. It returns what is
+// left. The delete has no if-empty, which RabbitMQ's quorum queues refuse.
+func deleteIfUnused(c link.End, queue string) (left wire.QueueDeclareOk, err error) {
 	if left, err = inspect(c, queue); err != nil || !isUnused(left) {
 		return left, err
 	}
@@ -194,41 +211,10 @@ func isUnused(counts wire.QueueDeclareOk) bool {
 	return counts.MessageCount == 0 && counts.ConsumerCount == 0
 }
 
-// preconditionFailed is the reply code for the declaration of an existing queue with other arguments.
-const preconditionFailed = 406
-
-// declareQueue declares the link's queue, and replaces an unused one that has other arguments. outdated is set if such
-// a queue has to stay.
-func (x *exchangeEnd) declareQueue(c link.End, m *wire.QueueDeclare) (outdated bool, _ error) {
-	refusal := c.Call(m, &wire.QueueDeclareOk{})
-	if closed, is := errors.AsType[*client.ClosedError](refusal); !is || closed.Code != preconditionFailed || !closed.Channel {
-		return false, refusal
-	}
-	if err := c.Reopen(); err != nil {
-		return false, err
-	}
-	counts, err := inspect(c, string(m.Queue))
-	switch {
-	case link.NotFound(err): // the upstream refuses the arguments themselves
-		return false, refusal
-	case err != nil:
-		return false, err
-	case !isUnused(counts) || x.up.cleanup == never:
-		return true, nil
-	}
-	if counts, err = retire(c, string(m.Queue)); err != nil || !isUnused(counts) {
-		return true, err
-	}
-	return false, c.Call(m, &wire.QueueDeclareOk{})
-}
-
 // reportOutdated sets the link's warning. A link with an outdated queue restarts when it is idle, to replace the queue.
 func (x *exchangeEnd) reportOutdated(ctx context.Context, queue string, outdated bool) {
-	x.mu.Lock()
-	stranded := x.stranded
-	x.mu.Unlock()
 	if !outdated {
-		x.Warn(strings.Join(stranded, "; "))
+		x.Warn("")
 		return
 	}
 	until := "you delete it"
@@ -236,8 +222,7 @@ func (x *exchangeEnd) reportOutdated(ctx context.Context, queue string, outdated
 		until = "it is empty and the link is idle"
 		go x.whenIdle(ctx, x.Restart)
 	}
-	text := fmt.Sprintf("the upstream's queue %q keeps its former expires, message-ttl and queue-type until %s", queue, until)
-	x.Warn(strings.Join(append([]string{text}, stranded...), "; "))
+	x.Warn(fmt.Sprintf("the upstream's queue %q keeps its former expires, message-ttl and queue-type until %s", queue, until))
 }
 
 // whenIdle calls fn once the link has moved no message for its reconnect delay, unless ctx ends first.

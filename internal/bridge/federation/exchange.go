@@ -58,7 +58,7 @@ func (x *exchangeEnd) prepare(ctx context.Context, s *link.Session) (link.Publis
 	if len(queue) > maxName-len(" A") {
 		return nil, fmt.Errorf("the upstream's queue would have a name of %d bytes: %s", len(queue), queue)
 	}
-	outdated, err := x.declare(s.Source, queue)
+	outdated, spare, err := x.declare(ctx, s, queue)
 	if err != nil {
 		return nil, err
 	}
@@ -68,6 +68,11 @@ func (x *exchangeEnd) prepare(ctx context.Context, s *link.Session) (link.Publis
 			return nil, errAgain // that error closed the connection
 		}
 		return nil, err
+	}
+	if spare {
+		if err := x.empty(ctx, s, spareOf(queue)); err != nil {
+			return nil, err
+		}
 	}
 	if len(x.inherited) > 0 { // only now, so that the new queue collects the messages meanwhile
 		return nil, cmp.Or(x.takeOver(ctx, s, queue), errAgain)
@@ -99,9 +104,9 @@ func (x *exchangeEnd) queue(up link.End) string {
 }
 
 // declare declares the upstream exchange if it is missing, and then the upstream queue. In the other order, the queue
-// would prevent the creation of an SNS topic with a denial. outdated is as for declareQueue.
-func (x *exchangeEnd) declare(c link.End, queue string) (outdated bool, _ error) {
-	arguments := internal()
+// would prevent the creation of an SNS topic with a denial. The results are those of declareQueue.
+func (x *exchangeEnd) declare(ctx context.Context, s *link.Session, queue string) (outdated, spare bool, _ error) {
+	c, arguments := s.Source, internal()
 	for _, a := range []struct {
 		name string
 		ms   int64
@@ -120,12 +125,12 @@ func (x *exchangeEnd) declare(c link.End, queue string) (outdated bool, _ error)
 		}, &wire.ExchangeDeclareOk{})
 	}
 	if err != nil {
-		return false, fmt.Errorf("declaring the upstream's exchange: %w", err)
+		return false, false, fmt.Errorf("declaring the upstream's exchange: %w", err)
 	}
-	if outdated, err = x.declareQueue(c, &wire.QueueDeclare{Queue: []byte(queue), Durable: true, Arguments: arguments}); err != nil {
-		return false, fmt.Errorf("declaring the upstream's queue: %w", err)
+	if outdated, spare, err = x.declareQueue(ctx, s, &wire.QueueDeclare{Queue: []byte(queue), Durable: true, Arguments: arguments}); err != nil {
+		return false, false, fmt.Errorf("declaring the upstream's queue: %w", err)
 	}
-	return outdated, nil
+	return outdated, spare, nil
 }
 
 func exists(c link.End, exchange string) (bool, error) {
@@ -136,10 +141,14 @@ func exists(c link.End, exchange string) (bool, error) {
 	return err == nil, err
 }
 
+// relaysOf returns the two names that a queue's relay has in turn.
+func relaysOf(queue string) [2]string { return [...]string{queue + " B", queue + " A"} }
+
 // relayTo creates a new relay to the queue, with the current bindings, and deletes the old
 // relay.
 func (x *exchangeEnd) relayTo(ctx context.Context, c link.End, queue string) error {
-	old, next := queue+" B", queue+" A"
+	relays := relaysOf(queue)
+	old, next := relays[0], relays[1]
 	first, err := exists(c, old)
 	if err != nil {
 		return err
@@ -292,7 +301,11 @@ func (x *exchangeEnd) deleteQueue(ctx context.Context) {
 	c, err := x.opts.Dialer.Dial(ctx, x.up.uris, x.connection())
 	if err == nil {
 		defer context.AfterFunc(ctx, c.Abort)()
-		err = c.Call(&wire.QueueDelete{Queue: []byte(x.queue(c))}, &wire.QueueDeleteOk{})
+		for _, queue := range [...]string{x.queue(c), spareOf(x.queue(c))} {
+			if err == nil {
+				err = c.Call(&wire.QueueDelete{Queue: []byte(queue)}, &wire.QueueDeleteOk{})
+			}
+		}
 		c.Close()
 	}
 	if err != nil {

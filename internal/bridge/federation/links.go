@@ -29,8 +29,9 @@ type Options struct {
 
 // Links runs this node's federation links. It is safe for concurrent use.
 type Links struct {
-	opts  Options
-	fleet link.Fleet[key, terms, *member]
+	opts   Options
+	fleet  link.Fleet[key, terms, *member]
+	ledger ledger
 }
 
 // Status describes a link.
@@ -52,18 +53,26 @@ type Status struct {
 }
 
 // New creates a Links. No link runs until Run is called.
-func New(o Options) *Links { return &Links{opts: o} }
+func New(o Options) *Links { return &Links{opts: o, ledger: ledger{changed: make(chan struct{}, 1)}} }
 
 // Run maintains the configured links until ctx is done, and returns once all have
 // stopped.
 func (l *Links) Run(ctx context.Context) {
 	defer l.fleet.Wait()
+	for l.opts.Broker.Metadata.AwaitDefinitions() != nil { // a new leader may not have applied the whole ledger yet
+		select {
+		case <-time.After(minDelay):
+		case <-ctx.Done():
+			return
+		}
+	}
+	l.ledger.load(l.opts.Broker.Metadata.Parameters())
 	for {
 		routes := l.opts.Broker.WatchRoutes() // watch before reading, to miss no change
 		parameters, changed := l.opts.Broker.Metadata.WatchParameters()
 		began := time.Now()
 		servers := upstreamsOf(parameters)
-		l.adjust(ctx, l.wanted(ctx, servers))
+		l.adjust(ctx, l.wanted(ctx, servers), parameters)
 		for _, m := range l.fleet.Members() {
 			m.end.reconcile(ctx)
 		}
@@ -81,6 +90,7 @@ func (l *Links) Run(ctx context.Context) {
 		select {
 		case <-routes:
 		case <-changed:
+		case <-l.ledger.changed:
 		case <-again:
 		case <-ctx.Done():
 			return
@@ -89,8 +99,16 @@ func (l *Links) Run(ctx context.Context) {
 }
 
 // adjust starts and stops links. A new link of an exchange takes over from those that it replaces.
-func (l *Links) adjust(ctx context.Context, wanted map[key]terms) {
-	predecessors := succeed(l.fleet.Members(), wanted)
+func (l *Links) adjust(ctx context.Context, wanted map[key]terms, parameters []metadata.Parameter) {
+	if ctx.Err() != nil { // wanted may be incomplete
+		return
+	}
+	running := l.fleet.Members()
+	predecessors := succeed(running, wanted)
+	l.ledger.update(running, wanted)
+	if err := l.ledger.save(ctx, l.opts.Broker, parameters); err != nil && ctx.Err() == nil {
+		l.opts.Logger.Warn("cannot record which upstream queues the federation links use; this will be retried", "error", err)
+	}
 	l.fleet.Adjust(ctx, wanted, func(k key, t terms, r *link.Runner) *member {
 		m := l.build(k, t, r)
 		m.predecessors = predecessors[k]
@@ -101,6 +119,7 @@ func (l *Links) adjust(ctx context.Context, wanted map[key]terms) {
 // Status describes all links, sorted by vhost and name.
 func (l *Links) Status() []Status {
 	var list []Status
+	stranded := l.ledger.warnings()
 	for _, m := range l.fleet.Members() {
 		s := Status{
 			Status: m.Status(), ID: m.key.id(), Vhost: m.key.vhost, Queue: m.key.queue != nil, Name: m.key.name, Remote: m.key.remote,
@@ -109,6 +128,9 @@ func (l *Links) Status() []Status {
 		m.mu.Lock()
 		s.URI, s.Connection = m.uri, m.local
 		m.mu.Unlock()
+		if warnings := stranded[key{exchange: m.key.exchange, upstream: m.key.upstream}]; len(warnings) > 0 {
+			s.Warning = strings.TrimPrefix(s.Warning+"; "+strings.Join(slices.Sorted(slices.Values(warnings)), "; "), "; ")
+		}
 		if s.Queue {
 			s.Tag = m.up.tag
 		}
@@ -124,9 +146,7 @@ func (l *Links) Status() []Status {
 func (l *Links) Restart(vhost, id string) bool {
 	for _, m := range l.fleet.Members() {
 		if m.key.vhost == vhost && m.key.id() == id {
-			m.mu.Lock()
-			m.stranded = nil
-			m.mu.Unlock()
+			l.ledger.dismiss(m.key)
 			m.Restart()
 			return true
 		}
@@ -272,7 +292,7 @@ func (s *servers) add(links map[key]terms, k key, p *metadata.Policy) {
 
 // build creates a link.
 func (l *Links) build(k key, t terms, r *link.Runner) *member {
-	m := &member{Runner: r, opts: &l.opts, key: k, terms: t}
+	m := &member{Runner: r, opts: &l.opts, ledger: &l.ledger, key: k, terms: t}
 	m.log = l.opts.Logger.With("upstream", k.upstream, "vhost", k.vhost)
 	fields, _ := link.ReadFields([]byte(t.fields))
 	if m.up, m.wrong = parse(k.vhost, k.upstream, fields); t.refusal != "" {

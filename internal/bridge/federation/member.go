@@ -57,6 +57,7 @@ type end interface {
 type member struct {
 	*link.Runner
 	opts     *Options
+	ledger   *ledger
 	log      *slog.Logger
 	key      key
 	terms    terms
@@ -75,8 +76,6 @@ type member struct {
 	mu    sync.Mutex
 	uri   string // address of the current or last upstream connection; initially the first configured URI
 	local string // display name of the local connection
-	// stranded has a warning for each former upstream that could not be reached, until an operator restarts the link.
-	stranded []string
 }
 
 // Run fetches messages until the link is stopped.
