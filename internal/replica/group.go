@@ -88,6 +88,7 @@ type Group struct {
 	openBases      int // BaseReaders that are not closed
 	incoming
 	comparisons
+	samples samples
 }
 
 // hard is the part of the hard state that must be durable.

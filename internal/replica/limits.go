@@ -73,6 +73,9 @@ const (
 
 	// maxHistory bounds the marks, up to two per term, by which members compare their logs.
 	maxHistory = 128
+	// A group samples at most one entry in sampleMs of log time, and keeps maxSamples of them: over four minutes.
+	sampleMs   = 1000
+	maxSamples = 256
 	// historyTicks is how often a leader sends its history to a member that answers. After
 	// silentTicks without an answer, every append and heartbeat carries it.
 	historyTicks = 20

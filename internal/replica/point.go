@@ -37,10 +37,32 @@ func (g *Group) Point() Point { return g.history.point(g.Applied(), g.last.stamp
 // Continues compares the log with an earlier Point of any member. Only the group's loop may call it,
 // and only after a ReadIndex, because a member that lags looks like one that has lost entries.
 func (g *Group) Continues(p Point) Continuity {
-	if g.Applied() < p.Index || g.last.stamp < p.Time {
+	if g.Applied() < p.Index || g.last.stamp < p.Time || g.samples.contradict(p) {
 		return Forked
 	}
 	return g.history.continues(p)
+}
+
+// samples has the index and stamp of some recent entries, in ascending order. It shows a fork inside a term, which a
+// history cannot: a leader that continues from a snapshot of its memory keeps its term, but repeats indexes at other times.
+type samples []mark
+
+// note records the entry that is being applied, if it is the first one for a while.
+func (s *samples) note(i record.Index, stamp record.LogTime) {
+	if n := len(*s); n > 0 && stamp-(*s)[n-1].time < sampleMs {
+		return
+	}
+	if len(*s) >= maxSamples {
+		*s = slices.Delete(*s, 0, 1)
+	}
+	*s = append(*s, mark{index: i, time: stamp})
+}
+
+// contradict reports whether p cannot belong to the same log, in which stamps never decrease.
+func (s samples) contradict(p Point) bool {
+	return slices.ContainsFunc(s, func(m mark) bool {
+		return m.index <= p.Index && m.time > p.Time || m.index >= p.Index && m.time < p.Time
+	})
 }
 
 func (h history) point(applied record.Index, now record.LogTime) Point {

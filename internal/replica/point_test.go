@@ -48,6 +48,27 @@ func TestPointOfALostBranch(t *testing.T) {
 	c.wantContinuity("after the restore", before, Continued, c.leader())
 }
 
+// A node that continues from a snapshot of its memory stays in its term, and regains the lost indexes with later entries.
+func TestPointLostWithinATerm(t *testing.T) {
+	c := newCluster(t, 1, 3)
+	c.write(3)
+	kept := c.leader().group().Point()
+	lost := kept
+	lost.Index, lost.Time = kept.Index+2, kept.Time+1000
+	c.run(2 * time.Second)
+	c.write(10)
+	c.wantContinuity("after the rollback", lost, Forked, c.leader())
+	c.wantContinuity("after the rollback", kept, Continued, c.leader())
+
+	slower := kept // the clock has gone back too, and the log grows faster than it did
+	slower.Index, slower.Time = kept.Index+2, c.leader().group().Point().Time+3000
+	for range 3 {
+		c.run(2 * time.Second)
+		c.write(1)
+	}
+	c.wantContinuity("with a clock that has gone back", slower, Forked, c.leader())
+}
+
 func TestHistoryContinues(t *testing.T) {
 	seen := history{{}, {1, 1, 0}, {2, 1, 100}, {5, 2, 0}, {6, 2, 200}}
 	p := seen.point(8, 250)

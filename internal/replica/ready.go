@@ -195,6 +195,7 @@ func (g *Group) applyProposals(i record.Index, t record.Term, data []byte) error
 	}
 	g.history.note(mark{i, t, h.stamp})
 	rewound := g.applyHeader(h)
+	g.samples.note(i, g.last.stamp)
 	var b *batch
 	if g.isReady && t == g.term {
 		b = g.landed()
