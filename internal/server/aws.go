@@ -28,7 +28,7 @@ func startAWS(s *Server) (service, error) {
 	ages, missed := kinesis.NewIteratorAges(s.opts.Clock), kinesis.NewMissedRecords(s.opts.Clock, ops.LossWarningTime)
 	return awsService{aws.New(aws.Options{Logger: s.log, Audit: s.audit, Keys: s.keys, Definitions: s.Broker(), LocalHosts: s.localHosts(), RequireLogin: s.opts.Config.RequireLogin, Clock: s.opts.Clock, Budget: s.Budget(), Strict: s.opts.Config.AWS.Strict, Services: []aws.Service{
 		sqs.New(sqs.Options{Engine: sqs.Over(s.Broker()), Access: s.Broker(), Pauses: s.opts.Config.AWS.SQSPauses}),
-		sns.New(sns.Options{Broker: s.Broker(), Access: s.Broker()}),
+		sns.New(sns.Options{Broker: s.Broker(), Access: s.Broker(), Cluster: &s.calls}),
 		kinesis.New(kinesis.Options{Broker: s.Broker(), Access: s.Broker(), Clock: s.opts.Clock, Ages: ages, Missed: missed}),
 		dynamodb.New(dynamodb.Options{Broker: s.Broker(), Access: s.Broker(), Clock: s.opts.Clock}),
 	}}), ages, missed}, nil

@@ -36,6 +36,7 @@ func TestAnyNode(t *testing.T) { //nolint:tparallel // the cases share one clust
 		{"transactions in a queue", transactionsInQueue},
 		{"connections", connections},
 		{"SNS topics", snsTopics},
+		{"order of a FIFO topic", snsOrder},
 		{"shovel", oneShovel},
 		{"queues of a dead node", queuesOfADeadNode}, // must run last, because it kills the follower
 	} {

@@ -231,15 +231,14 @@ func (x *Metadata) AlterSNSTopic(client shard.Client, t *SNSTopic, c *SNSTopicCh
 	}, done)
 }
 
-// checkScopeChange refuses a new scope of deduplication that would let repeats through. Below feature level 3 only the
-// subscribed queues remember the ids, under the former scope. Raising the level now would not bring those ids back.
+// checkScopeChange refuses a new scope of deduplication that would let repeats through. Below feature level 3 the
+// subscribed queues cannot look for an id under its former scope.
 func (x *Metadata) checkScopeChange(t *SNSTopic, scope string) error {
 	if scope != route.ScopeMessageGroup || scope == t.Arguments.SNSAttribute(route.FIFOThroughputScope) ||
 		x.node.FeatureLevel() >= member.Level3 || len(x.Subscriptions(t)) == 0 {
 		return nil
 	}
-	return fmt.Errorf("changing %s of %q: %w; then wait five minutes, so that no deduplication id is forgotten",
-		route.FIFOThroughputScope, t.Name, shard.ErrUpgradeUnfinished)
+	return fmt.Errorf("changing %s of %q: %w", route.FIFOThroughputScope, t.Name, shard.ErrUpgradeUnfinished)
 }
 
 // CopySNSTopic gives an existing exchange the SNS attributes in the arguments of s and no others, and

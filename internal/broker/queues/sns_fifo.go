@@ -10,6 +10,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/broker/sqsmessage"
+	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/dedup"
 	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/route"
@@ -27,6 +28,18 @@ type sequencer struct {
 
 // sequenceNumber returns 20 digits for a time in ns since the Unix epoch.
 func sequenceNumber(ns uint64) string { return strconv.FormatUint(1e19+ns, 10) }
+
+// PublishingNode reports whether another node must publish a topic's messages, so that they have one order in all queues.
+// From feature level 3, that is the leader of a FIFO topic's home shard, which is 0 during an election.
+func (x *Queues) PublishingNode(topic *route.Exchange) (home record.ShardID, leader record.NodeID, elsewhere bool) {
+	home = x.node.Home(topic.Name)
+	s := x.node.Shard(home)
+	if !topic.FIFO || s == nil || !s.Shared() || x.node.FeatureLevel() < member.Level3 {
+		return home, x.node.ID, false
+	}
+	leader = s.Leader()
+	return home, leader, leader != x.node.ID
+}
 
 // publishInOrder is publish for a FIFO topic.
 func (o *outgoing) publishInOrder(done func(Notified, error)) {
@@ -72,6 +85,8 @@ func (o *outgoing) claim(former [16]byte, done func(Notified, error)) {
 		}
 		if c.Former {
 			o.dedupKey = former
+		} else {
+			o.formerKey = former // an original from below feature level 3 has no claim
 		}
 		o.publishClaimed(c, done)
 	})

@@ -123,8 +123,8 @@ type outgoing struct {
 	selected
 	// candidates is the number of queues before filtering.
 	candidates int
-	// dedupKey is set for a FIFO topic.
-	dedupKey [16]byte
+	// dedupKey is set for a FIFO topic, and formerKey if the queues may know the message by its key in the scope Topic.
+	dedupKey, formerKey [16]byte
 }
 
 // selectTargets checks a notification, applies the filter policies, and gives it a new id.
@@ -276,7 +276,9 @@ func (o *outgoing) publishParts(parts []notifyPart, schemas shard.SchemaCheck, d
 	answered := shard.Gather(len(parts), func(err error) { done(result, err) })
 	for i := range parts {
 		r, c := &parts[i].form.Record, parts[i].fence
-		c.DedupKey = o.keyOf(parts[i].form)
+		if c.DedupKey = o.keyOf(parts[i].form); c.DedupKey == o.dedupKey {
+			c.FormerKey = o.formerKey
+		}
 		batch, err := batchOf(*r)
 		if err != nil {
 			answered(err)

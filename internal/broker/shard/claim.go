@@ -37,11 +37,11 @@ func (n *Node) Fulfill(home string, key dedup.Key, c dedup.Claim) {
 // former key may follow the 0.
 func (s *Shard) applyClaim(e *replica.Entry, payload []byte) error {
 	local, r := s.locals.Command(), codec.NewReader(payload)
-	key, former := readClaimKey(&r), dedup.Key{}
+	key, former := readKey(&r), dedup.Key{}
 	c := dedup.Claim{Number: int64(r.Uvarint(math.MaxInt64))}
 	hasFormer := c.Number == 0 && r.Len() > 0
 	if hasFormer {
-		former = readClaimKey(&r)
+		former = readKey(&r)
 	}
 	if err := r.Close(); err != nil {
 		return fmt.Errorf("%w: a claim: %w", ErrBody, err)
@@ -58,11 +58,4 @@ func (s *Shard) applyClaim(e *replica.Entry, payload []byte) error {
 		local.Result = c
 	}
 	return nil
-}
-
-func readClaimKey(r *codec.Reader) (key dedup.Key) {
-	for i := range key {
-		key[i] = r.Byte()
-	}
-	return key
 }

@@ -19,6 +19,9 @@ type Conditions struct {
 	// DedupKey, if not zero, is a deduplication key. If the partition accepted a batch with
 	// this key within dedup.KeyWindowMs, this one is skipped and gets that batch's result.
 	DedupKey dedup.Key
+	// FormerKey, if not zero, is the DedupKey that the batch had under earlier settings. It makes
+	// the batch a duplicate too, but is not stored. It needs a DedupKey, and feature level 3.
+	FormerKey dedup.Key
 	// ID, if not zero, is the first record's entry id. With AnySeq only its time is
 	// used, with the next free sequence. ErrIDOrder if it is not above all earlier ids.
 	// A batch with an id has one record.
@@ -53,12 +56,13 @@ var ErrNoMoreIDs = errors.New("the last possible entry id is taken")
 
 // The bits that say which conditions a batch has. They are logged.
 const (
-	condDedupKey = 1 << iota // 16 bytes
-	condID                   // time, sequence, AnySeq
-	condTrim                 // see redisstream.Trim
-	condFence                // the generation
-	condMessage              // see redisstream.Message
-	condFlags    = 1<<iota - 1
+	condDedupKey  = 1 << iota // 16 bytes
+	condID                    // time, sequence, AnySeq
+	condTrim                  // see redisstream.Trim
+	condFence                 // the generation
+	condMessage               // see redisstream.Message
+	condFormerKey             // 16 bytes
+	condFlags     = 1<<iota - 1
 )
 
 // Answer is the result for a batch that a partition has accepted.
@@ -80,6 +84,10 @@ func (t *Conditions) appendTo(dst []byte, bytes int64) []byte {
 	if t.DedupKey != (dedup.Key{}) {
 		dst[start] |= condDedupKey
 		dst = append(dst, t.DedupKey[:]...)
+	}
+	if t.FormerKey != (dedup.Key{}) {
+		dst[start] |= condFormerKey
+		dst = append(dst, t.FormerKey[:]...)
 	}
 	if t.ID != (record.EntryID{}) || t.AnySeq {
 		dst[start] |= condID
@@ -110,9 +118,10 @@ func readConditions(r *codec.Reader) (t Conditions, bytes int64) {
 	}
 	bytes = r.Varint(0, math.MaxInt64)
 	if which&condDedupKey != 0 {
-		for i := range t.DedupKey {
-			t.DedupKey[i] = r.Byte()
-		}
+		t.DedupKey = readKey(r)
+	}
+	if which&condFormerKey != 0 {
+		t.FormerKey = readKey(r)
 	}
 	if which&condID != 0 {
 		t.ID = record.EntryID{Time: record.LogTime(r.Uvarint(math.MaxUint64)), Seq: r.Uvarint(math.MaxUint64)}
@@ -130,13 +139,29 @@ func readConditions(r *codec.Reader) (t Conditions, bytes int64) {
 	return t, bytes
 }
 
+func readKey(r *codec.Reader) (key dedup.Key) {
+	for i := range key {
+		key[i] = r.Byte()
+	}
+	return key
+}
+
+// findOriginal returns the batch that a partition has accepted with DedupKey or FormerKey.
+func (t *Conditions) findOriginal(keys *dedup.Keys, now record.LogTime, p record.PartitionID) (dedup.First, bool) {
+	first, ok := keys.Find(now, p, t.DedupKey)
+	if ok || t.FormerKey == (dedup.Key{}) {
+		return first, ok
+	}
+	return keys.Find(now, p, t.FormerKey)
+}
+
 // isDuplicateKey reports whether Conditions.DedupKey marks the batch as a duplicate, and
 // answers it if so.
 func (a *appender) isDuplicateKey(local *appendProposal) bool {
 	if a.conds.DedupKey == (dedup.Key{}) {
 		return false
 	}
-	first, ok := a.s.dedupKeys.Find(a.e.Stamp(), a.part.id, a.conds.DedupKey)
+	first, ok := a.conds.findOriginal(a.s.dedupKeys, a.e.Stamp(), a.part.id)
 	if !ok || fault.On(fault.SkipDedupKey) {
 		return false
 	}

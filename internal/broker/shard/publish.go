@@ -241,7 +241,7 @@ func (p *appendProposal) noteLogged(logged targetList) {
 // stored. A full queue must not refuse it: the producer would take a stored batch for a failed one.
 func (p *appendProposal) isRetry(s *Shard, target record.PartitionID) bool {
 	if p.conds.DedupKey != (dedup.Key{}) {
-		_, stored := s.dedupKeys.Find(s.encoding, target, p.conds.DedupKey)
+		_, stored := p.conds.findOriginal(s.dedupKeys, s.encoding, target)
 		return stored
 	}
 	h, _ := record.ParseHeader(p.batch) // validated on admission

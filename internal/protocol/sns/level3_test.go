@@ -116,6 +116,22 @@ func TestScopeOfASubscribedTopicWaitsForTheUpgrade(t *testing.T) {
 	c.holds("q", "once")
 }
 
+// The original has no claim, so only the queues know its id.
+func TestRepeatFromBeforeTheUpgradeAfterAChangeOfTheScope(t *testing.T) {
+	b, _ := brokertest.RunningAlone(t)
+	c := newClientOf(t, b)
+	topic := c.topic("t.fifo", "FifoTopic=true")
+	c.queue("full", func(s *queues.QueueSettings) { s.MaxLength, s.Overflow = 1, queues.RejectPublish })
+	c.subscribe(topic, "full", raw)
+	c.subscribe(topic, "other", raw)
+	message := []string{topic, "Message=once", "MessageDeduplicationId=1", "MessageGroupId=g"}
+	c.ok("Publish", message...)
+	c.raiseLevel()
+	c.ok("SetTopicAttributes", topic, "AttributeName=FifoThroughputScope", "AttributeValue=MessageGroup")
+	c.ok("Publish", message...)
+	c.holds("other", "once")
+}
+
 func TestRepeatAfterAChangeOfTheScope(t *testing.T) {
 	c := newClient(t)
 	c.raiseLevel()

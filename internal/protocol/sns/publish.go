@@ -8,9 +8,11 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/broker/sqsmessage"
 	"github.com/polylog-mq/polylog/internal/protocol/aws"
 	"github.com/polylog-mq/polylog/internal/state/access"
+	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
 func (r *request) publish(in *publishInput) (*publishOutput, error) {
@@ -24,15 +26,18 @@ func (r *request) publish(in *publishInput) (*publishOutput, error) {
 	if err = cmp.Or(err, r.tolerateSubject(&in.message)); err != nil {
 		return nil, err
 	}
-	r.Broker.AwaitAccepting(r.Context)
-	result, err := broker.AwaitValue(func(done func(queues.Notified, error)) { r.Broker.Queues.Notify(r.topic.Exchange, n, done) })
-	return &publishOutput{result.MessageID, result.SequenceNumber}, r.publishError(result, err)
+	entries := [...]pendingEntry{{message: n}}
+	if err := r.publishAll(entries[:]); err != nil {
+		return nil, err
+	}
+	e := &entries[0]
+	return &publishOutput{e.result.MessageID, e.result.SequenceNumber}, e.err
 }
 
 // publishError keeps SDKs from retrying when one of a standard topic's several queues is full. That
 // queue is likely to stay full, and each attempt would add a copy to the others.
-func (r *request) publishError(result queues.Notified, err error) error {
-	if !errors.Is(err, broker.ErrRejected) || r.topic.FIFO || result.Queues < 2 {
+func publishError(topic *route.Exchange, result queues.Notified, err error) error {
+	if !errors.Is(err, broker.ErrRejected) || topic.FIFO || result.Queues < 2 {
 		return err
 	}
 	return errState.Say("%s. Other queues may have the message, and a retry repeats it there. "+
@@ -40,13 +45,13 @@ func (r *request) publishError(result queues.Notified, err error) error {
 }
 
 // notification converts a request's message, which it aliases. The broker checks the result.
-func (r *request) notification(m *message) (*queues.Notification, error) {
-	n := &queues.Notification{
+func (r *request) notification(m *message) (queues.Notification, error) {
+	n := queues.Notification{
 		Message: sqsmessage.Message{
 			Body: m.Message, Attributes: make([]sqsmessage.Attribute, len(m.Attributes)),
 			Group: m.GroupID, Deduplication: m.DeduplicationID, Trace: sqsmessage.TraceHeader(r.TraceID), Sender: r.Caller.Name,
 		},
-		Subject: string(m.Subject), Region: r.Region, Client: r.Call,
+		Subject: string(m.Subject), Region: r.Region,
 	}
 	for i, a := range m.Attributes {
 		if n.Attributes[i] = (sqsmessage.Attribute{Name: a.Name, Type: a.Value.DataType, Value: a.Value.StringValue}); sqsmessage.IsBinary(a.Value.DataType) {
@@ -80,11 +85,9 @@ func bodyForQueues(structure []byte) ([]byte, error) {
 	return []byte(*text), nil
 }
 
-// pendingEntry is a batch entry and its outcome.
+// pendingEntry is a message of a request, and its outcome.
 type pendingEntry struct {
-	message *queues.Notification
-	// previous is the entry of the same FIFO group that must be durable first, or nil.
-	previous *pendingEntry
+	message  queues.Notification
 	answered sync.WaitGroup
 	result   queues.Notified
 	err      error
@@ -94,28 +97,25 @@ func (r *request) publishBatch(in *publishBatchInput) (*publishBatchOutput, erro
 	if err := checkEntryIDs(in.Entries); err != nil {
 		return nil, err
 	}
-	entries, latest, total := make([]pendingEntry, len(in.Entries)), map[string]*pendingEntry{}, 0
+	entries, total := make([]pendingEntry, len(in.Entries)), 0
 	for i := range entries {
 		e := &entries[i]
 		e.message, e.err = r.notification(&in.Entries[i].message)
 		if err := cmp.Or(e.message.CheckIDs(r.topic.Exchange), r.tolerateEntry(&in.Entries[i].message, e.message.Attributes)); err != nil {
 			return nil, err
 		}
-		if total += e.message.Size(); r.topic.FIFO {
-			e.previous, latest[string(e.message.Group)] = latest[string(e.message.Group)], e
-		}
+		total += e.message.Size()
 	}
 	if total > queues.MaxNotification {
 		return nil, errLongBatch.Say("The length of all the messages put together is more than the limit of %d bytes.", queues.MaxNotification)
 	}
-	r.Broker.AwaitAccepting(r.Context)
-	for i := range entries {
-		r.submit(&entries[i])
+	if err := r.publishAll(entries); err != nil {
+		return nil, err
 	}
 	out := new(publishBatchOutput)
 	for i := range entries {
 		e, id := &entries[i], in.Entries[i].ID
-		if e.answered.Wait(); e.err == nil {
+		if e.err == nil {
 			out.Successful = append(out.Successful, publishedEntry{id, publishOutput{e.result.MessageID, e.result.SequenceNumber}})
 			continue
 		}
@@ -125,22 +125,33 @@ func (r *request) publishBatch(in *publishBatchInput) (*publishBatchOutput, erro
 	return out, nil
 }
 
-// submit starts to publish an entry. In a FIFO group it waits for the previous entry, and fails if
+// publishHere is publishAll at the node that publishes. In a FIFO group an entry waits for the previous one, and fails if
 // that one has failed: otherwise the client's retry would arrive out of order.
-func (r *request) submit(e *pendingEntry) {
-	if p := e.previous; p != nil && e.err == nil {
-		if p.answered.Wait(); p.err != nil {
-			e.err = aws.ErrUnavailable.Say("An earlier entry of the same message group has failed; publish this one again after it.")
+func publishHere(b *broker.Broker, topic *route.Exchange, entries []pendingEntry, client shard.Client) {
+	latest := map[string]*pendingEntry{}
+	for i := range entries {
+		e := &entries[i]
+		if p := latest[string(e.message.Group)]; p != nil && e.err == nil {
+			if p.answered.Wait(); p.err != nil {
+				e.err = aws.ErrUnavailable.Say("An earlier entry of the same message group has failed; publish this one again after it.")
+			}
 		}
+		if topic.FIFO {
+			latest[string(e.message.Group)] = e
+		}
+		if e.err != nil {
+			continue
+		}
+		e.message.Client = client
+		e.answered.Add(1)
+		b.Queues.Notify(topic, &e.message, func(result queues.Notified, err error) {
+			e.result, e.err = result, publishError(topic, result, err)
+			e.answered.Done()
+		})
 	}
-	if e.err != nil {
-		return
+	for i := range entries {
+		entries[i].answered.Wait()
 	}
-	e.answered.Add(1)
-	r.Broker.Queues.Notify(r.topic.Exchange, e.message, func(result queues.Notified, err error) {
-		e.result, e.err = result, r.publishError(result, err)
-		e.answered.Done()
-	})
 }
 
 // checkEntryIDs returns nil if a batch has a valid number of entries, which can be told apart.

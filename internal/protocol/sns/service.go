@@ -19,6 +19,8 @@ import (
 type Options struct {
 	Broker *broker.Broker
 	Access aws.Authorizer
+	// Cluster may be nil if the broker is in no cluster.
+	Cluster Cluster
 }
 
 // New returns the service.
