@@ -22,7 +22,7 @@ func checkLosses(ctx context.Context, c *checkup) report {
 	if err != nil {
 		return reportWarning("the losses are unknown: %v", err)
 	}
-	undelivered := append(c.subscriptionLosses(), c.kinesisLosses()...)
+	undelivered := slices.Concat(c.subscriptionLosses(), c.kinesisLosses(), c.rollbackLosses())
 	if c.Name != "" && len(groups)+len(undelivered) == 0 && !c.hasQueue() {
 		return reportWarning("there is no group or queue %q", c.Name)
 	}

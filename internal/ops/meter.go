@@ -16,6 +16,8 @@ import (
 type Meter struct {
 	// Now returns the time by which records are dated. It must be set before the first use.
 	Now func() time.Time
+	// Rollback feeds the check losses.
+	Rollback RollbackWatch
 
 	mu sync.Mutex
 	// The cache has two generations. When Meter.recent is full, it becomes Meter.older. An

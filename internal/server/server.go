@@ -243,6 +243,7 @@ func (s *Server) start(ctx context.Context) error {
 			return fmt.Errorf("creating the cluster of the seeds: %w", err)
 		}
 	}
+	s.watchForRollback()
 	s.prepareMirrors()
 	if err := s.startProtocols(); err != nil {
 		return err
@@ -489,6 +490,9 @@ func (s *Server) close() {
 	}
 	if s.members != nil {
 		s.members.Close()
+	}
+	if s.State() == ops.Stopping {
+		s.markStopped() // while the store still locks the folder
 	}
 	if s.store != nil {
 		s.closing("the store", s.store.Close())

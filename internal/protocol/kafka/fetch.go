@@ -294,12 +294,15 @@ func (f *fetchCall) locate(p *fetchPart) (code int16) {
 	// Read the log start offset first, so that it cannot exceed the high watermark read after
 	// it.
 	logStart, stable, high := p.partition.LastReplica().LogStartOffset(), p.partition.LastReplica().LastStable(), p.partition.LastReplica().HighWatermark()
+	from := record.Offset(p.offset)
+	if from > high && f.server.opts.BeyondEnd != nil {
+		f.server.opts.BeyondEnd(p.partition.ID(), from)
+	}
 	if p.lastEpoch >= 0 {
 		if code := f.diverging(p); code != errNone {
 			return code
 		}
 	}
-	from := record.Offset(p.offset)
 	if from < logStart || from > high && !a.diverges {
 		a.diverges = false
 		return errOffsetOutOfRange

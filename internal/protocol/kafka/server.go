@@ -58,6 +58,8 @@ type Options struct {
 	Rack               string
 	FetchFromFollowers bool
 	Followers          Followers
+	// BeyondEnd, if not nil, is told of each fetch beyond the end of a partition. It must not block.
+	BeyondEnd func(record.PartitionID, record.Offset)
 	// Clock is the time that long polls and fetch sessions are measured by.
 	Clock clock.Clock
 	// Audit records refusals and changes, and delays failed logins; nil does neither.

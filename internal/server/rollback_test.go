@@ -1,0 +1,67 @@
+package server
+
+import (
+	"encoding/binary"
+	"io"
+	"net"
+	"strings"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/polylog-mq/polylog/internal/ops"
+)
+
+// lossesAfterFetch fetches from the topic orders, and returns the message of the check losses.
+func lossesAfterFetch(t *testing.T, s *Server, offset int64) string {
+	t.Helper()
+	c, err := new(net.Dialer).DialContext(t.Context(), "tcp", s.Address("kafka", false))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	fetch := kmsg.NewPtrFetchRequest()
+	fetch.Version = 4
+	fetch.Topics = []kmsg.FetchRequestTopic{{Topic: "orders", Partitions: []kmsg.FetchRequestTopicPartition{{FetchOffset: offset, PartitionMaxBytes: 1}}}}
+	size := make([]byte, 4)
+	if _, err = c.Write(kmsg.NewRequestFormatter().AppendRequest(nil, fetch, 1)); err == nil {
+		_, err = io.ReadFull(c, size)
+	}
+	if err != nil || binary.BigEndian.Uint32(size) == 0 {
+		t.Fatal("no answer: ", err)
+	}
+	h, err := s.meter.Health(t.Context(), s, ops.Checkup{Checks: []string{"losses"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return h.Checks[0].Status + ": " + h.Checks[0].Message
+}
+
+func TestAReaderBeyondTheEndOfACopiedFolderIsReported(t *testing.T) {
+	t.Parallel()
+	c, fs, older := settings(), vfs.NewMem(), vfs.NewMem()
+	wantQuiet := func(when string, s *Server, offset int64) {
+		t.Helper()
+		if got := lossesAfterFetch(t, s, offset); !strings.HasPrefix(got, "ok") {
+			t.Errorf("%s: %s", when, got)
+		}
+	}
+	s := start(t, fs, c)
+	addOrders(t, s)
+	wantQuiet("a seek in a new folder", s, 99)
+	s.Stop()
+	if _, err := vfs.Clone(fs, older, c.Data.Dir, c.Data.Dir); err != nil {
+		t.Fatal(err)
+	}
+	s = start(t, fs, c)
+	addOrders(t, s)
+	wantQuiet("a seek after a restart", s, 99)
+	s.Stop()
+
+	s = start(t, older, c)
+	wantQuiet("a reader at the end of a copy", s, 2)
+	if got := lossesAfterFetch(t, s, 4); !strings.HasPrefix(got, "warning") || !strings.Contains(got, `offset 4 of partition 0 of "orders", which ended at 2`) {
+		t.Errorf("a reader beyond the end of a copy: %s", got)
+	}
+}
