@@ -46,6 +46,8 @@ type groupDetail struct {
 	LagSeconds *float64     `json:"lagSeconds" yaml:"lagSeconds"`
 	Missed     int64        `json:"missed" yaml:"missed"`
 	Partitions []lagLine    `json:"partitions" yaml:"partitions"`
+	// LagCompacted is as in apitypes.Group.
+	LagCompacted bool `json:"lagCompacted,omitempty" yaml:"lagCompacted,omitempty"`
 	// DeletedBacklog is as in lag.Progress.
 	DeletedBacklog int64 `json:"deletedBacklog,omitempty" yaml:"deletedBacklog,omitempty"`
 	// Epoch is the generation of a classic group.
@@ -342,6 +344,9 @@ func (r *read) line(facts lag.Partition) lagLine {
 func (d *groupDetail) write(w io.Writer, wide bool) error {
 	fmt.Fprintf(w, "name         %s\nstate        %s\nmembers      %d\nlag          %d offsets, %s\n",
 		d.Name, d.State, len(d.Members), d.Lag, ago(d.LagSeconds))
+	if d.LagCompacted {
+		fmt.Fprintln(w, "             including any that compaction has removed; XINFO GROUPS counts the remaining entries")
+	}
 	if d.Missed > 0 && d.Stream == "" {
 		fmt.Fprintf(w, "missed       %d offsets, deleted before commit\n", d.Missed)
 	} else if d.Missed > 0 {

@@ -92,6 +92,7 @@ func redisDetail(g *apitypes.Group) *groupDetail {
 	d := &groupDetail{
 		groupLine: groupLine{Name: g.Name, State: g.State, Type: g.Kind, Stream: g.Stream},
 		Lag:       g.Lag, LagSeconds: &g.LagSeconds, Missed: g.Missed, Pending: g.Pending, PendingSeconds: g.PendingSeconds, Members: []memberLine{},
+		LagCompacted: g.LagCompacted,
 	}
 	for _, m := range g.Members {
 		d.Members = append(d.Members, memberLine{ID: m.ID, Client: m.Client, Pending: m.Pending, LastSeen: m.LastSeen})

@@ -134,6 +134,7 @@ func (a *App) checkCommand() *cobra.Command {
 		a.check("losses [NAME]", "Succeed if no group has missed records, and no dead letter was lost, in the last hour", nil),
 		a.check("dead-letters [QUEUE]", "Succeed if no queue or share group has dead letters", func(f *pflag.FlagSet) {
 			f.Uint32("max-messages", 0, "how many messages each may hold")
+			f.Duration("max-lag", apitypes.DefaultMaxLag, "how long an expired message may wait for its target's first consumer")
 		}),
 	)
 }

@@ -12,7 +12,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/deadletter"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/record/removal"
 )
 
 // DeadLetterQueues returns each queue that dead letters go to, with the queues that they
@@ -111,22 +113,43 @@ func isDeadLetter(r *record.Record) bool {
 	return is
 }
 
-// isFailedLetter is isDeadLetter without the messages that have last expired in a queue that nobody
-// consumes. In a chained target those are ordinary work, which comes from a retry or delay queue.
-func (p *waitingPlace) isFailedLetter(r *record.Record) bool {
-	history, _ := deadletter.Deaths(r) // a malformed history is a client's own header
-	return len(history) > 0 && (history[0].Reason != "expired" || slices.ContainsFunc(p.sources, func(q *queues.Queue) bool {
-		if q.Name() != history[0].Queue {
-			return false
-		}
+// wasConsumed reports whether a consumer has ever settled a message of a queue. Unlike the queue's stats, its
+// account, which may be nil, outlasts a restart.
+func wasConsumed(a *removal.Account) bool {
+	return a != nil && a.Acknowledged+a.Removed.Of(removal.Rejected)+a.Removed.Of(removal.DeliveryLimit) > 0
+}
+
+// failedLetters returns the test for the dead letters in a chained target. A message that has last expired in a queue
+// that nobody consumes comes from a retry or delay queue, and is ordinary work, unless the target has never had a
+// consumer either, although a message has waited there for Checkup.MaxLag.
+func (p *waitingPlace) failedLetters(ctx context.Context, c *checkup) (func(*record.Record) bool, error) {
+	parts := []*shard.Partition{p.queue.Partition()}
+	for _, q := range p.sources {
+		parts = append(parts, q.Partition())
+	}
+	all, err := c.accounts(ctx, parts, shard.CountsOnly)
+	if err != nil {
+		return nil, err
+	}
+	own := all[0].Queue
+	unused := own != nil && !wasConsumed(own) && own.Removed.Of(removal.Unknown)+p.queue.Stats().Unacked == 0
+	if unused && c.meter.OldestMessage(ctx, p.queue) >= c.MaxLag {
+		return isDeadLetter, nil
+	}
+	consumed := map[string]bool{}
+	for i, q := range p.sources {
 		s := q.Stats()
-		return s.Consumers+s.Delivered > 0
-	}))
+		consumed[q.Name()] = s.Consumers+s.Delivered > 0 || wasConsumed(all[i+1].Queue)
+	}
+	return func(r *record.Record) bool {
+		history, _ := deadletter.Deaths(r) // a malformed history is a client's own header
+		return len(history) > 0 && (history[0].Reason != "expired" || consumed[history[0].Queue])
+	}, nil
 }
 
 // count is countDeadLetters for a queue whose counts are current. A chained target that has consumers is a
 // step of a retry loop, and counts as empty. unread is 0 if no source has ever dead-lettered a message.
-func (p *waitingPlace) count(ctx context.Context) (n, unread int64, err error) {
+func (p *waitingPlace) count(ctx context.Context, c *checkup) (n, unread int64, err error) {
 	if s := p.queue.Stats(); s.Ready <= 0 || p.chained && s.Consumers > 0 {
 		return 0, 0, nil
 	}
@@ -135,7 +158,9 @@ func (p *waitingPlace) count(ctx context.Context) (n, unread int64, err error) {
 	}
 	counts := isDeadLetter
 	if p.chained {
-		counts = p.isFailedLetter
+		if counts, err = p.failedLetters(ctx, c); err != nil {
+			return 0, 0, err
+		}
 	}
 	n, unread, err = countDeadLetters(p.queue, counts)
 	if !slices.ContainsFunc(p.sources, func(q *queues.Queue) bool { return q.Stats().Letters > 0 }) {

@@ -69,6 +69,9 @@ type Group struct {
 	Behind                               time.Duration
 	// PendingFor is how long the oldest pending entry of a Redis group has waited for its acknowledgement.
 	PendingFor time.Duration
+	// Compacted is set if the lag of a Redis group may include records that compaction has removed. Only a read of
+	// the whole backlog could tell.
+	Compacted bool
 	// Archived is the number of records that a share group has archived and that can be
 	// redriven.
 	Archived int64

@@ -165,7 +165,7 @@ func (o *Operator) DescribeGroup(g *Group) apitypes.Group {
 	d := apitypes.Group{
 		Name: g.Name, Kind: string(g.Kind), Stream: g.StreamKey(), State: "Stable", Lag: g.Lag, LagSeconds: g.Behind.Seconds(),
 		Missed: g.Missed, DeletedBacklog: g.DeletedBacklog, Pending: g.Pending, PendingSeconds: g.PendingFor.Seconds(), DeadLetters: g.Archived,
-		Members: []apitypes.GroupMember{}, Partitions: []apitypes.GroupPartition{},
+		LagCompacted: g.Compacted, Members: []apitypes.GroupMember{}, Partitions: []apitypes.GroupPartition{},
 	}
 	if g.Rebalancing {
 		d.State = "Rebalancing"

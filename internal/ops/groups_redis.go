@@ -21,7 +21,8 @@ func inspectStream(ctx context.Context, b *broker.Broker, log *shard.Partition, 
 
 // redisGroups measures the groups of a stream.
 func (m *Meter) redisGroups(ctx context.Context, b *broker.Broker, log *shard.Partition) (all []Group, _ error) {
-	if log.Topic() == nil {
+	t := log.Topic()
+	if t == nil {
 		return nil, nil
 	}
 	info, err := inspectStream(ctx, b, log, redisgroups.Selection{AllGroups: true, Consumers: true, MaxEntries: 1, MaxTotal: math.MaxInt32})
@@ -53,6 +54,7 @@ func (m *Meter) redisGroups(ctx context.Context, b *broker.Broker, log *shard.Pa
 	}
 	for i := range all {
 		all[i].Positions[0].Lag = entries.From[i]
+		all[i].Compacted = entries.From[i] > 0 && (next[i] < entries.CompactedBelow || t.Settings.Compact)
 		m.complete(b, &all[i])
 	}
 	return all, nil

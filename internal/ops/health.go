@@ -26,8 +26,8 @@ type Checkup struct {
 	Checks []string
 	// Name, if not "", limits the checks lag, losses, queues and dead-letters to one group or queue.
 	Name string
-	// MaxLag is how long a record may remain unread by a group before the lag check warns, and
-	// how long a query may be stuck.
+	// MaxLag is how long a record may remain unread by a group before the lag check warns, how long a query
+	// may be stuck, and how long a delayed message may wait for a queue's first consumer.
 	MaxLag time.Duration
 	// MaxDeadLetters is how many dead letters a queue or a share group may hold.
 	MaxDeadLetters int64
@@ -299,7 +299,7 @@ func checkDeadLetters(ctx context.Context, c *checkup) report {
 		}
 	}
 	for _, p := range places {
-		n, unread, err := p.count(ctx)
+		n, unread, err := p.count(ctx, c)
 		if err != nil {
 			return reportWarning("counting dead letters: %v", err)
 		}

@@ -22,7 +22,11 @@ func checkLosses(ctx context.Context, c *checkup) report {
 	if err != nil {
 		return reportWarning("the losses are unknown: %v", err)
 	}
-	undelivered := slices.Concat(c.subscriptionLosses(), c.kinesisLosses(), c.rollbackLosses())
+	skipped, err := c.kinesisLosses(ctx)
+	if err != nil {
+		return reportWarning("the losses are unknown: %v", err)
+	}
+	undelivered := slices.Concat(c.subscriptionLosses(), skipped, c.rollbackLosses())
 	if c.Name != "" && len(groups)+len(undelivered) == 0 && !c.hasQueue() {
 		return reportWarning("there is no group or queue %q", c.Name)
 	}

@@ -7,25 +7,22 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/protocol/kinesis"
+	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/record/removal"
 )
 
 // This file finds the losses of the consumers that have neither a group nor a declared queue.
 
-// kinesisLosses returns a finding for each stream whose readers at this node have recently skipped deleted records.
-func (c *checkup) kinesisLosses() (found []finding) {
-	for _, p := range c.node.Protocols() {
-		readers, ok := p.Clients.(KinesisReaders)
-		if !ok {
-			continue
-		}
-		for s, n := range readers.MissedRecords() {
-			if c.Name == "" || c.Name == s.Name {
-				found = append(found, finding{loss, n, fmt.Sprintf("a Kinesis reader of %q in vhost %q has missed at least %d (deleted before they were read)", s.Name, s.Tenant, n)})
-			}
+// kinesisLosses returns a finding for each stream whose readers have recently skipped deleted records.
+func (c *checkup) kinesisLosses(ctx context.Context) (found []finding, _ error) {
+	missed, err := kinesis.MissedRecords(ctx, c.node.Broker())
+	for s, n := range missed {
+		if c.Name == "" || c.Name == s.Name {
+			found = append(found, finding{loss, n, fmt.Sprintf("a Kinesis reader of %q in vhost %q has missed at least %d (deleted before they were read)", s.Name, s.Tenant, n)})
 		}
 	}
-	return found
+	return found, err
 }
 
 // appendWorkerLosses appends a finding for each topic whose retention or trim has recently passed the clients that
@@ -33,11 +30,7 @@ func (c *checkup) kinesisLosses() (found []finding) {
 func (c *checkup) appendWorkerLosses(ctx context.Context, found []finding) ([]finding, error) {
 	topics, err := c.topicsWithQueueRemovals(ctx)
 	for i := 0; i < len(topics) && err == nil; i++ {
-		var n int64
-		t := topics[i]
-		if n, err = c.missedByWorkers(ctx, t); n > 0 {
-			found = append(found, finding{loss, n, fmt.Sprintf("the workers of topic %q in vhost %q have missed %d (deleted before acknowledgement)", t.Name, t.Tenant, n)})
-		}
+		found, err = c.appendWorkerLoss(ctx, found, topics[i])
 	}
 	return found, err
 }
@@ -68,13 +61,11 @@ func (c *checkup) topicsWithQueueRemovals(ctx context.Context) (topics []*shard.
 	return slices.Compact(topics), err
 }
 
-// missedByWorkers returns how many messages retention and trims have taken from a topic's workers, or 0 if that was
-// not recent. While no worker is connected or holds a message, only the start of a loss counts: a topic that was
-// consumed only once would otherwise warn permanently, and there is no group to delete.
-func (c *checkup) missedByWorkers(ctx context.Context, t *shard.Topic) (n int64, _ error) {
+// appendWorkerLoss is appendWorkerLosses for one topic.
+func (c *checkup) appendWorkerLoss(ctx context.Context, found []finding, t *shard.Topic) ([]finding, error) {
 	consumed := slices.DeleteFunc(c.node.Broker().QueuesOf(t.Tenant, t.Name), func(q *queues.Queue) bool { return c.silent().Hides(q.Partition()) })
 	if err := Recount(ctx, consumed); err != nil {
-		return 0, err
+		return nil, err
 	}
 	inUse := slices.ContainsFunc(consumed, func(q *queues.Queue) bool { s := q.Stats(); return s.Consumers > 0 || s.Unacked > 0 })
 	parts := make([]*shard.Partition, len(consumed))
@@ -82,7 +73,23 @@ func (c *checkup) missedByWorkers(ctx context.Context, t *shard.Topic) (n int64,
 		parts[i] = q.Partition()
 	}
 	all, err := c.accounts(ctx, parts, shard.WithHistory)
-	recently := false
+	n, at := missedByWorkers(all, inUse)
+	if n == 0 || !c.recent(at) {
+		return found, err
+	}
+	advice := ""
+	if !inUse && workersExpected(all) {
+		advice = "; none is connected: if they are retired, run 'polylog queue purge'"
+	}
+	text := fmt.Sprintf("the workers of topic %q in vhost %q have missed %d (deleted before acknowledgement%s)", t.Name, t.Tenant, n, advice)
+	return append(found, finding{loss, n, text}), err
+}
+
+// missedByWorkers returns how many messages retention and trims have taken from a topic's workers, and the time of the
+// loss. That is its latest increase while workers are connected or expected, and otherwise its start: a topic that
+// nobody consumes any more would warn permanently.
+func missedByWorkers(all []shard.Accounts, inUse bool) (n int64, at record.LogTime) {
+	continues := inUse || workersExpected(all)
 	for _, a := range all {
 		if a.Queue == nil {
 			continue
@@ -94,13 +101,36 @@ func (c *checkup) missedByWorkers(ctx context.Context, t *shard.Topic) (n int64,
 			} else if r.Reason != removal.Retention {
 				continue
 			}
-			recently = recently || c.recent(r.Since) || inUse && c.recent(r.Until)
+			if at = max(at, r.Since); continues {
+				at = max(at, r.Until)
+			}
 		}
 	}
-	if !recently {
-		return 0, err
+	return n, at
+}
+
+// workersExpected reports whether workers have acknowledged messages of a topic since its last purge. There is no group
+// to delete, so a purge is how an operator says that they will not return.
+func workersExpected(all []shard.Accounts) bool {
+	var acknowledged int64
+	var sincePurge []removal.Range // starts with the latest purge of any partition
+	for _, a := range all {
+		if a.Queue == nil {
+			continue
+		}
+		acknowledged += a.Queue.Acknowledged
+		for i, r := range a.Queue.History.Ranges {
+			if r.Reason == removal.Purged && (sincePurge == nil || r.Until >= sincePurge[0].Until) {
+				sincePurge = a.Queue.History.Ranges[i:]
+			}
+		}
 	}
-	return n, err
+	for i := 1; i < len(sincePurge); i++ {
+		if sincePurge[i].First > sincePurge[i-1].Last+1 { // a history omits what was acknowledged
+			return true
+		}
+	}
+	return sincePurge == nil && acknowledged > 0
 }
 
 // trimmed reports whether a trim of the log has removed a range of its queue. The queue has the same reason for messages

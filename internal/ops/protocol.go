@@ -49,8 +49,6 @@ type RackAware interface {
 type KinesisReaders interface {
 	// IteratorAges returns kinesis.IteratorAges.Largest.
 	IteratorAges() map[kinesis.StreamName]time.Duration
-	// MissedRecords returns kinesis.MissedRecords.Recent, for the last LossWarningTime.
-	MissedRecords() map[kinesis.StreamName]int64
 }
 
 // Histogram is a distribution of durations.

@@ -75,6 +75,9 @@ func (o *Operator) countEntries(ctx context.Context, t *shard.Topic, s *apitypes
 
 func (o *Operator) summarizeStream(ctx context.Context, t *shard.Topic, silent Silent) (apitypes.Stream, error) {
 	s := apitypes.Stream{Name: t.Name, Type: apitypes.RedisStream, KafkaName: o.kafkaNameOf(t), Mirrored: t.Mirror.Phase.Closed(), Unknown: silent.Hides(t.Partitions...)}
+	if !isStream(t) {
+		s.Type = apitypes.TypeTopic
+	}
 	if !s.Unknown {
 		if err := o.countEntries(ctx, t, &s); err != nil {
 			return s, err
@@ -98,8 +101,8 @@ func (o *Operator) summarizeStream(ctx context.Context, t *shard.Topic, silent S
 	return s, nil
 }
 
-// Stream describes a stream with its shards, consumers and Redis groups. A topic that Streams does
-// not list has the type apitypes.TypeTopic.
+// Stream describes a stream with its shards, consumers and Redis groups. It also describes a topic that
+// Streams does not list.
 func (o *Operator) Stream(ctx context.Context, name string) (s apitypes.Stream, err error) {
 	t, err := o.streamTopic(access.Describe, name)
 	if err != nil {
@@ -121,9 +124,6 @@ func (o *Operator) Stream(ctx context.Context, name string) (s apitypes.Stream, 
 	withGroups, err := silent.partitionsWithGroups(ctx, o.broker)
 	if err != nil {
 		return s, err
-	}
-	if !isStream(t) && !slices.ContainsFunc(t.Partitions, func(log *shard.Partition) bool { return slices.Contains(withGroups, log) }) {
-		s.Type = apitypes.TypeTopic
 	}
 	for _, log := range t.Partitions {
 		if !slices.Contains(withGroups, log) {
@@ -288,7 +288,9 @@ func (o *Operator) TrimStream(ctx context.Context, name string, trim apitypes.St
 			return deleted, err
 		}
 		if surplus := entries.Len - trim.Keep; surplus > 0 {
-			if _, err := broker.AwaitValueContext(ctx, func(done func(record.Offset, error)) { log.DeleteRecords(shard.ClientOf(ctx), entries.Kept, done) }); err != nil {
+			if _, err := broker.AwaitValueContext(ctx, func(done func(record.Offset, error)) {
+				log.DeleteRecordsExactly(shard.ClientOf(ctx), entries.Kept, done)
+			}); err != nil {
 				return deleted, err
 			}
 			deleted += surplus

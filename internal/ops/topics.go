@@ -191,7 +191,7 @@ func (o *Operator) TrimTopic(ctx context.Context, name string, trim apitypes.Top
 	}
 	for i, p := range selected {
 		start, keep := views[i].Start, min(before, views[i].High)
-		if _, err := broker.AwaitValueContext(ctx, func(done func(record.Offset, error)) { p.DeleteRecords(shard.ClientOf(ctx), keep, done) }); err != nil {
+		if _, err := broker.AwaitValueContext(ctx, func(done func(record.Offset, error)) { p.DeleteRecordsExactly(shard.ClientOf(ctx), keep, done) }); err != nil {
 			return deleted, fmt.Errorf("trimming partition %d: %w", p.Number(), err)
 		}
 		deleted += int64(max(keep-start, 0))

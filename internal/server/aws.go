@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/protocol/aws"
 	"github.com/polylog-mq/polylog/internal/protocol/dynamodb"
@@ -25,27 +24,23 @@ func awsProtocol() *protocol {
 }
 
 func startAWS(s *Server) (service, error) {
-	ages, missed := kinesis.NewIteratorAges(s.opts.Clock), kinesis.NewMissedRecords(s.opts.Clock, ops.LossWarningTime)
+	ages := kinesis.NewIteratorAges(s.opts.Clock)
 	return awsService{aws.New(aws.Options{Logger: s.log, Audit: s.audit, Keys: s.keys, Definitions: s.Broker(), LocalHosts: s.localHosts(), RequireLogin: s.opts.Config.RequireLogin, Clock: s.opts.Clock, Budget: s.Budget(), Strict: s.opts.Config.AWS.Strict, Services: []aws.Service{
 		sqs.New(sqs.Options{Engine: sqs.Over(s.Broker()), Access: s.Broker(), Pauses: s.opts.Config.AWS.SQSPauses}),
 		sns.New(sns.Options{Broker: s.Broker(), Access: s.Broker(), Cluster: &s.calls}),
-		kinesis.New(kinesis.Options{Broker: s.Broker(), Access: s.Broker(), Clock: s.opts.Clock, Ages: ages, Missed: missed}),
+		kinesis.New(kinesis.Options{Broker: s.Broker(), Access: s.Broker(), Clock: s.opts.Clock, Ages: ages, Logger: s.log}),
 		dynamodb.New(dynamodb.Options{Broker: s.Broker(), Access: s.Broker(), Clock: s.opts.Clock}),
-	}}), ages, missed}, nil
+	}}), ages}, nil
 }
 
 // awsService adapts the server of the AWS APIs to ops.Clients.
 type awsService struct {
 	*aws.Server
-	ages   *kinesis.IteratorAges
-	missed *kinesis.MissedRecords
+	ages *kinesis.IteratorAges
 }
 
 // IteratorAges implements ops.KinesisReaders.
 func (a awsService) IteratorAges() map[kinesis.StreamName]time.Duration { return a.ages.Largest() }
-
-// MissedRecords implements ops.KinesisReaders.
-func (a awsService) MissedRecords() map[kinesis.StreamName]int64 { return a.missed.Recent() }
 
 // Connections implements ops.Clients.
 func (a awsService) Connections(context.Context) (all []apitypes.Connection) {

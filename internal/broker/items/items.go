@@ -168,6 +168,12 @@ func (x *Items) Table(tenant, table string) ([]Named, error) {
 	return q.found, err
 }
 
+// ListTable is Table without blocking. done and the errors are as for shard.Node.Query.
+func (x *Items) ListTable(tenant, table string, done func([]Named, error)) {
+	q := &tableQuery{items: x, table: tableID{tenant, table}, list: true}
+	x.node.Query(x.home(item.Key{Tenant: tenant, Table: table}, false), q, shard.Recent, func(err error) { done(q.found, err) })
+}
+
 func (x *Items) askTable(t tableID, list bool) (*tableQuery, error) {
 	q := &tableQuery{items: x, table: t, list: list}
 	return q, x.node.AwaitQuery(x.home(item.Key{Tenant: t.tenant, Table: t.name}, false), q, shard.Recent)

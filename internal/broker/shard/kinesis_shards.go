@@ -99,11 +99,24 @@ func (t *Topic) Extent(s *topic.KinesisShard) (Extent, *Log, error) {
 	if s.Partition == topic.NoPartition {
 		return Extent{Final: true}, nil, nil
 	}
-	p := t.Partitions[s.Partition]
-	if r := p.Replica(); r != nil {
-		return r.extent(s.Generation(), s.Closed != 0), (*Log)(p), nil
+	return t.Partitions[s.Partition].extentOf(s.Generation(), s.Closed != 0)
+}
+
+// FirstOffset returns the offset at which a Kinesis shard with a partition began, or a higher one up to
+// Extent.From. It blocks and fails like Extent.
+func (t *Topic) FirstOffset(s *topic.KinesisShard) (record.Offset, error) {
+	if s.Generation() == 0 {
+		return 0, nil
 	}
-	q := &extentQuery{id: p.id, generation: s.Generation(), closed: s.Closed != 0}
+	previous, _, err := t.Partitions[s.Partition].extentOf(s.Generation()-1, true)
+	return previous.To, err
+}
+
+func (p *Partition) extentOf(g topic.Generation, closed bool) (Extent, *Log, error) {
+	if r := p.Replica(); r != nil {
+		return r.extent(g, closed), (*Log)(p), nil
+	}
+	q := &extentQuery{id: p.id, generation: g, closed: closed}
 	if err := p.shard.node.AwaitQuery(p.shard.id, q, Recent); err != nil {
 		return Extent{}, nil, err
 	}

@@ -15,6 +15,8 @@ type Group struct {
 	// appended.
 	Lag        int64   `json:"lag" yaml:"lag"`
 	LagSeconds float64 `json:"lagSeconds" yaml:"lagSeconds"`
+	// LagCompacted is set if the lag of a Redis group may include records that compaction has removed.
+	LagCompacted bool `json:"lagCompacted,omitempty" yaml:"lagCompacted,omitempty"`
 	// Missed counts the records that were deleted before the group committed them or, in a Redis group, read them.
 	Missed int64 `json:"missed" yaml:"missed"`
 	// DeletedBacklog counts the records that are older than the group, and were deleted before its first commit. It has

@@ -14,6 +14,7 @@ const (
 // Stream is a Kinesis stream or a Redis stream.
 type Stream struct {
 	Name string `json:"name" yaml:"name"`
+	// Type is KinesisStream, RedisStream, or TypeTopic for a Kafka topic, even if Redis clients read it.
 	Type string `json:"type" yaml:"type"`
 	// KafkaName is "" if Kafka clients cannot see the stream.
 	KafkaName string `json:"kafkaName" yaml:"kafkaName"`

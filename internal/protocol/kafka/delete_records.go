@@ -37,7 +37,7 @@ func deleteRecords(c *call, req *kmsg.DeleteRecordsRequest) {
 				continue
 			}
 			pending.Add(1)
-			part.DeleteRecords(c.session, record.Offset(p.Offset), func(logStart record.Offset, err error) {
+			part.DeleteRecordsExactly(c.session, record.Offset(p.Offset), func(logStart record.Offset, err error) {
 				if answer.ErrorCode = codeOf(err); err == nil {
 					answer.LowWatermark = int64(logStart)
 				}

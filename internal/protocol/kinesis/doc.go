@@ -3,8 +3,8 @@
 //
 // A stream is a topic, and a Kinesis shard is an offset range of one of its partitions
 // (topic.KinesisShard, ADR 26). Sequence numbers (sequence.go) and iterators (token.go) carry
-// offsets, so reading keeps no state and works at any node. Kinesis-specific settings are
-// stored in the topic's protocol attributes (attributes.go).
+// offsets, so the server keeps no positions, and reading works at any node. Kinesis-specific
+// settings are stored in the topic's protocol attributes (attributes.go).
 //
 // # Where things are
 //

@@ -39,6 +39,13 @@ const (
 	tokenLife   = 5 * time.Minute
 	maxTokenLen = 512
 
+	// missedLife is how long a shard's count of missed records outlasts the last read that skipped some.
+	// expectedLife is how long a reader may take from the end of a shard to a child, and itemTimeout how long
+	// a request waits to store either.
+	missedLife   = time.Hour
+	expectedLife = time.Hour
+	itemTimeout  = 2 * time.Second
+
 	// A subscription lasts subscriptionLife. A new subscription cannot replace it until
 	// takeoverPause has passed. While there are no records, it receives an empty event at the
 	// heartbeat interval.

@@ -1,87 +1,166 @@
 package kinesis
 
 import (
-	"maps"
-	"sync"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/items"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
-	"github.com/polylog-mq/polylog/internal/lib/clock"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/item"
+	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
-// MissedRecords counts the records that retention or a trim deleted before a reader at this node had reached them.
-// The protocol cannot tell the reader: as at Amazon, it continues with the oldest record. It is safe for concurrent use.
-type MissedRecords struct {
-	clock clock.Clock
-	keep  time.Duration
+// A reader that retention or a trim has passed continues with the oldest record, as at Amazon, and the protocol cannot
+// tell it. So the records that it skips are counted for health.
+//
+// TRIM_HORIZON skips nothing for a new reader, but it is also how a reader continues in a child shard. To tell the two
+// apart, a reader that finishes a shard leaves a mark on each child, and the next iterator of that child takes it.
+//
+// Counts and marks are items, so all nodes have them, also after a restart (docs/format/kinesis.md).
+const (
+	missedTable   = "kinesis missed"
+	expectedTable = "kinesis expected"
+)
 
-	mu     sync.Mutex
-	shards map[shardOfStream]missed
-	pruned time.Duration
-}
-
-type shardOfStream struct {
-	stream    StreamName
-	partition record.PartitionID
-}
-
+// missed is the value of an item in missedTable.
 type missed struct {
-	records int64
-	// below is the offset up to which they are counted, so that a repeated request adds nothing.
-	below record.Offset
-	// at is the monotonic time of the last read that skipped records.
-	at time.Duration
+	Tenant  string `json:"tenant"`
+	Stream  string `json:"stream"`
+	Records int64  `json:"records"`
+	// Below is the offset up to which they are counted, so that a repeated request adds nothing.
+	Below record.Offset `json:"below"`
 }
 
-// NewMissedRecords returns a counter that forgets a shard once no read of it has skipped records for the given time.
-func NewMissedRecords(c clock.Clock, keep time.Duration) *MissedRecords {
-	return &MissedRecords{clock: c, keep: keep, shards: map[shardOfStream]missed{}}
+// add counts the offsets [from, to).
+func (m *missed) add(from, to record.Offset) {
+	m.Records += int64(max(to-max(from, m.Below), 0))
+	m.Records = max(m.Records, int64(to-from)) // a second reader may have been further behind
+	m.Below = max(to, m.Below)
 }
 
-// add notes that a reader has skipped the offsets [from, to).
-func (m *MissedRecords) add(s shardOfStream, from, to record.Offset) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	now := m.clock.Mono()
-	if now-m.pruned > m.keep {
-		m.pruneLocked(now)
+// MissedRecords returns, for each stream, a lower bound for the deleted records that its readers have skipped. It omits
+// a shard in which no reader has done so for an hour. Errors are those of shard.Node.Query.
+func MissedRecords(ctx context.Context, b *broker.Broker) (map[StreamName]int64, error) {
+	stored, err := broker.AwaitValueContext(ctx, func(done func([]items.Named, error)) { b.Items.ListTable("", missedTable, done) })
+	if err != nil {
+		return nil, err
 	}
-	x := m.shards[s]
-	x.records += int64(max(to-max(from, x.below), 0))
-	x.records = max(x.records, int64(to-from)) // a second reader may have been further behind
-	x.below, x.at = max(to, x.below), now
-	m.shards[s] = x
-}
-
-func (m *MissedRecords) pruneLocked(now time.Duration) {
-	m.pruned = now
-	maps.DeleteFunc(m.shards, func(_ shardOfStream, x missed) bool { return now-x.at >= m.keep })
-}
-
-// Recent returns a lower bound for the missed records of each stream. The caller owns the map.
-func (m *MissedRecords) Recent() map[StreamName]int64 {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.pruneLocked(m.clock.Mono())
 	all := map[StreamName]int64{}
-	for s, x := range m.shards {
-		all[s.stream] += x.records
+	for _, i := range stored {
+		var m missed
+		if err := json.Unmarshal(i.Value, &m); err != nil {
+			return nil, fmt.Errorf("decoding the missed records of Kinesis shard %s: %w", i.Name, err)
+		}
+		all[StreamName{m.Tenant, m.Stream}] += m.Records
 	}
-	return all
+	return all, nil
 }
 
-// skipTo moves a cursor up to start, the oldest offset of its shard. A cursor at 0 asks for the oldest record.
-func (r *request) skipTo(c *cursor, log *shard.Log, start record.Offset) {
+// skipTo moves a cursor up to start, the oldest offset of its shard.
+func (r *request) skipTo(c *cursor, start record.Offset) error {
 	if c.next >= start {
-		return
+		return nil
 	}
-	end := start
-	if replica := log.Partition().Replica(); replica != nil {
-		end = min(end, replica.RemovedEnd())
-	}
-	if c.next > 0 && c.next < end {
-		r.Missed.add(shardOfStream{StreamName{r.stream.Tenant, r.stream.Name}, log.Partition().ID()}, c.next, end)
+	if c.next > 0 || c.following {
+		if err := r.countMissed(c.shard, c.next, start); err != nil {
+			return err
+		}
 	}
 	c.next = start
+	return nil
+}
+
+// countMissed counts a shard's deleted records among the offsets [from, to).
+func (r *request) countMissed(s *topic.KinesisShard, from, to record.Offset) error {
+	first, err := r.stream.FirstOffset(s)
+	if from = max(from, first); err != nil || from >= to {
+		return err
+	}
+	end, err := broker.AwaitValue(func(done func(record.Offset, error)) {
+		r.Broker.Groups.RemovedEnd(r.stream.Partitions[s.Partition], to, done)
+	})
+	if to = min(to, end); err != nil || from >= to {
+		return err
+	}
+	_, err = r.changeItem(missedTable, s, func(old *item.Item) *item.Put {
+		m := missed{Tenant: r.stream.Tenant, Stream: r.stream.Name}
+		if old != nil {
+			_ = json.Unmarshal(old.Value, &m) // an unreadable count starts again
+		}
+		m.add(from, to)
+		value, _ := json.Marshal(m) // cannot fail: it has only strings and numbers
+		return &item.Put{Value: value, Ends: r.endsAfter(missedLife)}
+	})
+	if err != nil {
+		r.Logger.Warn("a Kinesis reader has missed deleted records, and health may not show it",
+			"vhost", r.stream.Tenant, "stream", r.stream.Name, "shard", shardID(s.Number), "records", to-from, "error", err)
+	}
+	return nil
+}
+
+// expectAtChildren marks the children of a shard that a reader has finished.
+func (r *request) expectAtChildren(parent *topic.KinesisShard) {
+	for _, child := range r.stream.Lineage().Children(parent.Number) {
+		// Without the mark the reader counts as a new one, which is better than stopping it.
+		_, _ = r.changeItem(expectedTable, child, func(*item.Item) *item.Put { return &item.Put{Ends: r.endsAfter(expectedLife)} })
+	}
+}
+
+// arrive takes the mark of a new cursor's shard. If there was one, a reader that asks for the whole shard comes
+// from a parent, and has missed the shard's deleted records.
+func (r *request) arrive(c *cursor, p *position) error {
+	if len(c.shard.Parents) == 0 {
+		return nil
+	}
+	marked, _ := r.changeItem(expectedTable, c.shard, func(old *item.Item) *item.Put { // after an error it counts as new
+		if old == nil {
+			return nil
+		}
+		return &item.Put{Delete: true}
+	})
+	whole := c.next == 0 && string(p.Type) != latest || string(p.Type) == atTimestamp && record.LogTime(*p.Timestamp) <= c.shard.Opened
+	if !marked || !whole {
+		return nil
+	}
+	c.following = true
+	x, _, err := r.stream.Extent(c.shard)
+	if err != nil || x.From == 0 {
+		return err
+	}
+	return r.countMissed(c.shard, 0, x.From)
+}
+
+func (s *service) endsAfter(d time.Duration) record.LogTime {
+	return record.LogTime(s.Broker.Now().Add(d).UnixMilli())
+}
+
+// changeItem writes the result of edit, unless that is nil, to a shard's item in a table, and reports whether it
+// has. It calls edit again after a concurrent write. The item can be in another Raft group than the
+// records, so the request waits for at most itemTimeout; the write may still succeed afterwards.
+func (r *request) changeItem(table string, s *topic.KinesisShard, edit func(old *item.Item) *item.Put) (written bool, _ error) {
+	ctx, cancel := context.WithTimeout(r.Context, itemTimeout)
+	defer cancel()
+	key := item.Key{Table: table, Name: fmt.Sprintf("%d/%d", r.stream.ID, s.Number)}
+	for {
+		old, err := broker.AwaitValueContext(ctx, func(done func(*item.Item, error)) { r.Broker.Items.FreshItem(key, false, done) })
+		if err != nil {
+			return false, err
+		}
+		put := edit(old)
+		if put == nil {
+			return false, nil
+		}
+		if put.Key = key; old != nil {
+			put.Was = old.Version
+		}
+		_, err = broker.AwaitValueContext(ctx, func(done func(*item.Item, error)) { r.Broker.Items.ForceItem(shard.NoClient, put, false, done) })
+		if !errors.Is(err, item.ErrChanged) {
+			return err == nil, err
+		}
+	}
 }

@@ -1,29 +1,14 @@
 package kinesis
 
-import (
-	"maps"
-	"testing"
-	"time"
-)
+import "testing"
 
 func TestMissedRecordsCountEachOffsetOnce(t *testing.T) {
-	c := newClient(t, 1)
-	m, s := NewMissedRecords(c, time.Hour), StreamName{"/", "s"}
-	want := func(why string, counts map[StreamName]int64) {
-		t.Helper()
-		if got := m.Recent(); !maps.Equal(got, counts) {
-			t.Errorf("%s: %v, want %v", why, got, counts)
-		}
+	var m missed
+	m.add(10, 20)
+	if m.add(15, 25); m.Records != 15 {
+		t.Errorf("overlapping reads have missed %d, want 15", m.Records)
 	}
-	m.add(shardOfStream{s, 1}, 10, 20)
-	m.add(shardOfStream{s, 1}, 15, 25)
-	want("overlapping reads", map[StreamName]int64{s: 15})
-	m.add(shardOfStream{s, 1}, 5, 25)
-	c.skip(40 * time.Minute)
-	m.add(shardOfStream{s, 2}, 10, 12)
-	want("a slower reader, and a second shard", map[StreamName]int64{s: 22})
-	c.skip(40 * time.Minute)
-	want("the first shard's loss is over", map[StreamName]int64{s: 2})
-	c.skip(40 * time.Minute)
-	want("both are over", nil)
+	if m.add(5, 25); m.Records != 20 {
+		t.Errorf("with a slower reader they have missed %d, want 20", m.Records)
+	}
 }

@@ -77,14 +77,17 @@ func (r *request) seek(id aws.Text, p *position) (*cursor, error) {
 		err = errArgument.Say(either, kind, "no")
 	case bySequence:
 		c.next, err = r.offsetOfSequence(s, p.Sequence, kind == afterSequence)
+		q, _ := parseSequence(p.Sequence)
+		c.following = q.index > 0 || q.behind // a shard's StartingSequenceNumber asks for the oldest record
 	case p.Sequence != nil:
 		err = errArgument.Say(either, kind, "also a")
 	case kind == latest:
 		var x shard.Extent
 		x, _, err = r.stream.Extent(s)
-		c.next = x.To
+		c.next, c.following = x.To, s.Closed == 0
 	case kind == atTimestamp:
 		c.next, err = r.offsetOfTime(s, p.Timestamp)
+		c.following = s.Closed == 0
 	}
 	return c, err
 }
@@ -157,16 +160,20 @@ func (in *getIteratorInput) check(v *violations) {
 }
 
 func (r *request) getIterator(in *getIteratorInput) (*getIteratorOutput, error) {
-	c, err := r.seek(in.ShardID, &position{in.Type, in.Sequence, in.Timestamp})
+	p := &position{in.Type, in.Sequence, in.Timestamp}
+	c, err := r.seek(in.ShardID, p)
 	switch {
 	case err != nil:
 		return nil, err
 	case in.DryRun:
 		return nil, errDryRun
 	}
+	if err := r.arrive(c, p); err != nil {
+		return nil, err
+	}
 	return &getIteratorOutput{r.iteratorOf(c)}, nil
 }
 
 func (r *request) iteratorOf(c *cursor) string {
-	return r.issue(iteratorToken, token{shard: c.shard.Number, at: int64(c.next), recoveries: c.recoveries})
+	return r.issue(iteratorToken, token{shard: c.shard.Number, at: int64(c.next), recoveries: c.recoveries, following: c.following})
 }

@@ -18,6 +18,9 @@ type cursor struct {
 	next record.Offset
 	// recoveries is shard.ReadPosition.Recoveries.
 	recoveries uint32
+	// following is set once the reader has a place in the stream, and so wants all later records. A cursor at 0
+	// without it asks for the oldest record.
+	following bool
 }
 
 // recordList is the records of an answer or an event, as page.add writes them.
@@ -129,11 +132,16 @@ func (r *request) read(p *page) (progress, error) {
 	if err != nil {
 		return progress{}, err
 	}
-	for r.skipTo(p.cursor, log, x.From); p.next < x.To && !p.full; {
+	if err := r.skipTo(p.cursor, x.From); err != nil {
+		return progress{}, err
+	}
+	for p.next < x.To && !p.full {
 		next, err := p.readStep(res, log, x.To)
 		switch {
 		case errors.Is(err, broker.ErrOffsetOutOfRange) && log.LogStartOffset() > p.next: // deleted by retention meanwhile
-			r.skipTo(p.cursor, log, min(log.LogStartOffset(), x.To))
+			if err := r.skipTo(p.cursor, min(log.LogStartOffset(), x.To)); err != nil {
+				return progress{}, err
+			}
 		case errors.Is(err, broker.ErrMalformed) && p.count > 0: // the next request gets the error
 			p.next, p.full = p.last+1, true
 		case err != nil:
@@ -144,10 +152,14 @@ func (r *request) read(p *page) (progress, error) {
 	}
 	p.w.EndList()
 	r.observeRead(p)
+	p.following = p.following || p.count > 0 || !x.Final
 	switch {
 	case p.full:
 		return progress{Behind: max(r.now()-p.unread, 1)}, nil // at least 1: 0 would tell the client that it has caught up
 	case x.Final:
+		if p.following {
+			r.expectAtChildren(p.shard)
+		}
 		return progress{Children: r.stream.childrenOf(p.shard)}, nil
 	}
 	return progress{}, nil
@@ -194,7 +206,7 @@ func (r *request) getRecords(in *getRecordsInput, w *aws.Writer) error {
 	if err := r.fresh(s); err != nil {
 		return err
 	}
-	c := &cursor{s, record.Offset(r.token.at), r.token.recoveries}
+	c := &cursor{s, record.Offset(r.token.at), r.token.recoveries, r.token.following}
 	if err := r.followRecoveries(c); err != nil {
 		return err
 	}

@@ -35,7 +35,7 @@ func (r *request) surviving(s *topic.KinesisShard, q sequence) (sequence, error)
 		return q, nil
 	}
 	if q.behind {
-		c := &cursor{s, q.index, q.recoveries}
+		c := &cursor{shard: s, next: q.index, recoveries: q.recoveries}
 		err := r.followRecoveries(c)
 		q.index = c.next
 		return q, err

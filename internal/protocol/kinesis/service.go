@@ -1,6 +1,7 @@
 package kinesis
 
 import (
+	"log/slog"
 	"sync"
 	"time"
 
@@ -19,8 +20,8 @@ type Options struct {
 	Clock clock.Clock
 	// Ages receives the iterator age of every read; default: a tracker of the service's own.
 	Ages *IteratorAges
-	// Missed receives the records that reads skip; default: a counter that keeps nothing.
-	Missed *MissedRecords
+	// Logger defaults to none.
+	Logger *slog.Logger
 }
 
 // service carries out the operations.
@@ -39,8 +40,8 @@ func New(opts Options) aws.Service {
 	if opts.Ages == nil {
 		opts.Ages = NewIteratorAges(opts.Clock)
 	}
-	if opts.Missed == nil {
-		opts.Missed = NewMissedRecords(opts.Clock, 0)
+	if opts.Logger == nil {
+		opts.Logger = slog.New(slog.DiscardHandler)
 	}
 	s := &service{Options: opts}
 	s.puts.New = func() any { return &put{filling: map[int32]*batch{}} }

@@ -95,6 +95,9 @@ func (r *request) subscribe(in *subscribeInput, w *aws.Writer) error {
 		return r.subscribedTwice(s)
 	}
 	defer r.subscriptions.remove(k, s)
+	if err := r.arrive(c, &in.Position); err != nil {
+		return err
+	}
 	s.waiter = r.Broker.NewWaiter(func() {
 		select {
 		case s.woken <- struct{}{}:

@@ -27,8 +27,9 @@ type token struct {
 	// word is the ShardFilter's type in a ListShards token, or the last name of the previous
 	// page in other pagination tokens.
 	word string
-	// recoveries is cursor.recoveries in a shard iterator.
+	// recoveries and following are those of a shard iterator's cursor.
 	recoveries uint32
+	following  bool
 }
 
 // tokenKind says which operation a token is for. It is part of the token.
@@ -62,7 +63,7 @@ func (r *request) issue(kind tokenKind, t token) string {
 	b := binary.BigEndian.AppendUint64(make([]byte, 0, 96), uint64(kind))
 	b = codec.AppendBytes(codec.AppendUvarint(codec.AppendVarint(b, r.now()), t.topic), t.stream)
 	b = codec.AppendBytes(codec.AppendVarint(codec.AppendVarint(b, t.shard), t.at), t.word)
-	b = codec.AppendUvarint(b, t.recoveries)
+	b = codec.AppendBool(codec.AppendUvarint(b, t.recoveries), t.following)
 	for len(b)%tokenBlock != 0 {
 		b = append(b, 0)
 	}
@@ -83,6 +84,7 @@ func (s *service) parseToken(kind tokenKind, text aws.Text) (t token, ok bool) {
 	if in.Len() > 0 { // an earlier version's token has padding here, or nothing
 		t.recoveries = uint32(in.Uvarint(math.MaxUint32))
 	}
+	t.following = in.Len() > 0 && in.Bool()
 	return t, in.Err() == nil
 }
 

@@ -148,6 +148,9 @@ type DeleteRecords struct {
 	Before    record.Offset
 	// IgnorePolicy also deletes from a topic that is only compacted. It needs feature level 2.
 	IgnorePolicy bool
+	// Gaps is the number of offsets right below Before that hold no committed record, as far as the proposer
+	// knows; see Partition.RemovedEnd. Any value but 0 needs feature level 3, and excludes IgnorePolicy.
+	Gaps int64
 }
 
 // SetID sets a partition's last entry id, from which later ids continue. SetID.Least is the id

@@ -47,6 +47,7 @@ const (
 	kindStartAccounting = 60
 	kindRecover         = 40
 	kindDeleteCompacted = 23 // DeleteRecords with IgnorePolicy
+	kindDeleteWithGaps  = 61 // DeleteRecords with Gaps
 )
 
 // AppendTo implements CatalogCommand.
@@ -302,9 +303,14 @@ func (c *DeleteRecords) AppendTo(dst []byte) []byte {
 	kind := byte(kindDeleteRecords)
 	if c.IgnorePolicy {
 		kind = kindDeleteCompacted
+	} else if c.Gaps > 0 {
+		kind = kindDeleteWithGaps
 	}
-	dst = codec.AppendUvarint(append(dst, kind), c.Partition)
-	return codec.AppendVarint(dst, c.Before)
+	dst = codec.AppendVarint(codec.AppendUvarint(append(dst, kind), c.Partition), c.Before)
+	if kind == kindDeleteWithGaps {
+		dst = codec.AppendVarint(dst, c.Gaps)
+	}
+	return dst
 }
 
 // AppendTo implements ShardCommand.
@@ -338,11 +344,15 @@ func DecodeShardCommand(b []byte) (ShardCommand, error) {
 			c.Topics[i] = readDefinition(&r, kind)
 		}
 		cmd = c
-	case kindDeleteRecords, kindDeleteCompacted:
-		cmd = &DeleteRecords{
+	case kindDeleteRecords, kindDeleteCompacted, kindDeleteWithGaps:
+		c := &DeleteRecords{
 			Partition: record.PartitionID(r.Uvarint(math.MaxUint64)), Before: record.Offset(r.Varint(math.MinInt64, math.MaxInt64)),
 			IgnorePolicy: kind == kindDeleteCompacted,
 		}
+		if kind == kindDeleteWithGaps {
+			c.Gaps = r.Varint(1, math.MaxInt64)
+		}
+		cmd = c
 	case kindSetID:
 		cmd = &SetID{
 			Partition: record.PartitionID(r.Uvarint(math.MaxUint64)), At: readOffset(&r), ID: readEntryID(&r), Least: readEntryID(&r),

@@ -247,7 +247,14 @@ func (s *Partitions) deleteRecords(now record.LogTime, cmd *DeleteRecords, fx *E
 	if before < 0 || before > p.next {
 		return fmt.Errorf("%w: deleting below %d, the high watermark is %d", ErrOffsetOutOfRange, cmd.Before, p.next)
 	}
+	start, removedEnd := p.start, p.RemovedEnd()
 	s.Trim(now, p, before, fx)
+	if p.start > start && cmd.Gaps > 0 {
+		if end := before - record.Offset(cmd.Gaps); end > start {
+			removedEnd = end
+		}
+		s.noteRemovedEnd(p, removedEnd)
+	}
 	return nil
 }
 

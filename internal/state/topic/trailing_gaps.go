@@ -12,7 +12,7 @@ import (
 // A consumer that has read everything commits the offset after its last record, which may be followed by
 // transaction markers and aborted records. Removing those loses nothing. So a partition that counts its
 // removals remembers such gaps where the log start offset is likely to stop: at the end of a segment or of the log.
-// A Redis trim can stop anywhere, but it logs all Gaps first.
+// A trim can stop anywhere, so a Redis trim logs all Gaps first, and DeleteRecords names those right below its offset.
 
 // offsetRange is the offsets [from, to).
 type offsetRange struct{ from, to record.Offset }

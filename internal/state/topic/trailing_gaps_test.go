@@ -10,7 +10,7 @@ import (
 func TestRemovedEnd(t *testing.T) {
 	// Each letter appends one offset: a and b are records of two producers' transactions, A and B commit
 	// them, x aborts that of a, and p is a plain record. A segment holds four offsets. A final ! logs the
-	// offsets of the commit markers as gaps.
+	// offsets of the commit markers as gaps, and a final ? deletes with the number of markers right below the start.
 	for _, c := range []struct {
 		log         string
 		start, want record.Offset
@@ -29,6 +29,8 @@ func TestRemovedEnd(t *testing.T) {
 		{"aAaAaA", 2, 2},
 		{"aAaAaA!", 2, 1},
 		{"aAaAaA!", 3, 3},
+		{"aAaAaA?", 2, 1},
+		{"pabABaAaA?", 5, 3},
 		{"pabABaAaA!", 5, 3},
 		{"pppbaABaAaA!", 7, 5},
 	} {
@@ -36,6 +38,7 @@ func TestRemovedEnd(t *testing.T) {
 		s.startAccounting()
 		p, cut := all[0], cutOfShard(s)
 		letters, logsGaps := strings.CutSuffix(c.log, "!")
+		letters, namesGaps := strings.CutSuffix(letters, "?")
 		gaps := &Exclude{Partition: p.id, Through: record.Offset(len(letters))}
 		for _, letter := range letters {
 			o := s.Append(1, 1, p, Batch{Offsets: 1, Size: 10, MaxTimestamp: 1}).Base
@@ -56,6 +59,9 @@ func TestRemovedEnd(t *testing.T) {
 		if logsGaps { // the start is reached in two steps
 			commands = []ShardCommand{gaps, &DeleteRecords{Partition: p.id, Before: c.start - 1}, commands[0]}
 		}
+		if namesGaps { // in two steps as well
+			commands = []ShardCommand{deletionWithGaps(t, p, letters[:c.start-1]), deletionWithGaps(t, p, letters[:c.start])}
+		}
 		for _, command := range commands {
 			if err := s.Apply(1, 1, command, &Effects{}); err != nil {
 				t.Fatal(err)
@@ -67,4 +73,15 @@ func TestRemovedEnd(t *testing.T) {
 		cut.whole(t)
 		checkShardPages(t, s)
 	}
+}
+
+// deletionWithGaps returns the command that deletes the letters' offsets, after it was encoded and decoded.
+func deletionWithGaps(t *testing.T, p *Partition, letters string) ShardCommand {
+	t.Helper()
+	markers := len(letters) - len(strings.TrimRight(letters, "AB"))
+	command, err := DecodeShardCommand((&DeleteRecords{Partition: p.id, Before: record.Offset(len(letters)), Gaps: int64(markers)}).AppendTo(nil))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return command
 }

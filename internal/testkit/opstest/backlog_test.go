@@ -7,6 +7,8 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/server/config"
 )
@@ -44,9 +46,14 @@ func TestRetentionPassesTopicWorkers(t *testing.T) {
 	n := single(t)
 	n.cli("topic", "create", "chores", "-p", "1", "-c", "retention.ms=-1")
 	n.produceLines("1000 a\n1000 b\n1000 c\n", "chores", "-f", `%d %v\n`)
+	n.awaitAccounting("chores")
 	n.takeFirst("chores")
+	n.awaitAcknowledged("chores")
 	n.cli("topic", "alter", "chores", "-c", "retention.ms=3600000")
-	n.reports("losses", apitypes.HarmLoss, `the workers of topic "chores" in vhost "/" have missed 2`)
+	n.reports("losses", apitypes.HarmLoss, `the workers of topic "chores" in vhost "/" have missed 2`, "none is connected")
+	n.produceLines("kept\n", "chores")
+	n.cli("queue", "purge", "chores")
+	n.eventually("the workers are retired", func() bool { return !strings.Contains(n.health("losses").Message, "none is connected") })
 }
 
 func TestTrimPassesReadersWithoutAGroup(t *testing.T) {
@@ -55,10 +62,7 @@ func TestTrimPassesReadersWithoutAGroup(t *testing.T) {
 		n.produceLines("a\nb\nc\nd\ne\n", "chores")
 		n.awaitAccounting("chores")
 		n.takeFirst("chores")
-		n.eventually("the acknowledgement counts", func() bool {
-			b := decoded[apitypes.Topic](n, n.api("GET", "/v1/topics/chores", "")).AsQueue
-			return b != nil && b.Ready == 4 && b.Unacked == 0
-		})
+		n.awaitAcknowledged("chores")
 		read := func(iterator string) string {
 			response := n.aws("Kinesis_20131202.GetRecords", fmt.Sprintf(`{"ShardIterator":%q,"Limit":2}`, iterator))
 			return decoded[struct{ NextShardIterator string }](n, response).NextShardIterator
@@ -86,6 +90,14 @@ func (n *node) takeFirst(topic string) {
 	n.must(broker.Await(func(done func(error)) {
 		n.Broker().QueuesOf("/", topic)[0].Get(session, true, func(_ *queues.Delivery, _ int64, _ bool, err error) { done(err) })
 	}))
+}
+
+// awaitAcknowledged waits until the result of takeFirst is logged.
+func (n *node) awaitAcknowledged(topic string) {
+	n.eventually("the acknowledgement counts", func() bool {
+		all, err := ops.AwaitAccounts(n.t.Context(), n.Broker(), n.Broker().QueuesOf("/", topic)[0].Topic().Partitions, shard.CountsOnly)
+		return err == nil && all[0].Queue != nil && all[0].Queue.Acknowledged == 1
+	})
 }
 
 func (n *node) oldestIterator(stream string) string {

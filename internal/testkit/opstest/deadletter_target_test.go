@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
+
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/record"
 )
@@ -74,4 +76,46 @@ func TestDeadLettersBehindClientsMessages(t *testing.T) {
 	n.reports("dead-letters", apitypes.HarmLag, `"shared" may hold dead letters among 2 messages`)
 	n.cli("check", "dead-letters", "busy")
 	n.cli("check", "dead-letters", "shared", "--max-messages", "2")
+}
+
+// Expired messages are no delayed work if nobody has ever worked on their target.
+func TestExpiredMessagesInAChainedTargetWithoutWorkers(t *testing.T) {
+	t.Parallel()
+	n := single(t)
+	n.cli("queue", "create", "last")
+	for _, target := range texts("parked", "work") {
+		n.cli("queue", "create", target, "--dead-letter-queue", "last")
+		n.cli("queue", "create", "to-"+target, "--dead-letter-queue", target, "--argument", "x-message-ttl=1")
+		n.awaitAccounting(target)
+	}
+	n.enqueue("work", "done")
+	n.takeFirst("work")
+	n.awaitAcknowledged("work")
+	for _, target := range texts("parked", "work") {
+		n.enqueue("to-"+target, "expired")
+		n.queueHolds(target, "expired")
+	}
+	n.contains(n.cli("check", "dead-letters"), "0 waiting")
+	n.eventually("only the target without workers is reported", func() bool {
+		return n.health("dead-letters&max-lag=0s").Message == `"parked" holds 1`
+	})
+}
+
+// A restart does not turn a work queue into a delay queue.
+func TestExpiredMessagesInAChainedTargetAfterARestart(t *testing.T) {
+	t.Parallel()
+	fs := vfs.NewMem()
+	n := startOn(t, fs, 0, &sharedLog{})
+	n.cli("queue", "create", "last")
+	n.cli("queue", "create", "second", "--dead-letter-queue", "last")
+	n.cli("queue", "create", "work", "--dead-letter-queue", "second")
+	n.awaitAccounting("work")
+	n.enqueue("work", "done")
+	n.takeFirst("work")
+	n.awaitAcknowledged("work")
+	n.cli("queue", "alter", "work", "message-ttl=1ms")
+	n.enqueue("work", "late")
+	n.queueHolds("second", "late")
+	n.Stop()
+	startOn(t, fs, 0, &sharedLog{}).reports("dead-letters", apitypes.HarmLag, `"second" holds 1`)
 }

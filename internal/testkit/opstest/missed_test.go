@@ -7,6 +7,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/server/config"
 )
 
@@ -207,5 +208,55 @@ func TestMarkersAreNotMissedByRedisGroups(t *testing.T) {
 		n.wantMissed("late", "ledger", 1)
 		n.redisCommand("XREADGROUP", "GROUP", "complete", "c", "STREAMS", "ledger", ">")
 		n.redisCommand("XREADGROUP", "GROUP", "late", "c", "STREAMS", "ledger", ">")
+	}
+}
+
+// The groups have read the first transaction, and the trim stops before the last one, in the middle of a segment.
+func TestMarkersBeforeATrimAreNotMissed(t *testing.T) {
+	t.Parallel()
+	n := single(t)
+	for topic, trim := range map[string]func(){
+		"by-kafka": func() { n.cli("topic", "trim", "by-kafka", "--before", "4", "--partition", "0") },
+		"by-http":  func() { n.api("POST", "/v1/topics/by-http/trim", `{"before":4}`) },
+	} {
+		n.cli("topic", "create", topic)
+		n.transact(topic, "committed", "aborted", "committed", "committed")
+		n.eventually("all markers are written", func() bool {
+			bounds, _ := n.Broker().Metadata.Topic(topic).Partitions[0].LastBounds()
+			return bounds.Stable == 8
+		})
+		n.cli("group", "seek", "complete-"+topic, "--topic", topic, "--to", "1")
+		n.cli("group", "seek", "late-"+topic, "--topic", topic, "--to", "0")
+		trim()
+		n.wantMissed("late-"+topic, "", 1)
+		n.wantNoneMissed("complete-" + topic)
+	}
+}
+
+func TestTrimInsideABatchIsMissed(t *testing.T) {
+	t.Parallel()
+	n := single(t)
+	n.cli("topic", "create", "ledger")
+	n.produceBatch("ledger", batchOf(n, record.None, "a", "b", "c", "d"))
+	n.cli("group", "seek", "late", "--topic", "ledger", "--to", "1")
+	n.cli("topic", "trim", "ledger", "--before", "3", "--partition", "0")
+	n.wantMissed("late", "", 2)
+}
+
+func TestRedisGroupOfACompactedTopic(t *testing.T) {
+	t.Parallel()
+	n := single(t)
+	n.cli("topic", "create", "prices", "-p", "1", "-c", "cleanup.policy=compact")
+	n.redisCommand("XGROUP", "CREATE", "prices", "pricers", "0")
+	n.redisCommand("XADD", "prices", "*", "key", "k", "value", "v")
+	n.contains(n.cli("group", "describe", "pricers", "--stream", "prices"), "XINFO GROUPS")
+
+	// The commands for streams refuse it, so it must not be shown as one.
+	if s := decoded[apitypes.Stream](n, n.api("GET", "/v1/streams/prices", "")); s.Type != apitypes.TypeTopic || len(s.Groups) != 1 {
+		t.Errorf("the topic has the type %q and %d groups", s.Type, len(s.Groups))
+	}
+	n.contains(n.fails(5, "stream", "trim", "prices", "--keep", "1"), "polylog topic trim")
+	if page := n.page("/stream", "name", "prices"); strings.Contains(page, `data-ask="trim"`) {
+		t.Error("the console offers a trim that is refused")
 	}
 }

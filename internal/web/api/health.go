@@ -21,7 +21,7 @@ func healthRoutes() []endpoint {
 		query: []parameter{
 			textParam("checks", "The checks to run, separated by commas."),
 			textParam("name", "Check only the group or queue with this name."),
-			textParam("max-lag", "The lag at which the lag check fails, such as 90s."),
+			textParam("max-lag", "How long a record may wait, as in the lag check, such as 90s."),
 			numberParam("max-messages", "The number of dead letters that is still healthy."),
 			numberParam("days", "The days for which certificates must remain valid."),
 		},

@@ -28,6 +28,9 @@ func (q *request) streamRow(s *apitypes.Stream) *streamRow {
 // Kinesis reports whether the stream is a Kinesis stream.
 func (s *streamRow) Kinesis() bool { return s.Type == apitypes.KinesisStream }
 
+// IsTopic reports whether it is a Kafka topic, which only its own page trims or deletes.
+func (s *streamRow) IsTopic() bool { return s.Type == apitypes.TypeTopic }
+
 // Retention returns the retention in words.
 func (s *streamRow) Retention() string {
 	switch {
