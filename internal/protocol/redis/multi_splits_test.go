@@ -21,6 +21,7 @@ func interruptions(t *testing.T, b *broker.Broker) int {
 }
 
 func TestACrashThatSplitsATransactionIsReported(t *testing.T) {
+	t.Parallel()
 	for commands, splits := range map[string]bool{
 		"SETEX value 1000 job;ZADD due 2 job":       true,
 		"XADD in 2-1 a job;XADD OUT 2-1 a job":      true,
