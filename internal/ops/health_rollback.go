@@ -17,9 +17,13 @@ type RollbackWatch struct {
 	began time.Time
 	// ends has the partitions that existed at the start. Readers of a topic that is created again are ahead of it too.
 	ends map[record.PartitionID]startEnd
-	// sign describes the first such reader, seen at signAt, or is "".
-	sign   string
-	signAt time.Time
+	sign RollbackSign
+}
+
+// RollbackSign describes the first such reader. Text is "" if there was none.
+type RollbackSign struct {
+	Text string    `json:"text"`
+	At   time.Time `json:"at"`
 }
 
 // startEnd is where a partition ended when the node started.
@@ -44,6 +48,20 @@ func (w *RollbackWatch) Begin(b *broker.Broker, now time.Time) {
 	}
 }
 
+// Status reports whether the watch is still running, and returns its sign, so that both can outlast a restart.
+func (w *RollbackWatch) Status(now time.Time) (watching bool, sign RollbackSign) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return len(w.ends) > 0 && now.Sub(w.began) < LossWarningTime, w.sign
+}
+
+// Restore takes the sign from before a restart.
+func (w *RollbackWatch) Restore(sign RollbackSign) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.sign = sign
+}
+
 // ReadBeyondEnd notes that a reader has asked for an offset beyond a partition's end. It returns the warning if that is
 // the first sign, and otherwise "".
 func (w *RollbackWatch) ReadBeyondEnd(p record.PartitionID, offset record.Offset, now time.Time) string {
@@ -53,11 +71,11 @@ func (w *RollbackWatch) ReadBeyondEnd(p record.PartitionID, offset record.Offset
 	if !watched || now.Sub(w.began) >= LossWarningTime {
 		return ""
 	}
-	w.ends, w.signAt = nil, now
-	w.sign = fmt.Sprintf("this node may have started on an older copy of its data: a reader has asked for offset %d of partition %d of %q, "+
+	w.ends, w.sign.At = nil, now
+	w.sign.Text = fmt.Sprintf("this node may have started on an older copy of its data: a reader has asked for offset %d of partition %d of %q, "+
 		"which ended at %d. If so, offsets are assigned again, and the readers of all topics must be moved back; see docs/operate/recovery.md",
 		offset, at.number, at.topic, at.end)
-	return w.sign
+	return w.sign.Text
 }
 
 // rollbackLosses returns the finding of a recent sign.
@@ -65,8 +83,8 @@ func (c *checkup) rollbackLosses() []finding {
 	w := &c.meter.Rollback
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if c.Name != "" || w.sign == "" || c.meter.Now().Sub(w.signAt) >= LossWarningTime {
+	if c.Name != "" || w.sign.Text == "" || c.meter.Now().Sub(w.sign.At) >= LossWarningTime {
 		return nil
 	}
-	return []finding{{harm: loss, text: w.sign}}
+	return []finding{{harm: loss, text: w.sign.Text}}
 }

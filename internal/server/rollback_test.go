@@ -59,9 +59,14 @@ func TestAReaderBeyondTheEndOfACopiedFolderIsReported(t *testing.T) {
 	wantQuiet("a seek after a restart", s, 99)
 	s.Stop()
 
+	start(t, older, c).Stop() // a restart neither ends the watch nor the warning
 	s = start(t, older, c)
 	wantQuiet("a reader at the end of a copy", s, 2)
 	if got := lossesAfterFetch(t, s, 4); !strings.HasPrefix(got, "warning") || !strings.Contains(got, `offset 4 of partition 0 of "orders", which ended at 2`) {
 		t.Errorf("a reader beyond the end of a copy: %s", got)
+	}
+	s.Stop()
+	if got := lossesAfterFetch(t, start(t, older, c), 2); !strings.HasPrefix(got, "warning") {
+		t.Errorf("after a restart: %s", got)
 	}
 }

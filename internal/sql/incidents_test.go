@@ -218,30 +218,10 @@ func TestJoinedTableKeepsItsChanges(t *testing.T) {
 	}
 
 	n.putFlushed("a", start, "k=0")
+	n.reportsNothing("counts")
+	n.putFlushed("a", start-5000, "k=0")
 	n.reports("counts", "rows came after later rows of their key")
 	n.reportsNothing("recent")
-}
-
-func TestMergingTableToleratesOnlyTheMixingOfPartitions(t *testing.T) {
-	t.Parallel()
-	n := startNode(t, plentyOfMemory)
-	n.run("CREATE STREAM a (k STRING KEY, v STRING) WITH (KAFKA_TOPIC='a', VALUE_FORMAT='DELIMITED', PARTITIONS=2)")
-	for _, by := range []string{"k", "v"} {
-		n.run(fmt.Sprintf(`CREATE TABLE by_%s AS SELECT %[1]s, COUNT(*) AS n FROM a GROUP BY %[1]s;
-			CREATE STREAM joined_%[1]s AS SELECT a.%[1]s, n FROM a JOIN by_%[1]s t ON a.%[1]s = t.%[1]s; FLUSH`, by))
-	}
-	now := n.engine.now()
-	put := func(partition int, age int64, key, value string) {
-		n.putIn("a", partition, now-age, key, []byte(value))
-		n.run("FLUSH")
-	}
-	put(0, 0, "k", "1")
-	put(1, 20, "l", "1")
-	n.reportsNothing("by_k", "by_v")
-	put(0, 20, "k", "2")
-	n.reports("by_k", "rows came after later rows of their key")
-	put(1, 5000, "m", "1")
-	n.reports("by_v", "rows came after later rows of their key")
 }
 
 // putCompacted appends a record as compaction leaves it, after the offset of one that it has replaced.
@@ -313,6 +293,23 @@ func TestJoinWarnsOfRowsThatLeftNoTraceInACompaction(t *testing.T) {
 	n.putFlushed("a", now-2*day, "unknown=x")
 	n.reports("keyed_compacted", "compaction may have removed the table's rows for 1 records")
 	n.reportsNothing("keyed_whole", "grouped_whole")
+}
+
+// The oldest record of a busy key is only as old as the last compaction.
+func TestJoinWarnsOfRowsThatARecentCompactionHasRemoved(t *testing.T) {
+	t.Parallel()
+	n := startNode(t, plentyOfMemory)
+	n.declare("STREAM", "a")
+	n.await(func(done func(error)) { n.broker.RequireLevel(member.Level3, done) })
+	n.createTopic("t", metadata.Config{Name: "cleanup.policy", Value: "compact"})
+	n.declare("TABLE", "t")
+	now := n.engine.now()
+	n.putCompacted("t", record.Record{Timestamp: now - 2, Key: []byte("busy"), Value: []byte("y")})
+	n.run("CREATE STREAM joined AS SELECT a.k, t.v FROM a LEFT JOIN t ON a.k = t.k; FLUSH")
+	n.putFlushed("a", now-1, "busy=x")
+	n.reportsNothing("joined")
+	n.putFlushed("a", now-3, "busy=x")
+	n.reports("joined", "compaction may have removed the table's rows for 1 records")
 }
 
 func TestJoinWarnsOfAPastRowThatItNoLongerKeeps(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
@@ -19,7 +20,7 @@ import (
 // tell it. So the records that it skips are counted for health.
 //
 // TRIM_HORIZON skips nothing for a new reader, but it is also how a reader continues in a child shard. To tell the two
-// apart, a reader that finishes a shard leaves a mark on each child, and the next iterator of that child takes it.
+// apart, a reader that finishes a shard leaves a mark on each child, and each new iterator of that child takes one.
 //
 // Counts and marks are items, so all nodes have them, also after a restart (docs/format/kinesis.md).
 const (
@@ -103,15 +104,42 @@ func (r *request) countMissed(s *topic.KinesisShard, from, to record.Offset) err
 	return nil
 }
 
+// expected is the value of an item in expectedTable: the number of marks from each parent. A reader of a merged shard
+// finishes both parents, so it takes one mark of each.
+type expected map[int32]int
+
+// marksOf decodes an item, which may be nil.
+func marksOf(i *item.Item) expected {
+	marks := expected{}
+	if i != nil {
+		_ = json.Unmarshal(i.Value, &marks) // unreadable marks count as none
+	}
+	return marks
+}
+
+// put returns the write that stores the marks.
+func (e expected) put(ends record.LogTime) *item.Put {
+	maps.DeleteFunc(e, func(_ int32, n int) bool { return n <= 0 })
+	if len(e) == 0 {
+		return &item.Put{Delete: true}
+	}
+	value, _ := json.Marshal(e) // cannot fail: it has only numbers
+	return &item.Put{Value: value, Ends: ends}
+}
+
 // expectAtChildren marks the children of a shard that a reader has finished.
 func (r *request) expectAtChildren(parent *topic.KinesisShard) {
 	for _, child := range r.stream.Lineage().Children(parent.Number) {
 		// Without the mark the reader counts as a new one, which is better than stopping it.
-		_, _ = r.changeItem(expectedTable, child, func(*item.Item) *item.Put { return &item.Put{Ends: r.endsAfter(expectedLife)} })
+		_, _ = r.changeItem(expectedTable, child, func(old *item.Item) *item.Put {
+			marks := marksOf(old)
+			marks[parent.Number]++
+			return marks.put(r.endsAfter(expectedLife))
+		})
 	}
 }
 
-// arrive takes the mark of a new cursor's shard. If there was one, a reader that asks for the whole shard comes
+// arrive takes a mark of a new cursor's shard. If there was one, a reader that asks for the whole shard comes
 // from a parent, and has missed the shard's deleted records.
 func (r *request) arrive(c *cursor, p *position) error {
 	if len(c.shard.Parents) == 0 {
@@ -121,7 +149,11 @@ func (r *request) arrive(c *cursor, p *position) error {
 		if old == nil {
 			return nil
 		}
-		return &item.Put{Delete: true}
+		marks := marksOf(old)
+		for parent := range marks {
+			marks[parent]--
+		}
+		return marks.put(old.Ends)
 	})
 	whole := c.next == 0 && string(p.Type) != latest || string(p.Type) == atTimestamp && record.LogTime(*p.Timestamp) <= c.shard.Opened
 	if !marked || !whole {

@@ -216,15 +216,15 @@ func (o *lookupJoin) rowAt(key []byte, time int64) []byte {
 	return row
 }
 
-// precedesOldestRow reports whether the first record that was read of a key is later than a time, and old enough to
-// have replaced others in a compaction.
+// precedesOldestRow reports whether the first record that was read of a key is later than a time, and may have
+// replaced others: it is from the time of a compaction that the source has met, or is old enough for one.
 func (o *lookupJoin) precedesOldestRow(key, current []byte, time int64) bool {
 	oldest, _, _ := o.versions.seek(key, current, time)
 	first := oldest.until // of a tombstone, or 0
 	if len(oldest.row) > 0 {
 		first, _ = cutTime(oldest.row)
 	}
-	return oldest.earlier == 0 && time < first && first < o.c.now-compactableAge
+	return oldest.earlier == 0 && time < first && (first <= o.lost.rows || first < o.c.now-compactableAge)
 }
 
 // missesOf sets o.slot to that of a key, and returns what is remembered of the key's misses.

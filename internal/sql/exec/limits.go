@@ -85,7 +85,7 @@ const (
 	settleInterval = 1000
 	// clockTolerance is how far a watermark may be ahead of the clock before that counts as the cause of late rows.
 	clockTolerance = 60_000
-	// orderTolerance is how far rows may be out of order, unreported, in a stage that mixes a key's rows from several partitions.
+	// orderTolerance is how far rows may be out of order, unreported, in a stage that takes them as they come.
 	orderTolerance = 1000
 	// compactableAge is the age from which a table's record is assumed to have replaced others in a compaction.
 	compactableAge = 60_000

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"hash/crc32"
 
+	"github.com/polylog-mq/polylog/internal/sql/plan"
 	"github.com/polylog-mq/polylog/internal/sql/store"
 )
 
@@ -19,24 +20,16 @@ func (t *Task) SetLookedUpFrom(time int64) { t.c.order.lookedUpFrom = time }
 type orderWatch struct {
 	// combines means that the stage computes each row of the sink, a table without windows, from several input rows.
 	combines bool
-	// exact means that it takes them in time order.
-	exact bool
-	// tolerance is 0 unless a key's rows come from several partitions, which the stage mixes even while all is well.
-	tolerance    int64
+	// exact means that it takes them in time order. In any other stage, slight disorder is ordinary: it mixes its senders'
+	// rows, and several producers of one key overtake each other.
+	exact        bool
 	lookedUpFrom int64
 }
 
-func newOrderWatch(config *Config) orderWatch {
-	p, stage := config.Plan, config.ID.Stage
+func newOrderWatch(p *plan.Plan, stage int) orderWatch {
 	s, sink := p.Stages[stage], p.Sink
 	combines := s.CombinesRows() && sink != nil && sink.Table && sink.KeyFormat.Window == "" && !feedsLookups(p, stage)
-	w := orderWatch{combines: combines, exact: s.InTimeOrder && p.WritesPastRows(), tolerance: orderTolerance, lookedUpFrom: Never}
-	if len(s.Inputs) == 1 {
-		if input := p.Stages[s.Inputs[0]]; input.Source != nil && len(config.Senders) == 1 || input.SendsByRecordKey() {
-			w.tolerance = 0
-		}
-	}
-	return w
+	return orderWatch{combines: combines, exact: s.InTimeOrder && p.WritesPastRows(), lookedUpFrom: Never}
 }
 
 // active reports whether checkOrder can count a row.
@@ -44,7 +37,7 @@ func (w *orderWatch) active() bool { return w.combines && (w.exact || w.lookedUp
 
 // checkOrder counts a row with the given timestamp if its key already has a result from the later time latest.
 func (c *taskContext) checkOrder(time, latest int64) {
-	if w := &c.order; w.combines && time < latest && (w.exact || latest > w.lookedUpFrom && latest-time > w.tolerance) {
+	if w := &c.order; w.combines && time < latest && (w.exact || latest > w.lookedUpFrom && latest-time > orderTolerance) {
 		c.count(PartlyLate)
 		c.incidents[OutOfOrder]++
 	}

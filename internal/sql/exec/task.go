@@ -121,7 +121,7 @@ func New(config Config, env Env, position []byte) (_ *Task, err error) {
 	t := &Task{c: taskContext{
 		plan: config.Plan, stage: config.Plan.Stages[config.ID.Stage], env: env, config: &config, state: config.State,
 		functions: function.Context{Arena: &types.Arena{}, Random: config.Random}, outRows: config.BatchRows, mark: unheard(),
-		lambdas: lambdas, stepSize: newStepSize(config.Memory), order: newOrderWatch(&config),
+		lambdas: lambdas, stepSize: newStepSize(config.Memory), order: newOrderWatch(config.Plan, config.ID.Stage),
 	}}
 	c := &t.c
 	c.functions.Legacy, c.functions.Warn = c.plan.Legacy(), c.failed

@@ -13,7 +13,7 @@ import (
 // setTimeOrder sets Stage.InTimeOrder where results depend on it, and reports whether it did.
 func (p *Plan) setTimeOrder() (found bool) {
 	for _, s := range slices.Backward(p.Stages) {
-		byOffset := s.HasOffsetAggregate() && !p.Stages[s.Inputs[0]].SendsByRecordKey()
+		byOffset := s.HasOffsetAggregate() && !p.Stages[s.Inputs[0]].sendsByRecordKey()
 		if !s.InTimeOrder && !byOffset && !(p.WritesPastRows() && s.CombinesRows()) {
 			continue
 		}
@@ -60,9 +60,9 @@ func (s *Stage) HasOffsetAggregate() bool {
 	})
 }
 
-// SendsByRecordKey reports whether a stage reads a source, and the key of its exchange includes the records' whole
+// sendsByRecordKey reports whether a stage reads a source, and the key of its exchange includes the records' whole
 // key. Each group then comes from one partition, where offsets give the order.
-func (s *Stage) SendsByRecordKey() bool {
+func (s *Stage) sendsByRecordKey() bool {
 	if s.Source == nil || len(s.Source.KeyColumns) == 0 {
 		return false
 	}

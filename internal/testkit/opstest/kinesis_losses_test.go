@@ -84,6 +84,7 @@ func TestKinesisReadersThatWerePassed(t *testing.T) {
 	for name, test := range map[string]func(kinesisStream){
 		"in parent and children": passParentAndChildren, "between parent and children": passBetweenShards,
 		"in a reused partition": passInReusedPartition, "at offset 0": passAtFirstOffset, "never": passNoReader,
+		"while another reader is ahead": passSecondReader,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -113,6 +114,17 @@ func passBetweenShards(s kinesisStream) {
 	last := s.read(s.open(firstKinesisShard, fromOldest))
 	s.trim(1)
 	s.readChildren(last)
+	s.wantMissed(2 + 2)
+}
+
+func passSecondReader(s kinesisStream) {
+	s.put(1)
+	s.reshard(2)
+	s.put(3)
+	slow := s.read(s.open(firstKinesisShard, fromOldest))
+	s.readChildren(s.read(s.open(firstKinesisShard, fromOldest)))
+	s.trim(1)
+	s.readChildren(slow)
 	s.wantMissed(2 + 2)
 }
 
