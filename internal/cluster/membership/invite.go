@@ -206,7 +206,7 @@ func (m *Manager) admit(ctx context.Context, s *member.Snapshot, cmd *member.Joi
 	m.o.Logger.Info("a node joins", "node", uint64(joined.Node), "address", cmd.Info.Peers)
 	a := &transport.Admission{
 		Cluster: m.broker.ClusterID(), Node: joined.Node, Certificate: certificate, Authority: s.Authority().Certificate,
-		Shards: m.broker.Shards(), Nodes: map[record.NodeID]string{}, Level: s.FeatureLevel(), Gateway: cmd.Gateway,
+		Shards: m.broker.Shards(), Nodes: map[record.NodeID]string{}, Level: m.admissionLevel(cmd.Info.Level), Gateway: cmd.Gateway,
 	}
 	if n := s.ByKey(cmd.Key); n != nil { // a repeated request does not change the node's role
 		a.Gateway = n.Gateway

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/polylog-mq/polylog/internal/lib/fault"
+	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
@@ -55,7 +56,7 @@ func (m *Manager) FinishUpgrade(ctx context.Context) error {
 	defer m.finishing.Add(-1)
 	m.again()
 	if !fault.On(fault.LevelBeforeFormat) {
-		if err := m.awaitAll(ctx, "raised its data format", func(u upgrade) uint32 { return u.Format }); err != nil {
+		if err := m.awaitFormats(ctx); err != nil {
 			return err
 		}
 	}
@@ -82,6 +83,27 @@ func (m *Manager) allUpgraded(s *member.Snapshot) error {
 		}
 	}
 	return nil
+}
+
+// awaitFormats waits until every node has raised its data format, including those that join meanwhile. A node that
+// joins later is admitted by one of them, which passes on its format; see admissionLevel.
+func (m *Manager) awaitFormats(ctx context.Context) error {
+	for {
+		last := m.members().LastNode()
+		if err := m.awaitAll(ctx, "raised its data format", func(u upgrade) uint32 { return u.Format }); err != nil {
+			return err
+		}
+		err := m.env.await(func(done func(error)) { m.broker.ReadBarrier(record.MetadataShard, done) })
+		if err != nil || m.members().LastNode() == last {
+			return err
+		}
+	}
+}
+
+// admissionLevel returns the data format for a node that supports the given level, and whose joining is logged. While an
+// upgrade is being finished, that is above the cluster's feature level.
+func (m *Manager) admissionLevel(supported uint32) uint32 {
+	return max(m.members().FeatureLevel(), min(m.o.Data.Format(), supported))
 }
 
 // awaitAll waits until, in every node's report, the value that field() selects has reached this
