@@ -58,6 +58,7 @@ func (g *groups) Apply(e *replica.Entry, _ shard.Kind, payload []byte, _ int, lo
 	g.trackTopics(e, c)
 	g.replanAfter(c)
 	if local == nil {
+		g.timeUnanswered(c)
 		return nil
 	}
 	switch c := c.(type) {
@@ -93,6 +94,17 @@ func (g *groups) replanAfter(c group.Command) {
 		if c.Epoch == group.LeaveEpoch {
 			g.replan(c.Group)
 		}
+	}
+}
+
+// timeUnanswered starts the session of a member whose request the leader has given up, but which was logged all the same.
+// Its client may never return under that id, and without a timer the member would keep its partitions permanently.
+func (g *groups) timeUnanswered(c group.Command) {
+	switch c := c.(type) {
+	case *group.Join:
+		g.sessions.touch(memberKey{c.Group, c.Member})
+	case *group.Heartbeat:
+		g.sessions.touch(memberKey{c.Group, c.Member})
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/clock"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
+	"github.com/polylog-mq/polylog/internal/state/dynamic"
 	"github.com/polylog-mq/polylog/internal/state/group"
 )
 
@@ -124,6 +125,30 @@ func TestSessionTimersEnd(t *testing.T) {
 	g.sessions.checkDue()
 	if len(g.sessions.byMember)+g.sessions.queue.Len() > 0 {
 		t.Error("a member that left is still watched over")
+	}
+}
+
+// defaultDefinitions has the default settings for every group.
+type defaultDefinitions struct{ Definitions }
+
+func (defaultDefinitions) GroupConfig(id string) dynamic.GroupConfig {
+	return new(dynamic.Snapshot).Group(id)
+}
+
+// A request that the leader has given up may still be logged, and then nothing waits for its result.
+func TestMemberOfAnUnansweredRequestHasASession(t *testing.T) {
+	x := newBench(t)
+	x.g.all.definitions = defaultDefinitions{}
+	x.apply(&group.Heartbeat{Type: group.Consumer, Group: "consumer", Member: "a", RebalanceTimeout: 60_000, Topics: []string{"t"}}, nil)
+	x.join("first", true) // the next join must wait for it to join again
+	x.apply(&group.Join{
+		Group: "g", Member: "a", New: true, SessionTimeout: 45_000, RebalanceTimeout: 60_000,
+		ProtocolType: "consumer", Protocols: []group.Protocol{{Name: "range"}},
+	}, nil)
+	for _, id := range []string{"consumer", "g"} {
+		if _, joined := x.g.state.Session(id, "a"); !joined || x.g.sessions.byMember[memberKey{id, "a"}] == nil {
+			t.Errorf("the member of group %q has no session timer; it has joined: %t", id, joined)
+		}
 	}
 }
 
