@@ -62,9 +62,12 @@ type Line struct {
 // cell is one workload (line) on one server (column) of the report.
 type cell struct {
 	Target
-	work    Load
-	samples []report.Sample
-	err     error // the first failure; the cell then gets no more rounds and no figures
+	work  Load
+	steps []report.Sample // the warm-up
+	// expected is the rate that the rounds should have. It is 0 if the warm-up does not tell.
+	expected float64
+	samples  []report.Sample // the rounds
+	err      error           // the first failure; the cell then gets no more rounds and no figures
 }
 
 // lines measures the lines in order. With -budget, each gets an equal share of the remaining time.
@@ -111,17 +114,24 @@ func (r *run) line(ctx context.Context, l Line, expired func() bool) error {
 		}
 	}
 	for _, c := range cells {
-		work := l.WarmWith
-		if work == nil {
-			work = c.work
-		}
 		if c.err == nil && !l.NoWarmup {
-			c.err = r.warm(ctx, l.Name, work, c.Target, expired)
+			c.err = r.warm(ctx, l, c, expired)
 		}
 		if r.options.profile != "" && c.Column == Ours {
 			c.work = profiled(r.options.profile, l.Name, c.work)
 		}
 	}
+	r.rounds(ctx, l, cells, expired)
+	for r.resumeWarmups(ctx, l, cells, expired) {
+		r.rounds(ctx, l, cells, expired)
+	}
+	check(ctx, l, cells)
+	r.record(l, cells)
+	return r.fatal(ctx)
+}
+
+// rounds measures the servers in turn, and reverses their order each round.
+func (r *run) rounds(ctx context.Context, l Line, cells []*cell, expired func() bool) {
 	order := slices.Clone(cells)
 	for round := 1; round <= r.options.Rounds && (round == 1 || !expired()); round++ {
 		for _, c := range order {
@@ -133,9 +143,6 @@ func (r *run) line(ctx context.Context, l Line, expired func() bool) error {
 		}
 		slices.Reverse(order)
 	}
-	check(ctx, l, cells)
-	r.record(l, cells)
-	return r.fatal(ctx)
 }
 
 // check runs the line's Check, if it has one.

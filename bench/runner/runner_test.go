@@ -91,6 +91,7 @@ func (s *scripted) publish(t *testing.T) (page string, published bool, err error
 
 func TestWarmupThenAlternatingRounds(t *testing.T) {
 	flat, two := rates(100), []Line{{Name: "a"}, {Name: "b"}}
+	other := func(context.Context, Target, func(), func()) (load.Result, error) { return load.Result{}, nil }
 	for _, c := range []struct {
 		name, args string
 		peer       script
@@ -101,6 +102,10 @@ func TestWarmupThenAlternatingRounds(t *testing.T) {
 		{"no throughput at all", "", rates(0), nil, "pppp kkkk PK KP PK"},
 		{"a JVM that compiles", "", rates(34, 50, 70, 85), nil, "pppp kkkkkkk PK KP PK"},
 		{"one slow step is no plateau", "", rates(40, 50, 45, 80, 100), nil, "pppp kkkkkkkk PK KP PK"},
+		{"fast rounds resume the warm-up", "", rates(9, 9, 9, 9, 13), nil, "pppp kkkk PK KP PK k PK KP PK"},
+		{"one fast round does not", "", rates(9, 9, 9, 9, 13, 9), nil, "pppp kkkk PK KP PK"},
+		{"nor does a warm-up with another load", "", rates(9, 9, 9, 9, 13), []Line{{WarmWith: other}}, "pppp kkkk PK KP PK"},
+		{"rounds that always beat the steps repeat once", "", rates(9, 9, 9, 9, 13, 13, 13, 9, 13), nil, "pppp kkkk PK KP PK k PK KP PK"},
 		{"only the first line has a minimum", "-first-warmup 6s", flat, two, "pppppp kkkkkk PK KP PK pppp kkkk PK KP PK"},
 		{"new code has the minimum again", "-first-warmup 6s", flat, []Line{{Name: "a"}, {Name: "b", NewCode: true}}, strings.Repeat("pppppp kkkkkk PK KP PK", 2)},
 		{"no warm-up, still all rounds", "-rounds 4", flat, []Line{{NoWarmup: true}}, "PK KP PK KP"},
