@@ -2,7 +2,10 @@ package ops
 
 import (
 	"fmt"
+	"slices"
+	"time"
 
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/unroutable"
 )
@@ -14,6 +17,7 @@ func (c *checkup) subscriptionLosses() (found []finding) {
 	for vhost := range meta.Tenants() {
 		for _, t := range meta.SNSTopics(vhost) {
 			counts := meta.Unroutable(vhost, t.Name)
+			found = c.appendOvertaken(found, t, record.LogTime(counts.OvertakenAt))
 			n := counts.Messages[unroutable.Undelivered] + counts.Messages[unroutable.Dropped] // AMQP counts as dropped what reaches no queue at all
 			if n == 0 {
 				continue
@@ -34,4 +38,15 @@ func (c *checkup) subscriptionLosses() (found []finding) {
 		}
 	}
 	return found
+}
+
+// appendOvertaken appends a finding if a FIFO topic's message has recently reached a queue out of order.
+func (c *checkup) appendOvertaken(found []finding, t *metadata.SNSTopic, at record.LogTime) []finding {
+	named := func(s metadata.Subscription) bool { return s.Queue == c.Name }
+	if !c.recent(at) || c.Name != "" && !slices.ContainsFunc(c.node.Broker().Metadata.Subscriptions(t), named) {
+		return found
+	}
+	return append(found, finding{harm: loss, text: fmt.Sprintf("the queues of the SNS topic %q in vhost %q may differ in their order "+
+		"(at %s a message arrived after a later one of its group; publish a group's next message only when the previous one has succeeded)",
+		t.Name, t.Tenant, timeOf(at).UTC().Format(time.RFC3339))})
 }

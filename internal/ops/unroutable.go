@@ -10,7 +10,7 @@ import (
 // nil if there are none, or if the principal may not describe the exchange.
 func (o *Operator) Unroutable(exchange string) *apitypes.Unroutable {
 	c := o.broker.Metadata.Unroutable(o.Tenant, exchange)
-	if c == (unroutable.Counts{}) || o.Authorize(access.Describe, access.Exchange, exchange) != nil {
+	if c.Messages == [unroutable.Outcomes]int64{} || o.Authorize(access.Describe, access.Exchange, exchange) != nil {
 		return nil
 	}
 	u := &apitypes.Unroutable{

@@ -101,7 +101,7 @@ func New(o Options) (*Metadata, Hooks) {
 	b.frozen = b.newFrozen()
 	b.unroutable.unsent = map[unroutable.Exchange]*unsentCounts{}
 	b.unroutable.logged.Store(unroutable.New().Snapshot())
-	b.machine, o.Node.NeedsTombstones = newMachine(b), b.needsTombstones
+	b.machine, o.Node.NeedsTombstones, o.Node.Overtaken = newMachine(b), b.needsTombstones, b.noteOvertaken
 	return b, Hooks{b}
 }
 

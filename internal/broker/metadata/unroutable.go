@@ -37,12 +37,12 @@ type unroutableCounts struct {
 type unsentCounts struct {
 	messages [unroutable.Outcomes]int64
 	key      []byte
-	// time and undeliveredAt are in ms since the Unix epoch.
-	time, undeliveredAt int64
+	// These times are in ms since the Unix epoch.
+	time, undeliveredAt, overtakenAt int64
 }
 
 func (c *unsentCounts) counts() unroutable.Counts {
-	return unroutable.Counts{Messages: c.messages, Key: string(c.key), Time: c.time, UndeliveredAt: c.undeliveredAt}
+	return unroutable.Counts{Messages: c.messages, Key: string(c.key), Time: c.time, UndeliveredAt: c.undeliveredAt, OvertakenAt: c.overtakenAt}
 }
 
 // unroutableID returns the identity of an exchange in the counts, and whether the exchange exists.
@@ -69,17 +69,33 @@ func (x *Metadata) CountUnroutable(tenant, exchange string, key []byte, outcome 
 	u, now := &x.unroutable, x.node.Clock.Now().UnixMilli()
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	c := u.unsent[id]
-	if c == nil {
-		c = &unsentCounts{}
-		u.unsent[id] = c
-	}
+	c := u.unsentOf(id)
 	c.messages[outcome]++
 	c.key, c.time = append(c.key[:0], key[:min(len(key), unroutable.MaxKey)]...), now
 	if outcome == unroutable.Undelivered {
 		c.undeliveredAt = now
 	}
 	u.own[outcome]++
+	x.scheduleUnroutable()
+}
+
+// unsentOf returns an exchange's entry in unsent, which it creates if needed. The caller holds the lock.
+func (u *unroutableCounts) unsentOf(id unroutable.Exchange) *unsentCounts {
+	c := u.unsent[id]
+	if c == nil {
+		c = &unsentCounts{}
+		u.unsent[id] = c
+	}
+	return c
+}
+
+// noteOvertaken implements shard.Node.Overtaken. Only the latest time is kept, so repeated calls do no harm.
+func (x *Metadata) noteOvertaken(topic uint64, at record.LogTime) {
+	u := &x.unroutable
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	c := u.unsentOf(unroutable.Exchange{ID: topic})
+	c.overtakenAt = max(c.overtakenAt, int64(at))
 	x.scheduleUnroutable()
 }
 

@@ -106,6 +106,9 @@ func (o *outgoing) publishClaimed(c dedup.Claim, done func(Notified, error)) {
 		done(Notified{}, err)
 		return
 	}
+	if len(parts) > 1 || len(parts) == 1 && len(parts[0].queues) > 1 {
+		o.order = &shard.Order{Group: deduplicationKey(o.topic, o.message.Group, nil), Number: c.Number, Topic: uint64(o.topic.ID)}
+	}
 	o.publishParts(parts, shard.LocalSchemas, func(result Notified, err error) {
 		if err == nil { // if this command is lost, the queues that have the message still drop a repeat
 			o.queues.node.Fulfill(o.topic.Name, o.dedupKey, c)

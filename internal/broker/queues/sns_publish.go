@@ -125,6 +125,8 @@ type outgoing struct {
 	candidates int
 	// dedupKey is set for a FIFO topic, and formerKey if the queues may know the message by its key in the scope Topic.
 	dedupKey, formerKey [16]byte
+	// order is set for a FIFO topic's message that has a claim and several queues.
+	order *shard.Order
 }
 
 // selectTargets checks a notification, applies the filter policies, and gives it a new id.
@@ -279,6 +281,7 @@ func (o *outgoing) publishParts(parts []notifyPart, schemas shard.SchemaCheck, d
 		if c.DedupKey = o.keyOf(parts[i].form); c.DedupKey == o.dedupKey {
 			c.FormerKey = o.formerKey
 		}
+		c.Order = o.order
 		batch, err := batchOf(*r)
 		if err != nil {
 			answered(err)

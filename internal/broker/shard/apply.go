@@ -199,6 +199,9 @@ func (a *appender) appendIfAllowed(h *record.Header, n int, local *appendProposa
 	if a.conds.DedupKey != (dedup.Key{}) {
 		a.s.dedupKeys.Add(a.e.Stamp(), p.id, a.conds.DedupKey, v.Base)
 	}
+	if a.conds.Order != nil {
+		a.checkOrder(a.conds.Order)
+	}
 	a.extendRun(h, n, v)
 	if p.listener != nil {
 		a.notifyListener(h, n, v.Base)

@@ -22,6 +22,8 @@ type Conditions struct {
 	// FormerKey, if not zero, is the DedupKey that the batch had under earlier settings. It makes
 	// the batch a duplicate too, but is not stored. It needs a DedupKey, and feature level 3.
 	FormerKey dedup.Key
+	// Order, if not nil, places the batch in its message group. It needs a DedupKey, and feature level 3.
+	Order *Order
 	// ID, if not zero, is the first record's entry id. With AnySeq only its time is
 	// used, with the next free sequence. ErrIDOrder if it is not above all earlier ids.
 	// A batch with an id has one record.
@@ -36,6 +38,17 @@ type Conditions struct {
 	// remembers it, the batch is skipped and gets the original entry id. It may fail with
 	// redisstream.ErrTooMany.
 	Message redisstream.Message
+}
+
+// Order is the place of a FIFO topic's message in its group. A batch is appended even if the partition has a later
+// message of the group, but Node.Overtaken is told: the topic's queues then need not agree on the order.
+type Order struct {
+	// Group identifies the topic and the group.
+	Group dedup.Key
+	// Number is that of the message's dedup.Claim.
+	Number int64
+	// Topic is the id of the topic's exchange.
+	Topic uint64
 }
 
 // Streams evaluates the conditions Trim and Message. The component for KindRedisStream implements
@@ -62,6 +75,7 @@ const (
 	condFence                 // the generation
 	condMessage               // see redisstream.Message
 	condFormerKey             // 16 bytes
+	condOrder                 // see Order
 	condFlags     = 1<<iota - 1
 )
 
@@ -88,6 +102,10 @@ func (t *Conditions) appendTo(dst []byte, bytes int64) []byte {
 	if t.FormerKey != (dedup.Key{}) {
 		dst[start] |= condFormerKey
 		dst = append(dst, t.FormerKey[:]...)
+	}
+	if o := t.Order; o != nil {
+		dst[start] |= condOrder
+		dst = codec.AppendUvarint(codec.AppendVarint(append(dst, o.Group[:]...), o.Number), o.Topic)
 	}
 	if t.ID != (record.EntryID{}) || t.AnySeq {
 		dst[start] |= condID
@@ -122,6 +140,9 @@ func readConditions(r *codec.Reader) (t Conditions, bytes int64) {
 	}
 	if which&condFormerKey != 0 {
 		t.FormerKey = readKey(r)
+	}
+	if which&condOrder != 0 {
+		t.Order = &Order{Group: readKey(r), Number: r.Varint(0, math.MaxInt64), Topic: r.Uvarint(math.MaxUint64)}
 	}
 	if which&condID != 0 {
 		t.ID = record.EntryID{Time: record.LogTime(r.Uvarint(math.MaxUint64)), Seq: r.Uvarint(math.MaxUint64)}
@@ -170,6 +191,13 @@ func (a *appender) isDuplicateKey(local *appendProposal) bool {
 		local.succeed(Answer{Base: first.Base, Time: first.Time - a.e.Offset, Repeat: true}, record.NoTimestamp, a.part.state)
 	}
 	return true
+}
+
+// checkOrder evaluates Conditions.Order for a batch that is appended.
+func (a *appender) checkOrder(o *Order) {
+	if !a.s.groupNumbers.Advance(a.e.Stamp(), a.part.id, o.Group, o.Number) {
+		a.s.node.Overtaken(o.Topic, a.e.Now)
+	}
 }
 
 // isDuplicateMessage reports whether Conditions.Message excludes the batch, and answers

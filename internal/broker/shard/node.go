@@ -109,6 +109,9 @@ type Node struct {
 	// NeedsTombstones reports whether compaction must keep a topic's tombstones whatever their age.
 	// It is nil or set before a shard is opened, and is safe for concurrent use.
 	NeedsTombstones func(record.TopicID) bool
+	// Overtaken reports that a batch with this Order.Topic was appended out of order. Every replica calls it on the
+	// shard's loop, also during a replay. It must be set before a shard with such batches is opened.
+	Overtaken func(topic uint64, at record.LogTime)
 
 	// Topics and Routes are published by the metadata group.
 	Topics *Topics

@@ -26,8 +26,9 @@ const (
 	PageCatalog   = KindCatalog
 	PageSchedule  = KindSchedule
 
-	PageDedupKeys PageKind = 10
-	PageSenders            = KindSequenced
+	PageDedupKeys    PageKind = 10
+	PageGroupNumbers          = KindClaim // feature level 3
+	PageSenders               = KindSequenced
 )
 
 // Pages combines the pages of a state machine's sections.
@@ -119,12 +120,13 @@ func (s *Shard) Source(k PageKind) func(from, to []byte, yield func(key, value [
 
 // reset clears the state and registers its sections again.
 func (s *Shard) reset() {
-	s.topics, s.producers, s.dedupKeys = topic.NewPartitions(), dedup.New(), dedup.NewKeys()
+	s.topics, s.producers, s.dedupKeys, s.groupNumbers = topic.NewPartitions(), dedup.New(), dedup.NewKeys(), dedup.NewKeys()
 	s.accounting.started.Store(false)
 	s.pages = Pages{}
 	s.pages.Add(PageTopics, s.topics)
 	s.pages.Add(PageProducers, s.producers)
 	s.pages.Add(PageDedupKeys, s.dedupKeys)
+	s.pages.Add(PageGroupNumbers, s.groupNumbers)
 	s.tiers = tier.NewIndex()
 	s.pages.Add(KindTier, s.tiers)
 	s.pages.Add(PageSenders, s.ResetSenders())

@@ -23,7 +23,10 @@ type Shard struct {
 	producers   *dedup.Table
 	dedupKeys   *dedup.Keys // by Entry.Stamp
 	countedKeys int64       // this shard's share of Node.dedupKeys
-	tiers       *tier.Index
+	// groupNumbers has the highest Order.Number of each partition's message groups, by Entry.Stamp. Each of its
+	// entries comes with a deduplication key, so their limit bounds it too.
+	groupNumbers *dedup.Keys
+	tiers        *tier.Index
 	// tiersChanged lists the partitions whose objects the current entry may have changed.
 	tiersChanged []record.PartitionID
 	// splices collects the batches that Splice does not copy, while splicing is set.
@@ -189,6 +192,7 @@ func (s *Shard) applyTopic(e *replica.Entry, payload []byte) error {
 	if c, ok := cmd.(*topic.DeleteRecords); ok {
 		if c.Before < 0 { // so that purged messages can be published again
 			s.dedupKeys.Forget(e.Stamp(), c.Partition)
+			s.groupNumbers.Forget(e.Stamp(), c.Partition)
 		}
 		if err == nil {
 			result.LogStart = s.topics.Lookup(c.Partition).LogStart()
@@ -216,8 +220,10 @@ func (s *Shard) tick(e *replica.Entry) {
 	if at, ok := s.producers.NextDeadline(); ok && at <= e.Now {
 		s.producers.Tick(e.Now, e.Hold)
 	}
-	if at, ok := s.dedupKeys.NextDeadline(); ok && at <= e.Stamp() {
-		s.dedupKeys.Tick(e.Stamp(), e.Hold)
+	for _, keys := range [...]*dedup.Keys{s.dedupKeys, s.groupNumbers} {
+		if at, ok := keys.NextDeadline(); ok && at <= e.Stamp() {
+			keys.Tick(e.Stamp(), e.Hold)
+		}
 	}
 	s.countDedupKeys()
 	for _, c := range s.components {
@@ -357,8 +363,10 @@ func (s *Shard) NextDeadline() (record.LogTime, bool) {
 		}
 	}
 	earlier(s.producers.NextDeadline())
-	if at, has := s.dedupKeys.NextDeadline(); has {
-		earlier(at-s.TimeOffset(), true)
+	for _, keys := range [...]*dedup.Keys{s.dedupKeys, s.groupNumbers} {
+		if at, has := keys.NextDeadline(); has {
+			earlier(at-s.TimeOffset(), true)
+		}
 	}
 	for _, c := range s.components {
 		earlier(c.NextDeadline())

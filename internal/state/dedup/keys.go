@@ -117,6 +117,16 @@ func (t *Keys) Forget(now record.LogTime, partition record.PartitionID) {
 	}
 }
 
+// Advance remembers a number under a key, in place of an offset. If the partition has had a higher one with that key
+// less than KeyWindowMs ago, it changes nothing and returns false.
+func (t *Keys) Advance(now record.LogTime, partition record.PartitionID, key Key, number int64) bool {
+	if last, ok := t.Find(now, partition, key); ok && int64(last.Base) > number {
+		return false
+	}
+	t.add(now, taken{key: key, partition: partition, base: record.Offset(number)})
+	return true
+}
+
 func (t *Keys) add(now record.LogTime, k taken) {
 	n := len(t.blocks)
 	if n == 0 || t.blocks[n-1].used == keysPerBlock {
@@ -148,6 +158,12 @@ func (t *Keys) link(place uint64, k *taken) {
 	k.back = 0
 	if low, ok := t.index[f]; ok {
 		k.back = uint32(place) - low
+		// Skip an entry that this one replaces, so that a busy key does not lengthen other keys' searches.
+		if _, previous := t.at(place - uint64(k.back)); previous.key == k.key && previous.partition == k.partition {
+			if k.back += previous.back; previous.back == 0 {
+				k.back = 0
+			}
+		}
 	}
 	t.index[f] = uint32(place)
 }

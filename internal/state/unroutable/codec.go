@@ -69,7 +69,8 @@ func appendCounts(dst []byte, c Counts) []byte {
 	for _, n := range c.Messages {
 		dst = codec.AppendVarint(dst, n)
 	}
-	return codec.AppendVarint(codec.AppendVarint(codec.AppendBytes(dst, c.Key), c.Time), c.UndeliveredAt)
+	dst = codec.AppendVarint(codec.AppendBytes(dst, c.Key), c.Time)
+	return codec.AppendVarint(codec.AppendVarint(dst, c.UndeliveredAt), c.OvertakenAt)
 }
 
 func readCounts(r *codec.Reader) (c Counts) {
@@ -77,7 +78,7 @@ func readCounts(r *codec.Reader) (c Counts) {
 		c.Messages[o] = r.Varint(0, math.MaxInt64)
 	}
 	c.Key, c.Time = string(r.Bytes(MaxKey)), r.Varint(math.MinInt64, math.MaxInt64)
-	c.UndeliveredAt = r.Varint(math.MinInt64, math.MaxInt64)
+	c.UndeliveredAt, c.OvertakenAt = r.Varint(math.MinInt64, math.MaxInt64), r.Varint(math.MinInt64, math.MaxInt64)
 	return c
 }
 

@@ -1,6 +1,7 @@
 // Package unroutable counts the published messages that no queue has received, for each exchange.
 // Such a message reaches no log, so each node counts in memory and logs its increments from time to
-// time, in one [Add]. The formats are in docs/format/unroutable.md, and need feature level 3.
+// time, in one [Add]. It also carries the time of a FIFO topic's latest message out of order.
+// The formats are in docs/format/unroutable.md, and need feature level 3.
 package unroutable
 
 import (
@@ -43,6 +44,8 @@ type Counts struct {
 	Time int64
 	// UndeliveredAt is the time of the latest one that was Undelivered, or 0.
 	UndeliveredAt int64
+	// OvertakenAt is when a FIFO topic's message last reached a queue after a later one of its group, or 0.
+	OvertakenAt int64
 }
 
 // Add adds other counts, which may be zero.
@@ -50,7 +53,7 @@ func (c *Counts) Add(other Counts) {
 	for o, n := range other.Messages {
 		c.Messages[o] += n
 	}
-	c.UndeliveredAt = max(c.UndeliveredAt, other.UndeliveredAt)
+	c.UndeliveredAt, c.OvertakenAt = max(c.UndeliveredAt, other.UndeliveredAt), max(c.OvertakenAt, other.OvertakenAt)
 	if other.Time != 0 && other.Time >= c.Time {
 		c.Key, c.Time = other.Key, other.Time
 	}
@@ -113,7 +116,7 @@ func (s *State) Apply(now record.LogTime, cmd *Add, exists func(id uint64) bool)
 			c := next.counts[x.Exchange]
 			c.Time, x.Time = min(c.Time, int64(now)), min(x.Time, int64(now))
 			c.Add(x.Counts)
-			c.UndeliveredAt = min(c.UndeliveredAt, int64(now))
+			c.UndeliveredAt, c.OvertakenAt = min(c.UndeliveredAt, int64(now)), min(c.OvertakenAt, int64(now))
 			next.counts[x.Exchange] = c
 		}
 	}

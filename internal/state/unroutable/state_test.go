@@ -10,9 +10,9 @@ import (
 )
 
 func TestFormat(t *testing.T) {
-	cmd := &Add{Node: 2, Batch: 7, Increments: []Increment{{Exchange{5, true}, Counts{[Outcomes]int64{1, 2, 3, 4}, "k", 9, 8}}}}
+	cmd := &Add{Node: 2, Batch: 7, Increments: []Increment{{Exchange{5, true}, Counts{[Outcomes]int64{1, 2, 3, 4}, "k", 9, 8, 7}}}}
 	b := cmd.AppendTo(nil)
-	if got, want := hex.EncodeToString(b), "01020701050102040608016b1210"; got != want {
+	if got, want := hex.EncodeToString(b), "01020701050102040608016b12100e"; got != want {
 		t.Errorf("encoded as %s, want %s", got, want)
 	}
 	if got, err := DecodeAdd(b); err != nil || !reflect.DeepEqual(got, cmd) {
@@ -48,7 +48,7 @@ func TestApply(t *testing.T) {
 			t.Errorf("after %+v: %+v, want %+v", cmd, got, want)
 		}
 	}
-	dropped := func(n int64, key string, at int64) Counts { return Counts{[Outcomes]int64{Dropped: n}, key, at, 0} }
+	dropped := func(n int64, key string, at int64) Counts { return Counts{[Outcomes]int64{Dropped: n}, key, at, 0, 0} }
 	first := Add{1, 7, []Increment{{named, dropped(2, "a", 900)}, {byDefault, dropped(1, "q", 900)}}}
 	apply(first, named, dropped(2, "a", 900))
 	apply(Add{2, 7, []Increment{{named, dropped(3, "older", 800)}}}, named, dropped(5, "a", 900))

@@ -207,6 +207,9 @@ func (n *notifier) verify() {
 		return
 	}
 	n.w.alive(func(at *node) {
+		if at.broker.Metadata.Unroutable("", snsTopic).OvertakenAt != 0 {
+			n.w.fail("node %d reports a message of the SNS topic out of order, though each waits for the previous one", at.id)
+		}
 		tags := at.broker.Metadata.SNSTopic("", snsTopic).Tags()
 		for _, key := range n.tags {
 			if _, ok := tags[key]; !ok {

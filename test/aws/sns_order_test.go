@@ -1,0 +1,55 @@
+package aws
+
+import (
+	"testing"
+
+	"github.com/aws/aws-sdk-go-v2/service/sns"
+
+	"github.com/polylog-mq/polylog/test/harness"
+)
+
+func TestOvertakenRetryIsReported(t *testing.T) {
+	t.Parallel()
+	s := harness.Start(t)
+	a := applicationOf(t, s, "any")
+	topic := a.topic("news.fifo")
+	cli(t, s, "", "queue", "create", "small", "--max-length", "1", "-a", "x-overflow=reject-publish")
+	create(t, a.queues, "large", nil)
+	a.subscribe(topic, "small", "")
+	a.subscribe(topic, "large", "")
+	publish := func(group, body string, succeeds bool) {
+		t.Helper()
+		in := &sns.PublishInput{TopicArn: topic, Message: &body, MessageGroupId: &group, MessageDeduplicationId: &body}
+		if _, err := a.topics.Publish(t.Context(), in, func(o *sns.Options) { o.RetryMaxAttempts = 1 }); (err == nil) != succeeds {
+			t.Fatalf("publishing %s: %v", body, err)
+		}
+	}
+	deliver := func(group, body string) {
+		t.Helper()
+		publish(group, body, true)
+		a.gets("small", body)
+	}
+
+	publish("g", "one", true)
+	for _, body := range []string{"two", "three", "four"} {
+		publish("g", body, false)
+	}
+	a.gets("small", "one")
+	deliver("other", "unrelated")
+	deliver("g", "two")
+	deliver("g", "four")
+	cli(t, s, "", "check", "losses") // retries in their order are no finding
+
+	s.Stop()
+	s.Restart()
+	deliver("g", "three")
+	a.gets("large", "one", "two", "three", "four", "unrelated")
+	for range 2 {
+		out, _, code := s.CLI("", "check", "losses", "large")
+		if has(t, out, `"news.fifo"`, "may differ in their order"); code == 0 {
+			t.Error("the check passes")
+		}
+		s.Kill()
+		s.Restart()
+	}
+}
