@@ -34,6 +34,7 @@ var productionChecks = []productionCheck{
 	{"replicas", "any one node can be lost", nil, reviewReplicas},
 	{"racks", "no shard depends on one rack for its majority", nil, reviewRacks},
 	{"backup", "the backup is current, and its users and keys are encrypted", backupRules, reviewBucket},
+	{"upgrade", "no upgrade is waiting to be finished", nil, reviewUpgrade},
 	{"clocks", "the nodes' clocks agree", clockRules, reviewClockSources},
 	{"memory", "messages are refused before memory runs out", memoryRules, nil},
 	{"files", fmt.Sprintf("at least %d files may be open", minOpenFiles), fileRules, nil},

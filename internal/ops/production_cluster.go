@@ -2,6 +2,7 @@ package ops
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"strconv"
@@ -85,6 +86,16 @@ func reviewBucket(_ context.Context, r *review) (found []apitypes.ReviewFinding)
 			"set tier.url to a bucket, unless the folder is on another machine")...)
 	}
 	return found
+}
+
+// reviewUpgrade matters most for a single node, which can stay at an earlier release's level indefinitely.
+func reviewUpgrade(_ context.Context, r *review) []apitypes.ReviewFinding {
+	level := r.operator.broker.FeatureLevel()
+	if level >= member.HighestLevel {
+		return nil
+	}
+	return failedFinding(fmt.Sprintf("the feature level is %d of %d, so some fixes and warnings of this release are off", level, member.HighestLevel),
+		"when all nodes are upgraded and you no longer need to go back, run 'polylog cluster finish-upgrade'")
 }
 
 func reviewClockSources(_ context.Context, r *review) []apitypes.ReviewFinding {

@@ -184,3 +184,12 @@ func TestProductionCheckWithoutReplicas(t *testing.T) {
 	t.Parallel()
 	reviewObjects(gatewayOf(single(t)))
 }
+
+func TestProductionNeedsAFinalUpgrade(t *testing.T) {
+	t.Parallel()
+	n := startOn(t, vfs.NewMem(), 2, &sharedLog{})
+	const accepted = "logins,loopback,replicas,racks,backup,clocks," + ofTheMachine
+	n.contains(n.fails(1, "check", "production", "--skip", accepted), "the feature level is 2 of 3", "finish-upgrade")
+	n.cli("cluster", "finish-upgrade")
+	n.cli("check", "production", "--skip", accepted)
+}
