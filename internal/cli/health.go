@@ -131,7 +131,7 @@ func (a *App) checkCommand() *cobra.Command {
 		a.check("lag [GROUP]", "Succeed if no record has waited long for a group", func(f *pflag.FlagSet) {
 			f.Duration("max-lag", apitypes.DefaultMaxLag, "how long a record may wait")
 		}),
-		a.check("losses [NAME]", "Succeed if no group has missed records, and no dead letter was lost, in the last hour", nil),
+		a.check("losses [NAME]", "Succeed if no group has missed records, no dead letter was lost, and no FIFO topic was out of order, in the last hour", nil),
 		a.check("dead-letters [QUEUE]", "Succeed if no queue or share group has dead letters", func(f *pflag.FlagSet) {
 			f.Uint32("max-messages", 0, "how many messages each may hold")
 			f.Duration("max-lag", apitypes.DefaultMaxLag, "how long an expired message may wait for its target's first consumer")

@@ -27,7 +27,7 @@ func checkLosses(ctx context.Context, c *checkup) report {
 		return reportWarning("the losses are unknown: %v", err)
 	}
 	undelivered := slices.Concat(c.subscriptionLosses(), skipped, c.rollbackLosses())
-	if c.Name != "" && len(groups)+len(undelivered) == 0 && !c.hasQueue() {
+	if c.Name != "" && len(groups)+len(undelivered) == 0 && !c.hasQueue() && !c.hasSNSTopic() {
 		return reportWarning("there is no group or queue %q", c.Name)
 	}
 	found, err := c.queueLosses(ctx)

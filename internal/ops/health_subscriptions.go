@@ -17,18 +17,19 @@ func (c *checkup) subscriptionLosses() (found []finding) {
 	for vhost := range meta.Tenants() {
 		for _, t := range meta.SNSTopics(vhost) {
 			counts := meta.Unroutable(vhost, t.Name)
-			found = c.appendOvertaken(found, t, record.LogTime(counts.OvertakenAt))
+			found = c.appendOvertaken(found, vhost, t, record.LogTime(counts.OvertakenAt))
 			n := counts.Messages[unroutable.Undelivered] + counts.Messages[unroutable.Dropped] // AMQP counts as dropped what reaches no queue at all
 			if n == 0 {
 				continue
 			}
-			before, concerned := len(found), c.Name == ""
+			whole := c.Name == "" || c.Name == t.Name
+			before, concerned := len(found), whole
 			add := func(n int64, cause string) {
 				found = append(found, finding{loss, n, fmt.Sprintf("the SNS topic %q in vhost %q has dropped %d (%s)", t.Name, vhost, n, cause)})
 			}
 			for _, s := range meta.Subscriptions(t) {
 				concerned = concerned || c.Name == s.Queue
-				if problem, lost := meta.SubscriptionProblem(&s); lost && (c.Name == "" || c.Name == s.Queue) {
+				if problem, lost := meta.SubscriptionProblem(&s); lost && (whole || c.Name == s.Queue) {
 					add(n, fmt.Sprintf("in the subscription of %q, %s", s.Queue, problem))
 				}
 			}
@@ -41,12 +42,23 @@ func (c *checkup) subscriptionLosses() (found []finding) {
 }
 
 // appendOvertaken appends a finding if a FIFO topic's message has recently reached a queue out of order.
-func (c *checkup) appendOvertaken(found []finding, t *metadata.SNSTopic, at record.LogTime) []finding {
+func (c *checkup) appendOvertaken(found []finding, vhost string, t *metadata.SNSTopic, at record.LogTime) []finding {
 	named := func(s metadata.Subscription) bool { return s.Queue == c.Name }
-	if !c.recent(at) || c.Name != "" && !slices.ContainsFunc(c.node.Broker().Metadata.Subscriptions(t), named) {
+	if !c.recent(at) || c.Name != "" && c.Name != t.Name && !slices.ContainsFunc(c.node.Broker().Metadata.Subscriptions(t), named) {
 		return found
 	}
 	return append(found, finding{harm: loss, text: fmt.Sprintf("the queues of the SNS topic %q in vhost %q may differ in their order "+
-		"(at %s a message arrived after a later one of its group; publish a group's next message only when the previous one has succeeded)",
-		t.Name, t.Tenant, timeOf(at).UTC().Format(time.RFC3339))})
+		"(at %s a message arrived after a later one of its group; the log names the queue)",
+		t.Name, vhost, timeOf(at).UTC().Format(time.RFC3339))})
+}
+
+// hasSNSTopic reports whether any vhost has an SNS topic with the checkup's name.
+func (c *checkup) hasSNSTopic() bool {
+	meta := c.node.Broker().Metadata
+	for vhost := range meta.Tenants() {
+		if meta.SNSTopic(vhost, c.Name) != nil {
+			return true
+		}
+	}
+	return false
 }

@@ -1,6 +1,8 @@
 package aws
 
 import (
+	"errors"
+	"strings"
 	"testing"
 
 	"github.com/aws/aws-sdk-go-v2/service/sns"
@@ -38,15 +40,22 @@ func TestOvertakenRetryIsReported(t *testing.T) {
 	deliver("other", "unrelated")
 	deliver("g", "two")
 	deliver("g", "four")
-	cli(t, s, "", "check", "losses") // retries in their order are no finding
+	cli(t, s, "", "check", "losses", "news.fifo") // retries in their order are no finding
 
+	cli(t, s, "", "queue", "purge", "small")
 	s.Stop()
 	s.Restart()
 	deliver("g", "three")
 	a.gets("large", "one", "two", "three", "four", "unrelated")
-	for range 2 {
-		out, _, code := s.CLI("", "check", "losses", "large")
-		if has(t, out, `"news.fifo"`, "may differ in their order"); code == 0 {
+	harness.Eventually(t, func() error {
+		if !strings.Contains(s.Log(), `later one of its group" queue=small vhost=/`) {
+			return errors.New("the log does not name the queue")
+		}
+		return nil
+	})
+	for _, name := range []string{"large", "news.fifo"} {
+		out, _, code := s.CLI("", "check", "losses", name)
+		if has(t, out, `"news.fifo" in vhost "/"`, "may differ in their order"); code == 0 {
 			t.Error("the check passes")
 		}
 		s.Kill()

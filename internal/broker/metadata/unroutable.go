@@ -90,11 +90,14 @@ func (u *unroutableCounts) unsentOf(id unroutable.Exchange) *unsentCounts {
 }
 
 // noteOvertaken implements shard.Node.Overtaken. Only the latest time is kept, so repeated calls do no harm.
-func (x *Metadata) noteOvertaken(topic uint64, at record.LogTime) {
+func (x *Metadata) noteOvertaken(topic uint64, p *shard.Partition, at record.LogTime) {
 	u := &x.unroutable
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	c := u.unsentOf(unroutable.Exchange{ID: topic})
+	if queue := p.Topic(); queue != nil && c.overtakenAt == 0 { // at most once per unroutableInterval
+		x.node.Log.Warn("a FIFO topic's message has reached a queue after a later one of its group", "queue", queue.Name, "vhost", queue.Tenant)
+	}
 	c.overtakenAt = max(c.overtakenAt, int64(at))
 	x.scheduleUnroutable()
 }

@@ -196,7 +196,7 @@ func (a *appender) isDuplicateKey(local *appendProposal) bool {
 // checkOrder evaluates Conditions.Order for a batch that is appended.
 func (a *appender) checkOrder(o *Order) {
 	if !a.s.groupNumbers.Advance(a.e.Stamp(), a.part.id, o.Group, o.Number) {
-		a.s.node.Overtaken(o.Topic, a.e.Now)
+		a.s.node.Overtaken(o.Topic, a.part, a.e.Now)
 	}
 }
 

@@ -111,7 +111,7 @@ type Node struct {
 	NeedsTombstones func(record.TopicID) bool
 	// Overtaken reports that a batch with this Order.Topic was appended out of order. Every replica calls it on the
 	// shard's loop, also during a replay. It must be set before a shard with such batches is opened.
-	Overtaken func(topic uint64, at record.LogTime)
+	Overtaken func(topic uint64, p *Partition, at record.LogTime)
 
 	// Topics and Routes are published by the metadata group.
 	Topics *Topics

@@ -24,7 +24,8 @@ type Shard struct {
 	dedupKeys   *dedup.Keys // by Entry.Stamp
 	countedKeys int64       // this shard's share of Node.dedupKeys
 	// groupNumbers has the highest Order.Number of each partition's message groups, by Entry.Stamp. Each of its
-	// entries comes with a deduplication key, so their limit bounds it too.
+	// entries comes with a deduplication key, so their limit bounds it too. A purge keeps it, because
+	// consumers may have had those messages.
 	groupNumbers *dedup.Keys
 	tiers        *tier.Index
 	// tiersChanged lists the partitions whose objects the current entry may have changed.
@@ -192,7 +193,6 @@ func (s *Shard) applyTopic(e *replica.Entry, payload []byte) error {
 	if c, ok := cmd.(*topic.DeleteRecords); ok {
 		if c.Before < 0 { // so that purged messages can be published again
 			s.dedupKeys.Forget(e.Stamp(), c.Partition)
-			s.groupNumbers.Forget(e.Stamp(), c.Partition)
 		}
 		if err == nil {
 			result.LogStart = s.topics.Lookup(c.Partition).LogStart()
