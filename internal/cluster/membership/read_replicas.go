@@ -30,8 +30,24 @@ type readReplica struct {
 type readers struct {
 	// ledAt is when this node last led the shard with that follower as a voter.
 	ledAt time.Time
-	// recalled means that another node has led the shard since the follower failed.
+	// recalled means that another node has led the shard, last at awayAt, and that the consumers may not know
+	// the present leader yet. A handover could then restore the one that they know, and librdkafka would stay.
 	recalled bool
+	awayAt   time.Time
+}
+
+// observe notes whether this node leads the shard and the follower votes. latest is the follower's
+// report, or nil if it has failed.
+func (x *readers) observe(now time.Time, leads, votes bool, latest *report) {
+	switch {
+	case !leads:
+		x.recalled, x.awayAt = true, now
+	case latest != nil && latest.at.Sub(x.awayAt) > reportEvery: // the follower had time to tell its consumers
+		x.recalled = false
+	}
+	if leads && votes && !x.recalled {
+		x.ledAt = now
+	}
 }
 
 func (r *readReplicas) add(key readReplica, now time.Time) {
@@ -116,18 +132,14 @@ func (m *Manager) recallReaders(s *member.Snapshot) {
 	var due []record.ShardID
 	m.readReplicas.update(func(key readReplica, x *readers) bool {
 		g, votes := m.host.Group(key.shard), slices.Contains(s.Placement(key.shard).Voters, key.node)
-		leads := g != nil && g.IsLeader()
-		if leads && votes && !x.recalled {
-			x.ledAt = now
-		}
-		if m.reports.get(key.node) != nil {
-			x.recalled = false
+		latest := m.reports.get(key.node)
+		if x.observe(now, g != nil && g.IsLeader(), votes, latest); latest != nil {
 			return now.Sub(x.ledAt) < readerLease
 		}
 		if votes { // a follower that has moved away has sent its consumers back
 			m.troubledAt = now
 		}
-		if x.recalled = x.recalled || !leads; !x.recalled && own != nil && (!own.Steady || !votes) {
+		if !x.recalled && own != nil && (!own.Steady || !votes) {
 			due = append(due, key.shard)
 		}
 		return now.Sub(x.ledAt) < readerLease

@@ -60,3 +60,32 @@ func TestOnlyHealthyReplicasServeReads(t *testing.T) {
 		t.Error(wrong)
 	}
 }
+
+func TestHandoverIsNotUndone(t *testing.T) {
+	const never = -1
+	for _, c := range []struct {
+		what string
+		// This node follows until awayUntil, and then leads. The follower's last report is from lastReport.
+		awayUntil, lastReport time.Duration
+		handsOver             bool
+	}{
+		{"the leader that has sent the consumers", never, 5 * time.Second, true},
+		{"a leader that they have got to know", time.Second, 5 * time.Second, true},
+		{"one elected just before the failure", 4500 * time.Millisecond, 5 * time.Second, false},
+		{"one that gets the shard before it notices the failure", 6 * time.Second, 5 * time.Second, false},
+		{"one that gets it afterwards", 10 * time.Second, 5 * time.Second, false},
+	} {
+		start := time.Now()
+		x := readers{ledAt: start}
+		for at := time.Duration(0); at < 15*time.Second; at += stepEvery {
+			latest := &report{at: start.Add(min(at, c.lastReport))}
+			if at >= c.lastReport+aliveFor {
+				latest = nil
+			}
+			x.observe(start.Add(at), at > c.awayUntil, true, latest)
+		}
+		if x.recalled == c.handsOver {
+			t.Errorf("%s: hands the shard over: %t", c.what, !x.recalled)
+		}
+	}
+}
