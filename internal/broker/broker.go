@@ -9,6 +9,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/coordinator"
 	"github.com/polylog-mq/polylog/internal/broker/items"
 	"github.com/polylog-mq/polylog/internal/broker/jobs"
+	"github.com/polylog-mq/polylog/internal/broker/keylocks"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/mirrors"
 	"github.com/polylog-mq/polylog/internal/broker/pubsub"
@@ -39,6 +40,8 @@ type Broker struct {
 	RedisGroups *redisgroups.Groups
 	// Items holds Redis strings and DynamoDB items.
 	Items *items.Items
+	// KeyLocks isolates Redis transactions.
+	KeyLocks *keylocks.Locks
 	// PubSub delivers the messages of Redis channels, which are not stored.
 	PubSub *pubsub.Hub
 	// Registry is the schema registry.
@@ -87,6 +90,7 @@ func Open(opts Options) (*Broker, error) {
 	b.Mirrors = mirrors.New(b.node, b.Metadata, b.metadataHooks)
 	b.openTiers()
 	b.openPubSub()
+	b.openKeyLocks()
 	b.Queues, b.queueHooks = queues.New(b.node, b.metadataHooks, opts.ConsumerTimeout, opts.Budget)
 	var groups coordinator.Hooks
 	b.Groups, groups = coordinator.New(b.node, b.metadataHooks, b.Metadata, opts.Groups)
@@ -143,6 +147,7 @@ func (b *Broker) leaderChanged(id record.ShardID, self bool, leader record.NodeI
 // afterwards.
 func (b *Broker) Close(ctx context.Context) error {
 	defer b.Tiers.Close()
+	defer b.KeyLocks.Close()
 	defer b.PubSub.Close()
 	defer b.PubSub.Leave(ctx.Done())
 	if cold := b.Cold(); cold != nil {

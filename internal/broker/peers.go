@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync"
 
+	"github.com/polylog-mq/polylog/internal/broker/keylocks"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/pubsub"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
@@ -18,6 +19,7 @@ type Links = shard.Links
 func (b *Broker) Connect(l Links, incarnation uint64) {
 	b.metadataHooks.KeepContact()
 	b.PubSub.Connect(l, incarnation)
+	b.KeyLocks.Connect(l, incarnation)
 	b.node.Connect(l, incarnation)
 }
 
@@ -54,6 +56,7 @@ func (b *Broker) WhileController(ctx context.Context, run func(context.Context))
 func (b *Broker) Linked(node record.NodeID, session uint64) {
 	b.node.Linked(node, session)
 	b.PubSub.Linked(node, session != 0)
+	b.KeyLocks.Linked(node, session != 0)
 }
 
 // Stalled reports that the next messages from a node may be late; see shard.Node.Stalled.
@@ -64,6 +67,9 @@ func (b *Broker) Stalled(node record.NodeID) { b.node.Stalled(node) }
 func (b *Broker) Received(from record.NodeID, body []byte) error {
 	if pubsub.IsPeerMessage(body) {
 		return b.PubSub.Received(from, body)
+	}
+	if keylocks.IsPeerMessage(body) {
+		return b.KeyLocks.Received(from, body)
 	}
 	return b.node.Received(from, body)
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/redis/go-redis/v9"
@@ -23,6 +24,7 @@ func TestRedisAtEveryNode(t *testing.T) {
 	t.Run("reads are fresh", func(t *testing.T) { freshReads(t, clients) })
 	t.Run("a group delivers once", func(t *testing.T) { sharedGroup(t, clients) })
 	t.Run("WATCH loses no update", func(t *testing.T) { watchedCounter(t, clients) })
+	t.Run("transactions are isolated", func(t *testing.T) { isolatedTransactions(t, clients) })
 	t.Run("counters lose no increment", func(t *testing.T) { sharedCounter(t, clients) })
 	t.Run("channels reach every node", func(t *testing.T) { channelsAcrossNodes(t, clients) })
 	t.Run("transactions are not counted", func(t *testing.T) { transactionsAndTrims(t, clients, servers[1].Kafka()) })
@@ -105,6 +107,44 @@ func sharedGroup(t *testing.T, clients []*redis.Client) {
 	pending, err := clients[1].XPending(ctx, "{a}in", "g").Result()
 	if moved := clients[2].XLen(ctx, "{a}out").Val(); err != nil || pending.Count != 0 || moved != entries {
 		t.Errorf("%d of %d were moved; pending: %+v, %v", moved, entries, pending, err)
+	}
+}
+
+// isolatedTransactions has a client at each node add to a counter and a stream, while another takes their contents.
+func isolatedTransactions(t *testing.T, clients []*redis.Client) {
+	const each = 40
+	ctx := t.Context()
+	var all sync.WaitGroup
+	var counted, entries atomic.Int64
+	take := func(c *redis.Client) {
+		p := c.TxPipeline()
+		n, list := p.Get(ctx, "taken"), p.XRange(ctx, "drained", "-", "+")
+		p.Del(ctx, "taken")
+		p.XTrimMaxLen(ctx, "drained", 0)
+		if _, err := p.Exec(ctx); err != nil && !errors.Is(err, redis.Nil) {
+			t.Error(err)
+		}
+		value, _ := n.Int64() // 0 if the key is absent
+		counted.Add(value)
+		entries.Add(int64(len(list.Val())))
+	}
+	for _, c := range clients {
+		all.Go(func() {
+			for range each {
+				if err := errors.Join(c.Incr(ctx, "taken").Err(), c.XAdd(ctx, &redis.XAddArgs{Stream: "drained", Values: []any{"a", "b"}}).Err()); err != nil {
+					t.Error(err)
+				}
+			}
+		})
+		all.Go(func() {
+			for range each / 4 {
+				take(c)
+			}
+		})
+	}
+	all.Wait()
+	if take(clients[0]); counted.Load() != int64(each*len(clients)) || entries.Load() != int64(each*len(clients)) {
+		t.Errorf("%d increments and %d entries were taken, want %d of each", counted.Load(), entries.Load(), each*len(clients))
 	}
 }
 

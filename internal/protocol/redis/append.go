@@ -149,6 +149,8 @@ func (s *session) sendAll() {
 // settle waits for the pipeline's operations in flight and fills in their replies, so that the
 // next command sees their effects.
 func (s *session) settle() {
+	keys := s.sharedKeys
+	s.sharedKeys = nil // retryDeleted may settle before it writes
 	s.commit()
 	if len(s.flying) > 0 {
 		s.beginWrite()
@@ -156,6 +158,9 @@ func (s *session) settle() {
 	s.wait(s.help)
 	s.endWrite()
 	s.retryDeleted()
+	if s.server.keyLocks.Unshare(keys...); cap(keys) <= maxOpen {
+		s.sharedKeys = keys[:0]
+	}
 	s.confirmMessages()
 	s.complete()
 	for i, a := range s.flying {

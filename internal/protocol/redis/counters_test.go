@@ -11,6 +11,9 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/keylocks"
+	"github.com/polylog-mq/polylog/internal/lib/clock"
+	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/testkit/brokertest"
 )
@@ -90,14 +93,15 @@ func (x *interloper) Authorize(who access.Principal, a access.Action, r access.R
 	return x.Authorizer.Authorize(who, a, r)
 }
 
-// interleave runs a transaction after the setup commands, and lets another client act just before the transaction's
+// interleave runs a transaction after the setup commands, and lets a client that no lock excludes act just before the transaction's
 // command for a key. It returns the reply of EXEC and a client.
 func interleave(t *testing.T, setup, commands []string, key string, meanwhile ...string) (string, *client) {
 	b, end := openBroker(t, vfs.NewMem())
 	t.Cleanup(end)
 	x := &interloper{Authorizer: b, key: key}
 	first, _ := serveOver(t, b, x)
-	second, _ := serveOver(t, b, b)
+	second, disconnected := serveOver(t, b, b)
+	disconnected.keyLocks = keylocks.New(keylocks.Options{Clock: clock.System(), Others: func() []record.NodeID { return nil }})
 	c, other := dial(t, first), dial(t, second)
 	c.doAll(setup...)
 	c.do("MULTI")

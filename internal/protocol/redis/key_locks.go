@@ -2,205 +2,188 @@ package redis
 
 import (
 	"slices"
-	"sync"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/keylocks"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
-	"github.com/polylog-mq/polylog/internal/lib/immutable"
+	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
-// A transaction on strings and sorted sets takes one commit for each key. Locks in this node's memory keep the node's
-// other clients from acting in between (ADR 80):
+// A transaction can take several commits. Locks keep other clients from acting in between (ADR 87):
 //
-//   - A transaction locks its keys exclusively, and any other command in shared mode. Commands for streams take no lock.
-//   - A request joins the queues of all its keys in one step, and each queue is served in order. So no two requests
-//     wait for each other, and none starves.
-//   - A transaction releases each key after its last command for that key. It never takes another lock, so the outcome
-//     is still that of some serial order.
-
-// keyLocks holds the locks of one node. It is safe for concurrent use.
-type keyLocks struct {
-	mu sync.Mutex
-	// queues has the keys that are locked, by hash. Keys with the same hash merely share a lock.
-	queues map[uint64]keyQueue
-}
-
-// keyQueue is the lock of one key. If holders is 0, waiting is empty.
-type keyQueue struct {
-	holders   int
-	exclusive bool
-	waiting   []*lockRequest
-}
-
-// lockRequest is the keys of one command or transaction.
-type lockRequest struct {
-	// uses is ordered by keyUse.last, and has no key twice if exclusive is set. Released keys are removed from it.
-	uses      []keyUse
-	exclusive bool
-	// missing counts the keys that are not granted yet, under keyLocks.mu. granted is closed when it falls to 0.
-	missing int
-	granted chan struct{}
-}
-
-// keyUse is the hash of a key, and the index of the transaction's last command for it: -1 if it is only watched.
-type keyUse struct {
-	hash uint64
-	last int
-}
-
-func (q *keyQueue) admits(r *lockRequest) bool { return q.holders == 0 || !q.exclusive && !r.exclusive }
-
-// tryLock takes all keys of a request if none of them needs a wait, and reports whether it did.
-func (x *keyLocks) tryLock(r *lockRequest) bool {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	for _, u := range r.uses {
-		if q := x.queues[u.hash]; len(q.waiting) > 0 || !q.admits(r) {
-			return false
-		}
-	}
-	x.enqueueLocked(r)
-	return true
-}
-
-// lock returns when a request has all its keys.
-func (x *keyLocks) lock(r *lockRequest) {
-	r.granted = make(chan struct{})
-	x.mu.Lock()
-	x.enqueueLocked(r)
-	waits := r.missing > 0
-	x.mu.Unlock()
-	if waits {
-		<-r.granted
-	}
-}
-
-func (x *keyLocks) enqueueLocked(r *lockRequest) {
-	for _, u := range r.uses {
-		q := x.queues[u.hash]
-		if len(q.waiting) == 0 && q.admits(r) {
-			q.holders, q.exclusive = q.holders+1, r.exclusive
-		} else {
-			q.waiting = append(q.waiting, r)
-			r.missing++
-		}
-		x.queues[u.hash] = q
-	}
-}
-
-// unlockBefore releases the keys that no command from the given index on uses. The request may be nil.
-func (x *keyLocks) unlockBefore(r *lockRequest, command int) {
-	if r == nil || len(r.uses) == 0 || r.uses[0].last >= command {
-		return
-	}
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	for ; len(r.uses) > 0 && r.uses[0].last < command; r.uses = r.uses[1:] {
-		x.releaseLocked(r.uses[0].hash)
-	}
-}
-
-// unlock releases the remaining keys of a request, which may be nil.
-func (x *keyLocks) unlock(r *lockRequest) { x.unlockBefore(r, maxQueued) }
-
-func (x *keyLocks) releaseLocked(hash uint64) {
-	q := x.queues[hash]
-	for q.holders--; len(q.waiting) > 0 && q.admits(q.waiting[0]); q.waiting = q.waiting[1:] {
-		next := q.waiting[0]
-		q.holders, q.exclusive = q.holders+1, next.exclusive
-		if next.missing--; next.missing == 0 {
-			close(next.granted)
-		}
-	}
-	if x.queues[hash] = q; q.holders == 0 {
-		delete(x.queues, hash)
-	}
-}
+//   - A command outside a transaction takes shared locks on its strings and sorted sets, or on the stream whose entries
+//     it changes. A stream stays locked until the session has settled, because those writes are pipelined.
+//   - A transaction locks exclusively the strings and sorted sets that it uses, and the streams that it reads or watches.
+//     It shares the streams that it only writes, so that such transactions still share their commits.
+//   - A transaction never takes a lock after it has released one, so the outcome is that of some serial order.
 
 // locksKeys reports whether a command can use a string or a sorted set.
 func (c *command) locksKeys() bool {
 	return !c.onlyForStreams() && (c.keys.step != 0 || c.keys.of != nil)
 }
 
-// commandLocks returns the request of a command outside a transaction.
-func commandLocks(c *command, args [][]byte) *lockRequest {
-	r := new(lockRequest)
-	for _, key := range c.keysOf(args) {
-		r.uses = append(r.uses, keyUse{hash: immutable.Hash(key)})
-	}
-	return r
+// changesEntries reports whether a command adds entries to the stream in its first argument, or removes some.
+func (c *command) changesEntries() bool {
+	return c.onlyForStreams() && c.has(prompt) && (c.needs == access.Produce || c.needs == access.Delete)
 }
 
-// locks returns the request of a transaction, or nil if it needs none. A transaction that watches nothing and uses one
-// key in one step is atomic by itself, so it shares the lock, and with that its commit.
-func (t *transaction) locks() *lockRequest {
-	var uses []keyUse
-	for _, w := range t.watched {
-		uses = append(uses, keyUse{immutable.Hash(w.key), -1})
+// runLocked is session.run for a command outside a transaction for which locksKeys is true.
+func (s *session) runLocked(c *command, args [][]byte) {
+	keys := make([]keylocks.Key, 0, 4)
+	for _, name := range c.keysOf(args) {
+		keys = append(keys, keylocks.KeyOf(s.tenant, name))
 	}
-	for at := 0; at < len(t.queue); at += max(setCommandsAt(t.queue[at:]), 1) {
-		if q := t.queue[at]; q.command.locksKeys() {
-			for _, key := range q.command.keysOf(q.args) {
-				uses = append(uses, keyUse{immutable.Hash(key), at})
-			}
-		}
+	if s.failed(s.share(keys...)) {
+		return
 	}
-	if len(uses) == 0 {
+	defer s.server.keyLocks.Unshare(keys...)
+	s.run(c, args)
+}
+
+// runOnEntries is session.run for a command outside a transaction for which changesEntries is true. Its key is not in
+// s.sharedKeys while it runs, because it may settle before it writes.
+func (s *session) runOnEntries(c *command, args [][]byte) {
+	key := keylocks.KeyOf(s.tenant, args[1])
+	if n := len(s.sharedKeys); n > 0 && s.sharedKeys[n-1] == key {
+		s.sharedKeys = s.sharedKeys[:n-1]
+	} else if s.failed(s.share(key)) {
+		return
+	}
+	s.run(c, args)
+	s.sharedKeys = append(s.sharedKeys, key)
+}
+
+// share returns when the session has shared locks on keys. After an error it has none, and the connection ends.
+func (s *session) share(keys ...keylocks.Key) error {
+	locks := s.server.keyLocks
+	if locks.TryShare(keys...) {
 		return nil
 	}
-	r, seen := &lockRequest{exclusive: len(uses) > 1 || len(t.watched) > 0}, map[uint64]bool{}
-	for _, u := range slices.Backward(uses) {
-		if !seen[u.hash] {
-			r.uses, seen[u.hash] = append(r.uses, u), true
-		}
-	}
-	slices.Reverse(r.uses)
-	return r
+	return s.awaitKeys(func() { locks.Share(keys...) }, func() { locks.Unshare(keys...) })
 }
 
-// lockTransaction returns when a transaction has memory for its reply, and its keys. It waits for the memory first, so
-// that other clients can use the keys meanwhile. The result may be nil.
-func (s *session) lockTransaction(t *transaction) (*lockRequest, error) {
-	if err := s.reserveTransaction(t.queue); err != nil {
-		return nil, err
-	}
-	r := t.locks()
-	if r == nil || s.server.keyLocks.tryLock(r) {
-		return r, nil
-	}
-	if err := s.awaitKeys(r); err != nil {
-		return nil, err
-	}
-	if err := s.reserveTransaction(t.queue); err != nil { // awaitKeys has released the memory
-		s.server.keyLocks.unlock(r)
-		return nil, err
-	}
-	return r, nil
-}
-
-// awaitKeys returns when the session has the keys of a request. After an error it has none, and the connection ends.
-func (s *session) awaitKeys(r *lockRequest) error {
-	locks := &s.server.keyLocks
-	// The holder may wait for the memory of this session's replies.
-	if s.mayWriteInPieces() && !s.peer.flush() {
+// awaitKeys calls lock once the session may wait, and unlock if it then returns an error.
+func (s *session) awaitKeys(lock, unlock func()) error {
+	s.leavePoller()
+	// The holder may wait for this session's shared keys, or for the memory of its replies.
+	if s.settle(); s.mayWriteInPieces() && !s.peer.flush() {
 		return broker.ErrAbandoned
 	}
 	clock := s.server.opts.Clock
 	began := clock.Mono()
-	locks.lock(r)
+	lock()
 	if s.server.inCluster() && clock.Mono()-began >= shard.AbandonDelay && s.client() != nil && s.checkAbandoned() {
-		locks.unlock(r)
+		unlock()
 		return broker.ErrAbandoned
 	}
 	return nil
 }
 
-// runLocked is session.run for a command outside a transaction for which locksKeys is true.
-func (s *session) runLocked(c *command, args [][]byte) {
-	r := commandLocks(c, args)
-	if !s.server.keyLocks.tryLock(r) && s.failed(s.awaitKeys(r)) {
+// transactionLocks is the keys of one transaction.
+type transactionLocks struct {
+	// exclusive is ordered by last, which has the index of each key's last command: -1 if it is only watched.
+	exclusive, shared []keylocks.Key
+	last              []int
+	// writesStreams is set if the transaction changes entries. It then keeps all keys until its bundles have committed.
+	writesStreams bool
+	// hold is nil if there are no exclusive keys.
+	hold *keylocks.Hold
+}
+
+type keyUse struct {
+	key     keylocks.Key
+	command int
+}
+
+// planLocks returns the locks that a transaction needs. One that watches nothing and uses one string or sorted set in one
+// step is atomic for that key, so it shares the lock, and with that its commit. One that changes no key locks no stream.
+func (s *session) planLocks(t *transaction) *transactionLocks {
+	var uses []keyUse
+	for _, w := range t.watched {
+		uses = append(uses, keyUse{keylocks.KeyOf(s.tenant, w.key), -1})
+	}
+	l, exclusive := new(transactionLocks), len(uses) > 0
+	locksStreams := exclusive || slices.ContainsFunc(t.queue, func(q queued) bool {
+		return q.command.changesEntries() || q.command.locksKeys() && q.command.has(write)
+	})
+	for at := 0; at < len(t.queue); at += max(setCommandsAt(t.queue[at:]), 1) {
+		q := t.queue[at]
+		switch c := q.command; {
+		case c.changesEntries(), c.locksKeys() && c.has(write) && s.joinsBundle(q):
+			l.shared, l.writesStreams = append(l.shared, keylocks.KeyOf(s.tenant, q.args[1])), true
+		case c.locksKeys(), locksStreams && c.onlyForStreams() && c.has(readonly):
+			exclusive = exclusive || c.onlyForStreams()
+			for _, name := range c.keysOf(q.args) {
+				uses = append(uses, keyUse{keylocks.KeyOf(s.tenant, name), at})
+			}
+		}
+	}
+	switch l.shared = slices.Compact(l.shared); {
+	case len(uses) == 0:
+	case len(uses) == 1 && !exclusive && !slices.Contains(l.shared, uses[0].key):
+		l.shared = append(l.shared, uses[0].key)
+	default:
+		l.setExclusive(uses)
+	}
+	return l
+}
+
+func (l *transactionLocks) setExclusive(uses []keyUse) {
+	seen := map[keylocks.Key]bool{}
+	for _, u := range slices.Backward(uses) {
+		if !seen[u.key] {
+			l.exclusive, l.last, seen[u.key] = append(l.exclusive, u.key), append(l.last, u.command), true
+		}
+	}
+	slices.Reverse(l.exclusive)
+	slices.Reverse(l.last)
+	l.shared = slices.DeleteFunc(l.shared, func(key keylocks.Key) bool { return seen[key] })
+}
+
+// lockTransaction returns when a transaction has memory for its reply, and its keys. It waits for the memory first, so
+// that other clients can use the keys meanwhile. Unless it fails, the caller must call unlockTransaction.
+func (s *session) lockTransaction(t *transaction) (*transactionLocks, error) {
+	if err := s.reserveTransaction(t.queue); err != nil {
+		return nil, err
+	}
+	l, locks := s.planLocks(t), s.server.keyLocks
+	lock := func() { locks.Share(l.shared...) }
+	if len(l.exclusive) > 0 {
+		l.hold, lock = locks.TryLock(l.exclusive, l.shared), func() { l.hold = locks.Lock(l.exclusive, l.shared) }
+	}
+	if l.hold != nil || len(l.exclusive) == 0 && locks.TryShare(l.shared...) {
+		return l, nil
+	}
+	if err := s.awaitKeys(lock, func() { s.unlockTransaction(l) }); err != nil {
+		return nil, err
+	}
+	if err := s.reserveTransaction(t.queue); err != nil { // awaitKeys has released the memory
+		s.unlockTransaction(l)
+		return nil, err
+	}
+	return l, nil
+}
+
+// releaseBefore releases the exclusive keys that no command from the given index on uses. l may be nil.
+func (l *transactionLocks) releaseBefore(command int) {
+	if l == nil || l.writesStreams {
 		return
 	}
-	defer s.server.keyLocks.unlock(r)
-	s.run(c, args)
+	if n, _ := slices.BinarySearch(l.last, command); n > 0 {
+		l.last = l.last[n:]
+		l.hold.Keep(len(l.last))
+	}
+}
+
+// unlockTransaction releases a transaction's keys once its writes have committed. It waits for those only if other clients
+// are excluded meanwhile.
+func (s *session) unlockTransaction(l *transactionLocks) {
+	if l.hold == nil {
+		s.sharedKeys = append(s.sharedKeys, l.shared...)
+		return
+	}
+	if l.writesStreams {
+		s.settle()
+	}
+	l.hold.Close()
 }

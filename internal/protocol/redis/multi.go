@@ -176,7 +176,7 @@ func execCommand(s *session, _ [][]byte) {
 	if s.failed(err) {
 		return
 	}
-	defer s.server.keyLocks.unlock(locks)
+	defer s.unlockTransaction(locks)
 	if len(t.watched) > 0 {
 		unlock, err := s.lockWatchers()
 		if s.failed(err) {
@@ -224,13 +224,13 @@ func (s *session) abortTransaction(refused string) {
 
 // runTransaction runs the commands of a transaction, and writes the reply of EXEC. Unless locks is nil, it releases
 // the keys that the remaining commands do not use.
-func (s *session) runTransaction(queue []queued, locks *lockRequest) {
+func (s *session) runTransaction(queue []queued, locks *transactionLocks) {
 	t, mark, lastAddition, last := &s.multi, len(s.B), s.lastAddition(queue), lastWrite(queue)
 	s.Array(len(queue))
 	t.running, t.started = true, s.server.opts.Clock.Mono()
 	var n int // commands in the present step
 	for at := 0; at < len(queue); at += n {
-		s.server.keyLocks.unlockBefore(locks, at)
+		locks.releaseBefore(at)
 		n, t.addsLater = max(setCommandsAt(queue[at:]), 1), at <= lastAddition
 		t.holding, t.writesLater = at+n <= lastAddition, at <= last
 		switch err := s.markStep(queue[at:at+n], at+n <= last); {
@@ -259,7 +259,7 @@ func (s *session) runTransaction(queue []queued, locks *lockRequest) {
 			_ = s.memory.Await(s.cost(0)) // the transaction runs to its end even if the client has gone
 		}
 	}
-	s.server.keyLocks.unlock(locks)
+	locks.releaseBefore(len(queue))
 	t.addsLater, t.writesLater = false, false
 	s.commit()
 	s.endHolds()

@@ -7,8 +7,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/item"
 )
 
-// The strings and sorted sets of a transaction are in different shards, so the clients of other nodes can write between
-// its commands. This file closes that gap for two common cases: reading several keys, and updating a watched one.
+// The strings and sorted sets of a transaction are in different shards. Below feature level 3, or without a connection,
+// locks do not keep the clients of other nodes from writing between its commands. This file closes that gap for two common
+// cases: reading several keys, and updating a watched one.
 
 // firstGuard returns the watched key that the transaction's first command writes as a string, or nil. That write can
 // still abort the transaction, so it also notices a change that follows the check of the watched keys.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/items"
+	"github.com/polylog-mq/polylog/internal/broker/keylocks"
 	"github.com/polylog-mq/polylog/internal/lib/budget"
 	"github.com/polylog-mq/polylog/internal/lib/clock"
 	"github.com/polylog-mq/polylog/internal/lib/mismatch"
@@ -68,8 +69,8 @@ type Server struct {
 	batches  sync.Pool    // of *adding
 	errors   tally        // error replies, by code
 	tuning   tuning
-	watchers sync.Mutex // see lockWatchers
-	keyLocks keyLocks
+	watchers sync.Mutex      // see lockWatchers
+	keyLocks *keylocks.Locks // the broker's; tests replace it
 	splits   *items.SplitMarks
 	// creations are shared by the keys with the same hash; see creationLock.
 	creations [creationLocks]sync.RWMutex
@@ -100,7 +101,7 @@ func New(opts Options) *Server {
 		opts: opts, table: newTable(), log: opts.Logger.With("protocol", protocolName), started: opts.Clock.Now(),
 		readTimeout: readTimeout, poller: listen.NewPoller(max(1, runtime.GOMAXPROCS(0)/2)),
 		flushers: listen.NewFlushers(runtime.GOMAXPROCS(0) / 2), countedBytes: maxCountedBytes,
-		keyLocks: keyLocks{queues: map[uint64]keyQueue{}}, splits: opts.Broker.Items.NewSplitMarks(),
+		keyLocks: opts.Broker.KeyLocks, splits: opts.Broker.Items.NewSplitMarks(),
 	}
 	s.inCluster = func() bool { return opts.Broker.Replicated(record.MetadataShard) }
 	s.tuning.init()

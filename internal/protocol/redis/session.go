@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/broker/keylocks"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/clock"
 	"github.com/polylog-mq/polylog/internal/protocol/redis/resp"
@@ -48,6 +49,9 @@ type session struct {
 
 	// popped identifies the member that the latest pop has returned; see markPutBack.
 	popped uint64
+
+	// sharedKeys are locked until the writes in flight have completed; see key_locks.go.
+	sharedKeys []keylocks.Key
 
 	multi transaction
 	quiet quiet
@@ -182,11 +186,14 @@ func (s *session) dispatch(args [][]byte) {
 		s.enqueue(c, args)
 		return
 	}
-	if c.locksKeys() {
+	switch {
+	case c.changesEntries():
+		s.runOnEntries(c, args)
+	case c.locksKeys():
 		s.runLocked(c, args)
-		return
+	default:
+		s.run(c, args)
 	}
-	s.run(c, args)
 }
 
 // run runs a command that has passed validation.

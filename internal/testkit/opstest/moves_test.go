@@ -30,3 +30,10 @@ func TestHealthReportsAnInterruptedMulti(t *testing.T) {
 		t.Errorf("a transaction that has just begun is reported: %s", got)
 	}
 }
+
+func TestHealthReportsAMultiThatWasNotIsolated(t *testing.T) {
+	t.Parallel()
+	n := single(t)
+	n.Broker().Items.MarkOverlap(7)
+	n.reports("losses", apitypes.HarmLoss, "in the middle of another's MULTI (nodes 1 and 7 were disconnected until")
+}
