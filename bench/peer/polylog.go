@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -78,10 +79,28 @@ func (s *Server) withoutCache(resident int64) (int64, error) {
 	if err := s.get("/v1/node", 10*time.Second, &node); err != nil {
 		return 0, err
 	}
-	if node.Memory.CacheBytes == 0 {
-		return resident, nil
+	if node.Memory.CacheBytes > 0 {
+		return node.Memory.UsedBytes, nil
 	}
-	return node.Memory.UsedBytes, nil
+	smaps, err := os.ReadFile(fmt.Sprintf("/proc/%d/smaps", s.cmd.Process.Pid))
+	if err != nil {
+		return 0, fmt.Errorf("read the mappings of %s: %w", s.Name, err)
+	}
+	return resident - mappedBytes(string(smaps), s.Dir), nil
+}
+
+// mappedBytes returns the resident bytes of the files below dir in a process's smaps. They are page cache.
+func mappedBytes(smaps, dir string) (sum int64) {
+	below := false
+	for line := range strings.Lines(smaps) {
+		var kib int64
+		if name, _, _ := strings.Cut(line, " "); !strings.HasSuffix(name, ":") {
+			below = strings.Contains(line, " "+dir+"/")
+		} else if _, err := fmt.Sscanf(line, "Rss: %d", &kib); below && err == nil {
+			sum += kib << 10
+		}
+	}
+	return sum
 }
 
 // get decodes the answer to a request to Polylog's HTTP API.
