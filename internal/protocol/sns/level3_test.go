@@ -145,6 +145,7 @@ func TestRepeatAfterAChangeOfTheScope(t *testing.T) {
 	empty := func() { c.await(func(done func(error)) { c.broker.EmptyQueue(nil, c.broker.Queue("", "full"), done) }) }
 	first := elements(c.ok("Publish", message("whole", "g")...), "MessageId")[0]
 	c.want("Throttled", "Publish", message("partial", "g")...)
+	c.want("a retry after five minutes repeats it there", "Publish", message("partial", "g")...)
 	c.ok("SetTopicAttributes", topic, "AttributeName=FifoThroughputScope", "AttributeValue=MessageGroup")
 	empty()
 	c.want(first, "Publish", message("whole", "g")...)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
+	"strings"
 	"sync"
 
 	"github.com/polylog-mq/polylog/internal/broker"
@@ -34,10 +35,16 @@ func (r *request) publish(in *publishInput) (*publishOutput, error) {
 	return &publishOutput{e.result.MessageID, e.result.SequenceNumber}, e.err
 }
 
-// publishError keeps SDKs from retrying when one of a standard topic's several queues is full. That
-// queue is likely to stay full, and each attempt would add a copy to the others.
+// publishError says what a retry does if only some of a topic's queues may have the message. It keeps SDKs from retrying
+// when a standard topic's queue is full: that queue is likely to stay full, and each attempt would add a copy to the others.
 func publishError(topic *route.Exchange, result queues.Notified, err error) error {
-	if !errors.Is(err, broker.ErrRejected) || topic.FIFO || result.Queues < 2 {
+	if err == nil || result.Queues < 2 {
+		return err
+	}
+	if refusal, ok := errors.AsType[*aws.Error](ofBroker(err)); ok && topic.FIFO {
+		return refusal.Say("%s. Some queues may have the message, and a retry after five minutes repeats it there.", strings.TrimSuffix(refusal.Message, "."))
+	}
+	if !errors.Is(err, broker.ErrRejected) {
 		return err
 	}
 	return errState.Say("%s. Other queues may have the message, and a retry repeats it there. "+
