@@ -132,6 +132,22 @@ func TestRanksOutOfOrderWarn(t *testing.T) {
 	n.reports("nested", "too far out of time order")
 }
 
+func TestSlightDisorderInAMergingTableIsListed(t *testing.T) {
+	t.Parallel()
+	n := startNode(t, plentyOfMemory)
+	n.declare("STREAM", "a", "b")
+	n.run(`CREATE TABLE counts AS SELECT k, COUNT(*) AS n FROM a GROUP BY k; SET 'auto.offset.reset'='earliest';
+		CREATE STREAM joined AS SELECT b.k, t.n FROM b JOIN counts t ON b.k = t.k; FLUSH`)
+	now := n.engine.now()
+	n.putFlushed("a", now, "k=1")
+	n.putFlushed("a", now-10, "k=1", "other=1")
+	n.reportsNothing("counts")
+	equal(t, n.writerOf("counts").LateRows, "1")
+	n.putFlushed("a", now-5000, "k=1")
+	n.reports("counts", "rows came after later rows of their key")
+	equal(t, n.writerOf("counts").LateRows, "0")
+}
+
 func TestForeignKeyJoinOutOfOrderWarns(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, plentyOfMemory)

@@ -121,7 +121,8 @@ func (c *lossCache) latestWarning() string {
 func (q *storedQuery) lateRows() int64 {
 	q.losses.mu.Lock()
 	defer q.losses.mu.Unlock()
-	return max(q.losses.seen.Late-q.spec.Accepted.Late, 0)
+	seen, accepted := &q.losses.seen, &q.spec.Accepted
+	return max(seen.Late-accepted.Late, 0) + max(seen.SlightlyUnordered-accepted.SlightlyUnordered, 0)
 }
 
 // claimRefresh reports whether the caller should ask for a new status.

@@ -148,8 +148,9 @@ type Query struct {
 	Warning string
 	// Lost is set if the Warning is about results that are missing or wrong.
 	Lost bool
-	// LateRows counts the rows that were late for a window or a join since a user last accepted the results, even if
-	// they are too few for a Warning. It and Hold come with a persistent query's Status.
+	// LateRows counts the rows that were late for a window, a join or a joined table's past since a user last accepted
+	// the results, even if they are too few or too slightly late for a Warning. It and Hold come with a
+	// persistent query's Status.
 	LateRows int64
 	// Hold is nil unless the query's results wait for a writer that keeps rows back.
 	Hold *Hold

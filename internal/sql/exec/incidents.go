@@ -11,15 +11,16 @@ type Incident uint8
 
 // The incidents.
 const (
-	LateInBurst      Incident = iota // a late row was among many: see bursts
-	LateAheadOfClock                 // a row was late for a watermark that was ahead of the clock
-	OutOfOrder                       // a row of a table's query came after a later result of its key: see orderWatch
-	Overtaken                        // a subquery's row came after later rows of the stream were joined
-	MissedPast                       // a join with a stream needed a past row that was no longer kept, or could not be corrected
-	BeforeOldestRow                  // a stream's row preceded all that was read of its key, which compaction may explain
-	TableGap                         // an offset of a joined table had no record
-	MissedSession                    // a row that is PartlyLate is known to belong to a session that had closed
-	BeforeCompaction                 // a stream's row is from a time of which compaction may have removed every trace: see lostPast
+	LateInBurst        Incident = iota // a late row was among many: see bursts
+	LateAheadOfClock                   // a row was late for a watermark that was ahead of the clock
+	OutOfOrder                         // a row of a table's query came after a later result of its key: see orderWatch
+	Overtaken                          // a subquery's row came after later rows of the stream were joined
+	MissedPast                         // a join with a stream needed a past row that was no longer kept, or could not be corrected
+	BeforeOldestRow                    // a stream's row preceded all that was read of its key, which compaction may explain
+	TableGap                           // an offset of a joined table had no record
+	MissedSession                      // a row that is PartlyLate is known to belong to a session that had closed
+	BeforeCompaction                   // a stream's row is from a time of which compaction may have removed every trace: see lostPast
+	SlightlyOutOfOrder                 // like OutOfOrder, but so little that it is ordinary for its stage
 
 	incidentCount
 )

@@ -37,9 +37,14 @@ func (w *orderWatch) active() bool { return w.combines && (w.exact || w.lookedUp
 
 // checkOrder counts a row with the given timestamp if its key already has a result from the later time latest.
 func (c *taskContext) checkOrder(time, latest int64) {
-	if w := &c.order; w.combines && time < latest && (w.exact || latest > w.lookedUpFrom && latest-time > orderTolerance) {
-		c.count(PartlyLate)
+	w := &c.order
+	if !w.combines || time >= latest || !w.exact && latest <= w.lookedUpFrom {
+		return
+	}
+	if c.count(PartlyLate); w.exact || latest-time > orderTolerance {
 		c.incidents[OutOfOrder]++
+	} else {
+		c.incidents[SlightlyOutOfOrder]++
 	}
 }
 

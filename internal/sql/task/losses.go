@@ -49,6 +49,8 @@ type Losses struct {
 	Unordered    int64 `json:"unordered,omitempty"`
 	Overtaken    int64 `json:"overtaken,omitempty"`
 	MissedPast   int64 `json:"missedPast,omitempty"`
+	// SlightlyUnordered counts exec.SlightlyOutOfOrder.
+	SlightlyUnordered int64 `json:"slightlyUnordered,omitempty"`
 	// Compacted counts exec.BeforeCompaction, and BeforeOldestRow if a joined table had lost records to compaction before they were read.
 	Compacted int64 `json:"compacted,omitempty"`
 }
@@ -59,7 +61,7 @@ func (l Losses) Max(o Losses) Losses {
 		Unwritable: max(l.Unwritable, o.Unwritable), Miscomputed: max(l.Miscomputed, o.Miscomputed), Removed: max(l.Removed, o.Removed),
 		Late: max(l.Late, o.Late), Read: max(l.Read, o.Read), LateInBursts: max(l.LateInBursts, o.LateInBursts), LateAhead: max(l.LateAhead, o.LateAhead),
 		Unordered: max(l.Unordered, o.Unordered), Overtaken: max(l.Overtaken, o.Overtaken), MissedPast: max(l.MissedPast, o.MissedPast),
-		Compacted: max(l.Compacted, o.Compacted),
+		SlightlyUnordered: max(l.SlightlyUnordered, o.SlightlyUnordered), Compacted: max(l.Compacted, o.Compacted),
 	}
 }
 
@@ -90,6 +92,7 @@ func LossesOf(p *plan.Plan, s *job.Status) (sum Losses, err error) {
 	}
 	sum.LateInBursts, sum.LateAhead = incidents[exec.LateInBurst], incidents[exec.LateAheadOfClock]
 	sum.Unordered, sum.Overtaken, sum.MissedPast = incidents[exec.OutOfOrder], incidents[exec.Overtaken], incidents[exec.MissedPast]
+	sum.SlightlyUnordered = incidents[exec.SlightlyOutOfOrder]
 	if sum.Compacted = incidents[exec.BeforeCompaction]; incidents[exec.TableGap] > 0 {
 		sum.Compacted += incidents[exec.BeforeOldestRow]
 	}
