@@ -100,8 +100,9 @@ func interleave(t *testing.T, setup, commands []string, key string, meanwhile ..
 	t.Cleanup(end)
 	x := &interloper{Authorizer: b, key: key}
 	first, _ := serveOver(t, b, x)
-	second, disconnected := serveOver(t, b, b)
-	disconnected.keyLocks = keylocks.New(keylocks.Options{Clock: clock.System(), Others: func() []record.NodeID { return nil }})
+	second, _ := serveOver(t, b, b, func(s *Server) {
+		s.keyLocks = keylocks.New(keylocks.Options{Clock: clock.System(), Others: func() []record.NodeID { return nil }})
+	})
 	c, other := dial(t, first), dial(t, second)
 	c.doAll(setup...)
 	c.do("MULTI")

@@ -89,9 +89,12 @@ func serveAtGateway(tb testing.TB) (address string, s *Server) {
 	return serveOver(tb, b, b)
 }
 
-func serveOver(tb testing.TB, b *broker.Broker, by Authorizer) (address string, s *Server) {
+func serveOver(tb testing.TB, b *broker.Broker, by Authorizer, adjust ...func(*Server)) (address string, s *Server) {
 	tb.Helper()
 	s = New(Options{Broker: b, Access: by, Logger: slog.New(slog.DiscardHandler), Software: "Polylog"})
+	for _, f := range adjust {
+		f(s)
+	}
 	l, err := new(net.ListenConfig).Listen(tb.Context(), "tcp", "127.0.0.1:0")
 	if err != nil {
 		tb.Fatal(err)
