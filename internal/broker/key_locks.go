@@ -1,8 +1,6 @@
 package broker
 
 import (
-	"time"
-
 	"github.com/polylog-mq/polylog/internal/broker/keylocks"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/member"
@@ -17,10 +15,9 @@ func (b *Broker) openKeyLocks() {
 			}
 			return b.cachedNodes(b.Metadata.Members()).others
 		},
-		Overlap: func(node record.NodeID, disconnected time.Duration) {
-			b.opts.Logger.Warn("Redis transactions of another node may not have been isolated from this node's clients, because the two were disconnected",
-				"node", uint64(node), "for", disconnected.Round(time.Millisecond))
-			b.Items.MarkOverlap(node)
+		Overlap: func(node record.NodeID) { b.Items.MarkOverlap(node) },
+		Absent: func(node record.NodeID, a keylocks.Absence, done func()) {
+			b.Items.MarkAbsence(node, a.Disconnected, a.AnyIdle, a.ExclusiveIdle, done)
 		},
 	})
 }

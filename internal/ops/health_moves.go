@@ -3,6 +3,8 @@ package ops
 import (
 	"context"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
@@ -38,17 +40,19 @@ func (c *checkup) appendMoveLosses(ctx context.Context, found []finding) ([]find
 	return c.appendOverlaps(ctx, found)
 }
 
-// appendOverlaps appends a finding for each pair of nodes whose Redis clients may not have been isolated from each other.
+// appendOverlaps appends a finding if the Redis clients of some nodes may not have been isolated from each other.
 func (c *checkup) appendOverlaps(ctx context.Context, found []finding) ([]finding, error) {
 	overlaps, err := broker.AwaitValueContext(ctx, c.node.Broker().Items.Overlaps)
-	latest := map[[2]record.NodeID]record.LogTime{}
+	if len(overlaps) == 0 {
+		return found, err
+	}
+	var pairs []string
+	var latest record.LogTime
 	for _, o := range overlaps {
-		pair := [2]record.NodeID{min(o.Transactions, o.Clients), max(o.Transactions, o.Clients)}
-		latest[pair] = max(latest[pair], o.Until)
+		pairs, latest = append(pairs, fmt.Sprintf("%d and %d", uint64(o.First), uint64(o.Second))), max(latest, o.Minute)
 	}
-	for pair, until := range latest {
-		const text = "a Redis client may have acted in the middle of another's MULTI (nodes %d and %d were disconnected until %s)"
-		found = append(found, finding{loss, 0, fmt.Sprintf(text, uint64(pair[0]), uint64(pair[1]), timeOf(until).UTC().Format(time.RFC3339))})
-	}
-	return found, err
+	slices.Sort(pairs)
+	const text = "Redis transactions were not isolated between nodes %s, which had no connection, last at %s UTC " +
+		"(if their clients share keys, writes may be lost or repeated: check those keys and the network)"
+	return append(found, finding{loss, 0, fmt.Sprintf(text, strings.Join(slices.Compact(pairs), ", "), timeOf(latest).UTC().Format("15:04"))}), err
 }

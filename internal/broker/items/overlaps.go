@@ -3,40 +3,50 @@ package items
 import (
 	"errors"
 	"fmt"
+	"math"
+	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/lib/codec"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/state/item"
 )
 
-// overlapsTable is spread over the shards. Its items are named after an Overlap's fields, and have no value.
+// Two nodes without a connection do not isolate their Redis transactions from each other's clients. Items record when
+// both have used keys meanwhile (ADR 87; docs/format/key-locks.md).
+
+// Both tables are spread over the shards.
 const (
 	overlapsTable = "redis overlaps"
 	overlapName   = "%d %d %d"
+	absencesTable = "redis absences"
 )
 
-// Overlap says that the Redis transactions of one node may not have excluded the clients of another, because the two
-// were disconnected (ADR 87).
+// Overlap says that a Redis transaction at one of two nodes may not have excluded the clients of the other.
 type Overlap struct {
-	Transactions, Clients record.NodeID
-	// Until is when the nodes connected again.
-	Until record.LogTime
+	// First is the lower id.
+	First, Second record.NodeID
+	// Minute is the start of the minute in which it was noticed.
+	Minute record.LogTime
 }
 
-// MarkOverlap stores that a node's transactions have overlapped with this node's clients until now. It does not block,
-// and retries while the report is current.
+// MarkOverlap stores and logs an overlap between this node and another. It does not block, and retries while the report
+// is current.
 func (x *Items) MarkOverlap(node record.NodeID) {
 	now := x.now()
-	x.putOverlap(item.Put{
-		Key: item.Key{Table: overlapsTable, Name: fmt.Sprintf(overlapName, uint64(node), uint64(x.node.ID), int64(now))}, Ends: now + markLifetime,
-	})
+	name := fmt.Sprintf(overlapName, uint64(min(node, x.node.ID)), uint64(max(node, x.node.ID)), int64(now-now%60_000))
+	x.putOverlap(node, item.Put{Key: item.Key{Table: overlapsTable, Name: name}, Ends: now + markLifetime})
 }
 
-func (x *Items) putOverlap(c item.Put) {
+func (x *Items) putOverlap(node record.NodeID, c item.Put) {
 	x.ForceItem(shard.NoClient, new(c), true, func(_ *item.Item, err error) {
-		if err != nil && !errors.Is(err, item.ErrChanged) && !errors.Is(err, replica.ErrStopped) && x.now() < c.Ends {
-			x.node.Clock.AfterFunc(splitPeriod, func() { x.putOverlap(c) })
+		switch {
+		case err == nil:
+			x.node.Log.Warn("Redis transactions were not isolated between this node and another, which had no connection; "+
+				"writes to keys that their clients share may be lost or repeated", "node", uint64(node))
+		case !errors.Is(err, item.ErrChanged) && !errors.Is(err, replica.ErrStopped) && x.now() < c.Ends:
+			x.node.Clock.AfterFunc(splitPeriod, func() { x.putOverlap(node, c) })
 		}
 	})
 }
@@ -49,11 +59,59 @@ func (x *Items) Overlaps(done func([]Overlap, error)) {
 		for _, q := range replies {
 			for _, mark := range q.found {
 				var o Overlap
-				if _, malformed := fmt.Sscanf(mark.Name, overlapName, &o.Transactions, &o.Clients, &o.Until); malformed == nil {
+				if _, malformed := fmt.Sscanf(mark.Name, overlapName, &o.First, &o.Second, &o.Minute); malformed == nil {
 					found = append(found, o)
 				}
 			}
 		}
 		done(found, err)
+	})
+}
+
+// absence is when a node lost its connection to another, and last used any lock and an exclusive one. 0 means never.
+type absence struct{ since, anyUse, exclusiveUse record.LogTime }
+
+func absenceKey(node, absent record.NodeID) item.Key {
+	return item.Key{Table: absencesTable, Name: fmt.Sprintf("%d %d", uint64(node), uint64(absent))}
+}
+
+func (a absence) overlaps(b absence) bool {
+	return min(a.anyUse, b.anyUse, max(a.exclusiveUse, b.exclusiveUse)) >= max(a.since, b.since)
+}
+
+// MarkAbsence stores that this node uses Redis keys without a connection to another. If that node has stored the same,
+// and either has run a transaction, it calls MarkOverlap. The durations are those of keylocks.Absence. It does not
+// block, and calls done in the end, also after a failure.
+func (x *Items) MarkAbsence(node record.NodeID, disconnected, anyIdle, exclusiveIdle time.Duration, done func()) {
+	now := x.now()
+	ago := func(d time.Duration) record.LogTime { return max(now-record.LogTime(d.Milliseconds()), 0) }
+	own := absence{ago(disconnected), ago(anyIdle), ago(exclusiveIdle)}
+	put := &item.Put{Key: absenceKey(x.node.ID, node), Ends: now + markLifetime}
+	for _, t := range []record.LogTime{own.since, own.anyUse, own.exclusiveUse} {
+		put.Value = codec.AppendUvarint(put.Value, uint64(t))
+	}
+	x.FreshItem(put.Key, true, func(was *item.Item, err error) {
+		if err != nil {
+			done()
+			return
+		}
+		if was != nil {
+			put.Was = was.Version
+		}
+		x.ForceItem(shard.NoClient, put, true, func(*item.Item, error) { x.compareAbsences(node, own, done) })
+	})
+}
+
+func (x *Items) compareAbsences(node record.NodeID, own absence, done func()) {
+	x.FreshItem(absenceKey(node, x.node.ID), true, func(i *item.Item, _ error) {
+		defer done()
+		if i == nil {
+			return
+		}
+		r := codec.NewReader(i.Value)
+		read := func() record.LogTime { return record.LogTime(r.Uvarint(math.MaxInt64)) }
+		if other := (absence{read(), read(), read()}); r.Close() == nil && own.overlaps(other) {
+			x.MarkOverlap(node)
+		}
 	})
 }

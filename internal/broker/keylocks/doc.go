@@ -20,5 +20,6 @@
 //     order of their ids.
 //   - A node that fails blocks no key for longer than the transport takes to notice.
 //   - Two nodes without a connection do not exclude each other. When they connect, Options.Overlap is called if one
-//     has held an exclusive lock and the other any lock meanwhile, unless either has restarted.
+//     has held an exclusive lock and the other any lock meanwhile, unless either has restarted. Until then, each
+//     calls Options.Absent about once a second while it uses locks.
 package keylocks

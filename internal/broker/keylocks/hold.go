@@ -61,7 +61,7 @@ func (l *Locks) newHold(exclusive, shared []Key) *Hold {
 	l.lastID++
 	h := &Hold{locks: l, id: l.lastID, local: request{exclusive: exclusive, shared: shared}}
 	l.holds[h.id] = h
-	l.anyUse.running++
+	l.noteUse(1)
 	l.exclusiveUse.running++
 	return h
 }

@@ -26,8 +26,11 @@ type Options struct {
 	// Others returns the other members in the order of their ids, or none unless all of them understand the messages.
 	Others func() []record.NodeID
 	// Overlap reports that a transaction of another node may not have excluded this node's clients, because the two
-	// were disconnected for the given time. It must not block.
-	Overlap func(node record.NodeID, disconnected time.Duration)
+	// were disconnected. It must not block.
+	Overlap func(node record.NodeID)
+	// Absent reports that this node has used locks without a connection to another. It must not block, and is not called
+	// for that node again before it has called done.
+	Absent func(node record.NodeID, a Absence, done func())
 }
 
 // Locks holds the locks of one node. It is safe for concurrent use. A method that blocks may be called only by a
@@ -43,6 +46,8 @@ type Locks struct {
 	lastID uint64
 	// anyUse covers the locks of this node's clients, and exclusiveUse their exclusive ones.
 	anyUse, exclusiveUse activity
+	// watching is set while a timer for publishAbsences runs.
+	watching bool
 
 	links Links
 	peers map[record.NodeID]*peer
@@ -60,15 +65,18 @@ func New(o Options) *Locks {
 }
 
 // TryShare takes shared locks on all keys if none needs a wait, and reports whether it did. A key may be repeated. It
-// neither blocks nor allocates.
+// does not block.
 func (l *Locks) TryShare(keys ...Key) bool {
+	if len(keys) == 0 {
+		return true
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !l.table.free(keys, false) {
 		return false
 	}
 	l.table.take(keys, false)
-	l.anyUse.running += len(keys)
+	l.noteUse(len(keys))
 	return true
 }
 
@@ -77,7 +85,7 @@ func (l *Locks) Share(keys ...Key) {
 	granted := make(chan struct{})
 	r := &request{shared: append([]Key(nil), keys...), granted: func() { close(granted) }} // a copy, so that keys stays on the stack
 	l.mu.Lock()
-	l.anyUse.running += len(keys)
+	l.noteUse(len(keys))
 	l.table.enqueue(r)
 	l.mu.Unlock()
 	<-granted

@@ -23,6 +23,7 @@ type network struct {
 	flying   map[route][][]byte
 	starts   uint64
 	overlaps []string
+	absences []string
 }
 
 type route struct{ from, to record.NodeID }
@@ -57,8 +58,12 @@ func (n *network) start(id record.NodeID) {
 	others := slices.DeleteFunc([]record.NodeID{1, 2, 3}, func(other record.NodeID) bool { return other == id })
 	n.nodes[id] = New(Options{
 		Node: id, Clock: clock.System(), Others: func() []record.NodeID { return others },
-		Overlap: func(node record.NodeID, window time.Duration) {
-			n.overlaps = append(n.overlaps, fmt.Sprintf("%d over %d for %v", node, id, window))
+		Overlap: func(node record.NodeID) { n.overlaps = append(n.overlaps, fmt.Sprintf("%d over %d", node, id)) },
+		Absent: func(node record.NodeID, a Absence, done func()) {
+			defer done()
+			n.mu.Lock()
+			defer n.mu.Unlock()
+			n.absences = append(n.absences, fmt.Sprintf("%d lacks %d: %v", id, node, a))
 		},
 	})
 	n.starts++
@@ -202,7 +207,7 @@ func TestAnOverlapIsReportedIfBothNodesUsedLocks(t *testing.T) {
 		transaction, client, restart bool
 		want                         []string
 	}{
-		{name: "both", transaction: true, client: true, want: []string{"1 over 2 for 2s"}},
+		{name: "both", transaction: true, client: true, want: []string{"1 over 2"}},
 		{name: "only the transaction", transaction: true},
 		{name: "only the client", client: true},
 		{name: "a restart", transaction: true, restart: true},
@@ -231,6 +236,24 @@ func TestAnOverlapIsReportedIfBothNodesUsedLocks(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestUseDuringAnAbsenceIsPublished(t *testing.T) {
+	bubble(t, func(t *testing.T, n *network) {
+		n.nodes[2].Share(1)
+		n.nodes[2].Unshare(1)
+		<-time.After(time.Second / 2) // the bubble's clock
+		n.link(1, 2, false)
+		<-time.After(time.Minute)
+		h := n.lock(1, 1)
+		n.settle()
+		h.Load().Close()
+		<-time.After(time.Minute)
+		n.lose()
+		if want := []string{"1 lacks 2: {1m1s 1s 1s}"}; !slices.Equal(n.absences, want) {
+			t.Errorf("published %q, want %q", n.absences, want)
+		}
+	})
 }
 
 // Random requests under random delays all end, and exclude each other unless connections fail.
@@ -304,7 +327,7 @@ func randomRequest(random *rand.Rand, l *Locks, step <-chan struct{}, use func(k
 }
 
 func TestSharingDoesNotAllocate(t *testing.T) {
-	l := New(Options{Clock: clock.System()})
+	l := New(Options{Clock: clock.NewVirtual(time.Time{})})
 	if n := testing.AllocsPerRun(100, func() {
 		key := KeyOf("team", []byte("orders"))
 		if l.TryShare(key) {
@@ -327,7 +350,7 @@ func FuzzReceived(f *testing.F) {
 		f.Add(body)
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
-		l := New(Options{Clock: clock.System(), Overlap: func(record.NodeID, time.Duration) {}})
+		l := New(Options{Clock: clock.System(), Overlap: func(record.NodeID) {}})
 		_ = l.Received(2, lockMessage(7, []Key{2, 3}))
 		_ = l.Received(2, body)
 		l.Linked(2, false)

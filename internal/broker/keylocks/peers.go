@@ -22,6 +22,8 @@ type peer struct {
 	connected bool
 	// lost is the monotonic time at which the latest connection ended, or this node started.
 	lost time.Duration
+	// publishing is set while Options.Absent has not finished.
+	publishing bool
 	// requests has the peer's requests in this node's table, by id.
 	requests map[uint64]*request
 }
@@ -141,8 +143,8 @@ func (l *Locks) Received(from record.NodeID, body []byte) error {
 		return fmt.Errorf("a message of node %d about key locks: %w", from, err)
 	}
 	if m.kind == msgReset {
-		if window, overlaps := l.reset(from, m); overlaps {
-			l.o.Overlap(from, window)
+		if l.reset(from, m) {
+			l.o.Overlap(from)
 		}
 		return nil
 	}
@@ -166,15 +168,15 @@ func (l *Locks) Received(from record.NodeID, body []byte) error {
 	return nil
 }
 
-// reset forgets a node's requests. It returns for how long the two nodes have not excluded each other, and whether both
-// have used locks in that time.
-func (l *Locks) reset(from record.NodeID, m message) (window time.Duration, overlaps bool) {
+// reset forgets a node's requests. It reports whether that node has held an exclusive lock, and this one any lock,
+// while they were disconnected.
+func (l *Locks) reset(from record.NodeID, m message) bool {
 	now := l.o.Clock.Mono()
 	l.mu.Lock()
 	defer l.unlock()
 	l.exchanged = true
 	p := l.peer(from)
 	l.dropRequests(p)
-	window = max(m.disconnected, now-p.lost)
-	return window, m.idle <= window && l.anyUse.idleFor(now) <= window
+	window := max(m.disconnected, now-p.lost)
+	return m.idle <= window && l.anyUse.idleFor(now) <= window
 }

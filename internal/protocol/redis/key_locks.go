@@ -13,8 +13,8 @@ import (
 //
 //   - A command outside a transaction takes shared locks on its strings and sorted sets, or on the stream whose entries
 //     it changes. A stream stays locked until the session has settled, because those writes are pipelined.
-//   - A transaction locks exclusively the strings and sorted sets that it uses, and the streams that it reads or watches.
-//     It shares the streams that it only writes, so that such transactions still share their commits.
+//   - A transaction locks exclusively the strings and sorted sets that it uses, and the streams that it watches,
+//     or reads before a write. It shares the other streams that it writes, so that such transactions still share their commits.
 //   - A transaction never takes a lock after it has released one, so the outcome is that of some serial order.
 
 // locksKeys reports whether a command can use a string or a sorted set.
@@ -96,22 +96,25 @@ type keyUse struct {
 }
 
 // planLocks returns the locks that a transaction needs. One that watches nothing and uses one string or sorted set in one
-// step is atomic for that key, so it shares the lock, and with that its commit. One that changes no key locks no stream.
+// step is atomic for that key, so it shares the lock, and with that its commit.
 func (s *session) planLocks(t *transaction) *transactionLocks {
 	var uses []keyUse
 	for _, w := range t.watched {
 		uses = append(uses, keyUse{keylocks.KeyOf(s.tenant, w.key), -1})
 	}
 	l, exclusive := new(transactionLocks), len(uses) > 0
-	locksStreams := exclusive || slices.ContainsFunc(t.queue, func(q queued) bool {
-		return q.command.changesEntries() || q.command.locksKeys() && q.command.has(write)
-	})
+	lastChange := -1
+	for at, q := range t.queue {
+		if q.command.changesEntries() || q.command.locksKeys() && q.command.has(write) {
+			lastChange = at
+		}
+	}
 	for at := 0; at < len(t.queue); at += max(setCommandsAt(t.queue[at:]), 1) {
 		q := t.queue[at]
 		switch c := q.command; {
 		case c.changesEntries(), c.locksKeys() && c.has(write) && s.joinsBundle(q):
 			l.shared, l.writesStreams = append(l.shared, keylocks.KeyOf(s.tenant, q.args[1])), true
-		case c.locksKeys(), locksStreams && c.onlyForStreams() && c.has(readonly):
+		case c.locksKeys(), at < lastChange && c.onlyForStreams() && c.has(readonly):
 			exclusive = exclusive || c.onlyForStreams()
 			for _, name := range c.keysOf(q.args) {
 				uses = append(uses, keyUse{keylocks.KeyOf(s.tenant, name), at})

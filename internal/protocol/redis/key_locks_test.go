@@ -54,6 +54,7 @@ func testIsolation(t *testing.T, first, second *broker.Broker) {
 			"*2 :1 :1", "+OK +QUEUED | *1 $3 2-1",
 		},
 		{"appends share their stream", "XADD k 1-1 a b", "EXISTS at;XADD k 1-* a b;EXPIRE k 100", "XADD k 1-* a b", "*3 :0 $3 1-3 :1", "$3 1-2 |"},
+		{"a read after the last write locks nothing", "XADD at 1-1 a b", "XADD k 1-1 a b;XLEN at", "XADD at 2-1 a b", "*2 $3 1-1 :2", "$3 2-1 |"},
 		{"reads alone lock no stream", "XADD k 1-1 a b", "XLEN k;XLEN at", "XADD k 2-1 a b", "*2 :1 :0", "$3 2-1 |"},
 	} {
 		c.doAll(strings.Split("DEL k at;"+step.setup+";MULTI;"+step.transaction, ";")...)

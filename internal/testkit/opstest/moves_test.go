@@ -1,6 +1,9 @@
 package opstest
 
 import (
+	"encoding/binary"
+	"fmt"
+	"math"
 	"strings"
 	"testing"
 	"time"
@@ -35,5 +38,27 @@ func TestHealthReportsAMultiThatWasNotIsolated(t *testing.T) {
 	t.Parallel()
 	n := single(t)
 	n.Broker().Items.MarkOverlap(7)
-	n.reports("losses", apitypes.HarmLoss, "in the middle of another's MULTI (nodes 1 and 7 were disconnected until")
+	n.reports("losses", apitypes.HarmLoss, "not isolated between nodes 1 and 7, which had no connection")
+}
+
+// Each absent node has stored when it lost this node, and last used any key and an exclusive lock, in seconds ago.
+func TestHealthComparesTheMarksOfDisconnectedNodes(t *testing.T) {
+	t.Parallel()
+	const never = 1000
+	n := single(t)
+	for node, ages := range map[record.NodeID][]int64{4: {300, 200, 200}, 5: {60, 1, never}, 6: {60, 1, 1}} {
+		mark := &item.Put{Key: item.Key{Table: "redis absences", Name: fmt.Sprintf("%d 1", node)}}
+		for _, age := range ages {
+			mark.Value = binary.AppendUvarint(mark.Value, uint64(time.Now().UnixMilli()-1000*age))
+		}
+		if _, err := broker.AwaitValueContext(t.Context(), func(done func(*item.Item, error)) { n.Broker().Items.ForceItem(nil, mark, true, done) }); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, node := range []record.NodeID{3, 4, 5, 6} {
+		done := make(chan struct{})
+		n.Broker().Items.MarkAbsence(node, 100*time.Second, 0, math.MaxInt64, func() { close(done) })
+		<-done
+	}
+	n.reports("losses", apitypes.HarmLoss, "between nodes 1 and 6, which")
 }
