@@ -22,14 +22,26 @@ func xlen(s *session, args [][]byte) {
 	case st == nil:
 		s.Int(0)
 	default:
-		e, err := st.part.CountEntries(shard.CountRequest{}, nil)
-		if err == nil && st.compacted(&e) {
-			e.Len, err = s.compactedLength(st)
-		}
-		if !s.failed(err) {
-			s.Int(e.Len)
+		if n, err := s.lengthBelow(st, s.multi.read.visibleEnd(st.part, args[1])); !s.failed(err) {
+			s.Int(n)
 		}
 	}
+}
+
+// lengthBelow counts the entries of a stream below an offset, which may lie beyond its end.
+func (s *session) lengthBelow(st *stream, end record.Offset) (int64, error) {
+	e, err := st.part.CountEntries(shard.CountRequest{From: []record.Offset{end}}, nil)
+	if err != nil {
+		return 0, err
+	}
+	if !st.compacted(&e) {
+		return e.Len - e.From[0], nil
+	}
+	counts, err := s.countByReading(st, 0, end)
+	if err != nil {
+		return 0, err
+	}
+	return counts[0] - counts[1], nil
 }
 
 // logGaps records in the shard's log which offsets of a stream hold no entry, so that a

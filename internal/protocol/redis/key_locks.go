@@ -13,6 +13,7 @@ import (
 //
 //   - A command outside a transaction takes shared locks on its strings and sorted sets, or on the stream whose entries
 //     it changes. A stream stays locked until the session has settled, because those writes are pipelined.
+//   - DEL of several keys locks them exclusively. So does a read of several keys that fails as a snapshot (snapshot.go).
 //   - A transaction locks exclusively the strings and sorted sets that it uses, and the streams that it watches,
 //     or reads before a write. It shares the other streams that it writes, so that such transactions still share their commits.
 //   - A transaction never takes a lock after it has released one, so the outcome is that of some serial order.
@@ -33,10 +34,39 @@ func (s *session) runLocked(c *command, args [][]byte) {
 	for _, name := range c.keysOf(args) {
 		keys = append(keys, keylocks.KeyOf(s.tenant, name))
 	}
+	several := len(keys) > 1
+	if several && c.has(write) || !s.runShared(c, args, keys, several && c.has(readonly)) {
+		s.runExclusively(c, args, slices.Clone(keys))
+	}
+}
+
+// runShared runs a command with shared locks, and reports whether it has replied. A snapshot gives up if its keys keep changing.
+func (s *session) runShared(c *command, args [][]byte, keys []keylocks.Key, asSnapshot bool) bool {
 	if s.failed(s.share(keys...)) {
-		return
+		return true
 	}
 	defer s.server.keyLocks.Unshare(keys...)
+	if !asSnapshot {
+		s.run(c, args)
+		return true
+	}
+	for range snapshotAttempts {
+		if s.runIfUnchanged(c, args) {
+			return true
+		}
+	}
+	return false
+}
+
+// runExclusively runs a command while the Redis clients of all nodes wait for its keys. It reorders keys.
+func (s *session) runExclusively(c *command, args [][]byte, keys []keylocks.Key) {
+	slices.Sort(keys)
+	locks, distinct := s.server.keyLocks, slices.Compact(keys)
+	hold := locks.TryLock(distinct, nil)
+	if hold == nil && s.failed(s.awaitKeys(func() { hold = locks.Lock(distinct, nil) }, func() { hold.Close() })) {
+		return
+	}
+	defer hold.Close()
 	s.run(c, args)
 }
 
@@ -96,26 +126,29 @@ type keyUse struct {
 }
 
 // planLocks returns the locks that a transaction needs. One that watches nothing and uses one string or sorted set in one
-// step is atomic for that key, so it shares the lock, and with that its commit.
+// step is atomic for that key, so it shares the lock, and with that its commit. But a write after XADD or PUBLISH is
+// exclusive, because the message's receiver may look for it at once.
 func (s *session) planLocks(t *transaction) *transactionLocks {
 	var uses []keyUse
 	for _, w := range t.watched {
 		uses = append(uses, keyUse{keylocks.KeyOf(s.tenant, w.key), -1})
 	}
 	l, exclusive := new(transactionLocks), len(uses) > 0
-	lastChange := -1
+	lastChange, notified := -1, false
 	for at, q := range t.queue {
 		if q.command.changesEntries() || q.command.locksKeys() && q.command.has(write) {
 			lastChange = at
 		}
 	}
-	for at := 0; at < len(t.queue); at += max(setCommandsAt(t.queue[at:]), 1) {
+	for at, n := 0, 0; at < len(t.queue); at += n {
 		q := t.queue[at]
+		n = max(setCommandsAt(t.queue[at:]), 1)
+		notified = notified || q.command.name == "xadd" || q.command.onChannels == access.Produce
 		switch c := q.command; {
 		case c.changesEntries(), c.locksKeys() && c.has(write) && s.joinsBundle(q):
 			l.shared, l.writesStreams = append(l.shared, keylocks.KeyOf(s.tenant, q.args[1])), true
 		case c.locksKeys(), at < lastChange && c.onlyForStreams() && c.has(readonly):
-			exclusive = exclusive || c.onlyForStreams()
+			exclusive = exclusive || c.onlyForStreams() || notified && lastWrite(t.queue[at:at+n]) >= 0
 			for _, name := range c.keysOf(q.args) {
 				uses = append(uses, keyUse{keylocks.KeyOf(s.tenant, name), at})
 			}

@@ -14,7 +14,7 @@ func del(s *session, args [][]byte) {
 	for _, key := range args[1:] {
 		st, is, err := s.find(key)
 		switch {
-		case s.failed(err):
+		case s.failed(err), is == nothing && s.failed(s.checkString(key, nil)):
 			return
 		case is == nothing:
 			continue
@@ -27,7 +27,7 @@ func del(s *session, args [][]byte) {
 				n++
 			}
 			continue
-		case !s.deletable(key, st, is), s.failed(s.beforeDeletion(key)):
+		case !s.deletable(key, st, is), s.failed(s.beforeDeletion(key)), s.failedInStorage(s.multi.read.checkStream(st, key)):
 			return
 		}
 		err = s.await(func(done func(error)) { s.server.opts.Broker.DeleteStream(s.client(), st.topic, done) })
@@ -102,12 +102,12 @@ func flush(s *session, args [][]byte) {
 
 func exists(s *session, args [][]byte) {
 	n := int64(0)
-	for _, key := range args[1:] {
-		_, is, err := s.find(key)
-		if s.failed(err) {
+	for at, key := range args[1:] {
+		i, ok := s.snapshotValue(at, key)
+		if !ok {
 			return
 		}
-		if is != nothing {
+		if _, is := s.server.find(s.tenant, key); i != nil || is != nothing {
 			n++
 		}
 	}

@@ -87,7 +87,7 @@ const (
 	maxQueued      = 1 << 16
 	maxQueuedBytes = 64 << 20
 	// A transaction of up to maxSnapshotCommands reads is run up to snapshotAttempts times, until no other client has
-	// changed its keys meanwhile.
+	// changed its keys meanwhile. So is a read of several keys, before it locks them.
 	maxSnapshotCommands = 16
 	snapshotAttempts    = 4
 

@@ -57,6 +57,8 @@ type transaction struct {
 	// guard is the watched key that the running command must find unchanged, and conflict is set if it has not.
 	guard    *watched
 	conflict bool
+
+	read readSet
 }
 
 // queued is a command that waits for EXEC.
@@ -212,6 +214,9 @@ func execCommand(s *session, _ [][]byte) {
 		s.runSnapshot(t.queue)
 		return
 	}
+	for _, w := range t.watched {
+		s.multi.read.noteStream(w.was.part, w.key, w.was.high)
+	}
 	s.multi.guard = t.firstGuard()
 	s.runTransaction(t.queue, locks)
 }
@@ -247,6 +252,9 @@ func (s *session) runTransaction(queue []queued, locks *transactionLocks) {
 			s.B = s.B[:mark]
 			s.NullArray()
 			break
+		}
+		if q := queue[at]; len(t.read.strings) > 0 && lastWrite(queue[at:at+n]) >= 0 {
+			t.read.forgetStrings(q.command.keysOf(q.args)...)
 		}
 		switch c := queue[at].command; {
 		case len(t.bundles) == 0:

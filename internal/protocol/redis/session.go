@@ -53,6 +53,9 @@ type session struct {
 	// sharedKeys are locked until the writes in flight have completed; see key_locks.go.
 	sharedKeys []keylocks.Key
 
+	// snapshot is set while a read of several keys runs without exclusive locks.
+	snapshot *snapshot
+
 	multi transaction
 	quiet quiet
 	over  bool // the connection is to end once the answers are written
@@ -210,6 +213,9 @@ func (s *session) run(c *command, args [][]byte) {
 			s.over = true // without a reply: clients subscribe again after a disconnect, but not after an error
 			return
 		}
+	}
+	if err == nil && s.multi.writesLater && c.readsEntries() {
+		err = s.noteStreams(c.keysOf(args))
 	}
 	if s.multi.noteFailure(err); !s.failed(err) && !s.refused(s.multi.haltRefusal(c)) && s.stillMay(c, args) {
 		if s.multi.running && len(s.B) >= s.maxReply() {

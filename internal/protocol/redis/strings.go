@@ -70,6 +70,11 @@ func (s *session) change(key []byte, use valueUse, fn func(was *item.Item) (*ite
 		if s.multi.conflicts(key, was) {
 			return item.ErrChanged
 		}
+		if use == ignoresValue {
+			if err := s.checkString(key, was); err != nil {
+				return err
+			}
+		}
 		c, ok := fn(was)
 		if !ok {
 			return nil
@@ -93,6 +98,7 @@ func (s *session) change(key []byte, use valueUse, fn func(was *item.Item) (*ite
 			fn(result)
 		}
 		if !errors.Is(err, item.ErrChanged) {
+			s.multi.read.forgetStrings(key)
 			s.multi.noteFailure(err)
 			return err
 		}
@@ -111,8 +117,11 @@ func (s *session) awaitItem(key []byte, was *item.Item, write func(done func(*it
 }
 
 func get(s *session, args [][]byte) {
-	switch i, ok := s.readValue(args[1]); {
-	case !ok:
+	i, ok := s.readValue(args[1])
+	if !ok {
+		return
+	}
+	switch s.multi.noteString(args[1], i); {
 	case i == nil:
 		s.Null()
 	case i.IsSet():
@@ -126,11 +135,11 @@ func get(s *session, args [][]byte) {
 func mget(s *session, args [][]byte) {
 	found, size := make([]*item.Item, len(args)-1), 0
 	for n, key := range args[1:] {
-		i, err := s.value(key)
-		if s.failed(err) {
+		i, ok := s.snapshotValue(n, key)
+		if !ok {
 			return
 		}
-		if i == nil || i.IsSet() {
+		if s.multi.noteString(key, i); i == nil || i.IsSet() {
 			continue
 		}
 		if found[n], size = i, size+len(i.Value)+entryOverhead; len(s.B)+size > s.maxReply() {

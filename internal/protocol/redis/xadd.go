@@ -88,7 +88,11 @@ func xadd(s *session, args [][]byte) {
 		}
 	}
 	// If the stream was just deleted, the append fails too, and retryDeleted repeats both in order.
-	if err := s.prepare(st, &a.trim, 1); wasDeleted(err) || !s.failed(err) {
+	err := s.prepare(st, &a.trim, 1)
+	if err == nil {
+		err = s.multi.read.limitTrim(st, args[1], &a.trim.Trim, 1)
+	}
+	if wasDeleted(err) || !s.failed(err) {
 		s.add(st, &a)
 	} else {
 		s.multi.halt()
@@ -120,7 +124,7 @@ func xtrim(s *session, args [][]byte) {
 	}
 	// Catch up with the shard first, so that the trim accounts for transactions that were ended
 	// through other nodes.
-	if s.failed(s.barrier(st.part.Shard())) || s.failed(s.prepare(st, &a.trim, 0)) {
+	if s.failed(s.barrier(st.part.Shard())) || s.failed(s.prepare(st, &a.trim, 0)) || s.failed(s.multi.read.limitTrim(st, args[1], &a.trim.Trim, 0)) {
 		return
 	}
 	c := &redisstream.Shorten{In: in(st, nil), Trim: a.trim.Trim}

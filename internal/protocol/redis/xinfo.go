@@ -94,7 +94,7 @@ func (s *session) describeStream(st *stream, x *streamInfo, full bool, count int
 		return err
 	}
 	s.String("last-entry")
-	last, err := s.lastEntry(st)
+	last, err := s.lastEntry(st, math.MaxInt64)
 	if err != nil {
 		return err
 	}

@@ -214,6 +214,7 @@ func (s *session) answerRange(args [][]byte, reverse bool) {
 	if s.failed(err) {
 		return
 	}
+	to = min(to, s.multi.read.visibleEnd(st.part, args[1]))
 	write, plan := s.writeRange, s.planForward
 	if reverse {
 		write, plan = s.writeReversed, s.planBackward

@@ -183,7 +183,8 @@ func xread(s *session, args [][]byte) {
 			}
 			v := log.View()
 			defer v.Release()
-			n, err := s.writeEntries(&v, positions[i].next, v.End, count, min(full, most))
+			end := min(v.End, s.multi.read.visibleEnd(log.Partition(), x.keys[i]))
+			n, err := s.writeEntries(&v, positions[i].next, end, count, min(full, most))
 			if len(s.B) >= most && s.mayWriteInPieces() {
 				err = cmp.Or(err, errMuch)
 			}
@@ -225,7 +226,7 @@ func (s *session) resolve(c *readPosition, key []byte, w *waiting) (*shard.Log, 
 		case c.end && c.at == nil:
 			c.next = seen
 		case c.last && c.at == nil:
-			c.next, err = s.lastEntry(st)
+			c.next, err = s.lastEntry(st, s.multi.read.visibleEnd(st.part, key))
 		default:
 			c.next, err = log.FindID(c.after.Next(), seen)
 		}
@@ -248,13 +249,13 @@ func (s *session) resolve(c *readPosition, key []byte, w *waiting) (*shard.Log, 
 	return log, nil
 }
 
-// lastEntry returns the offset of the last entry of a stream, its end if there is none.
-func (s *session) lastEntry(st *stream) (record.Offset, error) {
+// lastEntry returns the offset of the last entry of a stream below an offset, its end if there is none.
+func (s *session) lastEntry(st *stream, below record.Offset) (record.Offset, error) {
 	log, err := st.part.Log()
 	if err != nil {
 		return 0, err
 	}
-	last, step := log.LastStable(), record.Offset(1)
+	last, step := min(log.LastStable(), below), record.Offset(1)
 	for to := last; to > log.LogStartOffset(); step *= 2 {
 		from := max(log.LogStartOffset(), to-step)
 		found := false

@@ -84,7 +84,7 @@ func (s *session) trySetID(st *stream, c topic.SetID) (refused string, err error
 	}
 	c.At = e.End
 	if entries.Len > 0 {
-		last, err := s.lastEntry(st)
+		last, err := s.lastEntry(st, math.MaxInt64)
 		if err != nil {
 			return "", err
 		}
