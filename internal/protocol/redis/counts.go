@@ -1,6 +1,7 @@
 package redis
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/redisstream"
+	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
 // This file corrects a stream's entry counts for Kafka transactions. Transaction markers,
@@ -79,6 +81,16 @@ func (s *session) logGaps(st *stream, t *redisstream.Trim, adding int64) error {
 			return err
 		}
 	}
+}
+
+// extendGaps logs that a stream's gaps are known up to a last stable offset, which must have been read before e. If a
+// Kafka transaction ends just before a trim is applied, the shard trims only as far as the latest such command.
+func (s *session) extendGaps(st *stream, e *shard.EntryCount, stable record.Offset) error {
+	if !e.Logged || !e.Transactional || stable <= e.Start {
+		return nil
+	}
+	c := cmp.Or(e.Exclude, &topic.Exclude{Through: stable})
+	return s.await(func(done func(error)) { st.part.Exclude(s.client(), c, done) })
 }
 
 // trimByOffset converts a trim by count to a trim by offset, for a shard that would count

@@ -27,7 +27,7 @@ func del(s *session, args [][]byte) {
 				n++
 			}
 			continue
-		case !s.deletable(key, st, is), s.failed(s.beforeDeletion(key)), s.failedInStorage(s.multi.read.checkStream(st, key)):
+		case !s.deletable(key, st, is), s.failed(s.beforeDeletion(key)), s.failedInStorage(s.checkStream(st, key)):
 			return
 		}
 		err = s.await(func(done func(error)) { s.server.opts.Broker.DeleteStream(s.client(), st.topic, done) })

@@ -106,6 +106,7 @@ func (s *session) watchedChanged(w *watched) (bool, error) {
 type state struct {
 	part           *shard.Partition
 	logStart, high record.Offset
+	stable         record.Offset
 	length         int64
 	version        uint64 // of a value
 	revision       uint64 // of a sorted set
@@ -127,7 +128,7 @@ func (s *session) stateOf(key []byte) (state, error) {
 		return state{}, err
 	}
 	b := log.Bounds()
-	return state{part: st.part, logStart: b.Start, high: b.High, length: b.Len}, nil
+	return state{part: st.part, logStart: b.Start, high: b.High, stable: b.Stable, length: b.Len}, nil
 }
 
 func multi(s *session, _ [][]byte) {
@@ -215,7 +216,7 @@ func execCommand(s *session, _ [][]byte) {
 		return
 	}
 	for _, w := range t.watched {
-		s.multi.read.noteStream(w.was.part, w.key, w.was.high)
+		s.multi.read.noteStream(w.was.part, w.key, w.was.stable)
 	}
 	s.multi.guard = t.firstGuard()
 	s.runTransaction(t.queue, locks)

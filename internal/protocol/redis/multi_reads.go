@@ -17,7 +17,10 @@ import (
 //     add had come after the transaction.
 //   - DEL of such a stream fails if it has grown, and SET or DEL of a string fails if it has changed.
 
-var errChangedSinceRead = errors.New("not done, because another client has changed the key since the transaction read it: repeat the transaction")
+var (
+	errChangedSinceRead = errors.New("not done, because another client has changed the key since the transaction read it: repeat the transaction")
+	errUnreadEntries    = errors.New("not done, because the stream has entries that the transaction could not read: empty it with XTRIM, which keeps those")
+)
 
 // readSet is what a running transaction has read before a write. The zero value is empty.
 type readSet struct {
@@ -100,41 +103,77 @@ func (r *readSet) visibleEnd(p *shard.Partition, key []byte) record.Offset {
 	return math.MaxInt64
 }
 
-// limitTrim keeps a prepared trim from removing more than it would without other clients' entries. adding is as for
-// session.prepare, and those entries count as the transaction's own from now on.
-func (r *readSet) limitTrim(st *stream, key []byte, t *redisstream.Trim, adding int64) error {
-	read := r.stream(st.part, key)
+// limitTrim keeps a prepared trim from removing other clients' entries that the transaction has not read, or more
+// entries because of those. adding is as for session.prepare, and counts as the transaction's own from now on.
+func (s *session) limitTrim(st *stream, key []byte, t *redisstream.Trim, adding int64) error {
+	read := s.multi.read.stream(st.part, key)
 	if read == nil {
 		return nil
 	}
-	read.added += adding
-	switch {
-	case read.added == 0 && (t.By == redisstream.TrimByID && t.Before >= read.end || t.By == redisstream.TrimByCount && t.Keep == 0):
-		// With Least the shard would go on to its own end, and with Step it would keep entries that were read.
-		t.By, t.Before, t.Least, t.Step = redisstream.TrimByID, read.end, id{}, 0
-	case t.By == redisstream.TrimByCount:
-		e, err := st.part.CountEntries(shard.CountRequest{From: []record.Offset{read.end}}, nil)
-		if err != nil {
+	defer func() { read.added += adding }()
+	own := read.added + adding
+	byID, byCount := t.By == redisstream.TrimByID, t.By == redisstream.TrimByCount
+	stops := own == 0 && (byID && t.Before >= read.end || byCount && t.Keep == 0)
+	if own > 0 && (byID && t.Before > read.end || byCount && t.Keep < own) { // others' entries may precede its own
+		var err error
+		if stops, err = s.othersHaveAdded(st, read); err != nil {
 			return err
 		}
-		if surplus := e.Len - e.From[0] + read.added - t.Keep; surplus > 0 {
-			t.Limit = min(atMost(t.Limit), surplus)
-		} else {
-			t.By, t.Before = redisstream.TrimByID, 0
-		}
+	}
+	switch {
+	case stops: // With Least the shard would go on to its own end, and with Step it would keep entries that were read.
+		t.By, t.Before, t.Least, t.Step = redisstream.TrimByID, read.end, id{}, 0
+	case byID && adding == 0:
+		t.Least = id{}
+	case byCount:
+		return s.limitCount(st, read, t, adding)
 	}
 	return nil
 }
 
-// checkStream returns errChangedSinceRead if other clients have added to a stream since the transaction read it.
-func (r *readSet) checkStream(st *stream, key []byte) error {
-	read := r.stream(st.part, key)
+// limitCount limits a trim by count to the entries that it would remove if no other client had added any.
+func (s *session) limitCount(st *stream, read *streamRead, t *redisstream.Trim, adding int64) error {
+	e, err := st.part.CountEntries(shard.CountRequest{From: []record.Offset{read.end}}, nil)
+	if err != nil {
+		return err
+	}
+	own := read.added
+	if !s.addsInFlight(st) {
+		own = min(own, e.From[0]) // some may have failed, or have been removed
+	}
+	if surplus := e.Len - e.From[0] + own + adding - t.Keep; surplus > 0 {
+		t.Limit = min(atMost(t.Limit), surplus)
+	} else {
+		t.By, t.Before = redisstream.TrimByID, 0
+	}
+	return nil
+}
+
+// othersHaveAdded commits the transaction's entries, and reports whether a stream has more than those beyond the end
+// that was read. Records behind an open Kafka transaction count, because no read has shown them.
+func (s *session) othersHaveAdded(st *stream, read *streamRead) (bool, error) {
+	if s.addsInFlight(st) {
+		s.settle()
+	}
+	if s.multi.halted {
+		return false, errHalted
+	}
+	log, err := st.part.Log()
+	if err != nil {
+		return false, err
+	}
+	return int64(log.HighWatermark()-read.end) > read.added, nil
+}
+
+// checkStream returns errUnreadEntries if the transaction has read a stream, but not up to its present end.
+func (s *session) checkStream(st *stream, key []byte) error {
+	read := s.multi.read.stream(st.part, key)
 	if read == nil {
 		return nil
 	}
-	e, err := st.part.CountEntries(shard.CountRequest{From: []record.Offset{read.end}}, nil)
-	if err == nil && e.From[0] > read.added {
-		return errChangedSinceRead
+	grown, err := s.othersHaveAdded(st, read)
+	if grown {
+		return errUnreadEntries
 	}
 	return err
 }

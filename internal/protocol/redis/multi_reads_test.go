@@ -3,6 +3,8 @@ package redis
 import (
 	"strings"
 	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
 // In each case a client that no lock excludes acts between the two halves of a transaction. The stream s starts with the
@@ -25,7 +27,9 @@ func TestATransactionRemovesOnlyWhatItHasRead(t *testing.T) {
 		},
 		{"a trim without a read", "", "PING", add, "XTRIM s MAXLEN 0", "+PONG :0 :3", "XLEN s", ":0"},
 		{"own entries", "", "XLEN s", "PING", add + ";XADD s 4-1 a b;XTRIM s MAXLEN 1;XLEN s;DEL s", ":2 :0 $3 3-1 $3 4-1 :3 :1 :1", "EXISTS s", ":0"},
-		{"a stream is deleted", "", "XLEN s", add, "DEL s", ":2 :0 " + changed, "XLEN s", ":3"},
+		{"own entries after another's", "", "XLEN s", add, "XADD s 4-1 a b;XTRIM s MAXLEN 0", ":2 :0 $3 4-1 :2", "XRANGE s - +", "*2 3-1 4-1"},
+		{"the same by id", "", "XLEN s", add, "XADD s 4-1 a b;XTRIM s MINID 4", ":2 :0 $3 4-1 :2", "XRANGE s - +", "*2 3-1 4-1"},
+		{"a stream is deleted", "", "XLEN s", add, "DEL s", ":2 :0 -" + errorText(errUnreadEntries), "XLEN s", ":3"},
 		{"a string is taken", "", "GET k", "SET k new", "DEL k", "$3 old :0 " + changed, "GET k", "$3 new"},
 		{"a string is taken twice", "", "GET k", "DEL k", "DEL k", "$3 old :0 " + changed, "GET k", "$-1"},
 		{"a new counter is reset", "", "MGET n", "INCR n", "SET n 0", "*1 $-1 :0 " + changed, "GET n", "$1 1"},
@@ -46,4 +50,30 @@ func TestATransactionRemovesOnlyWhatItHasRead(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestADrainKeepsWhatAnOpenKafkaTransactionHides(t *testing.T) {
+	c, x := newTransactionalStream(t)
+	x.write("open")
+	c.doAll("XADD s * value hidden")
+	c.transact("*2 *0 -"+errorText(errUnreadEntries), "XRANGE s - +", "DEL s")
+	c.transact("*2 *0 :0", "XRANGE s - +", "XTRIM s MAXLEN 0")
+	x.end(true)
+	c.expectEntries("open hidden")
+}
+
+func TestAKafkaTransactionEndsJustBeforeATrim(t *testing.T) {
+	b, end := openBroker(t, vfs.NewMem())
+	t.Cleanup(end)
+	_, x := transactionalStream(t, b)
+	between := &interloper{Authorizer: b, key: "at"}
+	address, _ := serveOver(t, b, between)
+	c := dial(t, address)
+	x.write("first").end(true)
+	c.doAll("XTRIM s MAXLEN 0", "XADD s * value read")
+	x.write("later")
+	c.doAll("MULTI", "XLEN s", "XTRIM s MAXLEN 0", "XTRIM at MAXLEN 0")
+	between.run.Store(new(func() { x.end(true) }))
+	c.expect("*3 :1 :1 :0", "EXEC")
+	c.expectEntries("later")
 }

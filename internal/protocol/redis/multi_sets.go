@@ -144,10 +144,12 @@ func (t *transaction) noteFailure(err error) {
 // halt makes a running transaction skip its remaining writes.
 func (t *transaction) halt() { t.halted = t.running }
 
+var errHalted = errors.New("not done, because an earlier command of the transaction has failed")
+
 // haltRefusal returns why a command of a transaction is skipped, "" if it is not.
 func (t *transaction) haltRefusal(c *command) string {
 	if t.halted && (c.has(write) || c.onChannels == access.Produce) {
-		return "ERR not done, because an earlier command of the transaction has failed"
+		return errorText(errHalted)
 	}
 	return ""
 }

@@ -90,7 +90,7 @@ func xadd(s *session, args [][]byte) {
 	// If the stream was just deleted, the append fails too, and retryDeleted repeats both in order.
 	err := s.prepare(st, &a.trim, 1)
 	if err == nil {
-		err = s.multi.read.limitTrim(st, args[1], &a.trim.Trim, 1)
+		err = s.limitTrim(st, args[1], &a.trim.Trim, 1)
 	}
 	if wasDeleted(err) || !s.failed(err) {
 		s.add(st, &a)
@@ -124,12 +124,16 @@ func xtrim(s *session, args [][]byte) {
 	}
 	// Catch up with the shard first, so that the trim accounts for transactions that were ended
 	// through other nodes.
-	if s.failed(s.barrier(st.part.Shard())) || s.failed(s.prepare(st, &a.trim, 0)) || s.failed(s.multi.read.limitTrim(st, args[1], &a.trim.Trim, 0)) {
+	if s.failed(s.barrier(st.part.Shard())) {
+		return
+	}
+	before, _ := st.part.LastBounds()
+	if s.failed(s.prepare(st, &a.trim, 0)) || s.failed(s.limitTrim(st, args[1], &a.trim.Trim, 0)) {
 		return
 	}
 	c := &redisstream.Shorten{In: in(st, nil), Trim: a.trim.Trim}
 	switch e, err := st.part.CountEntries(shard.CountRequest{Exclude: true}, nil); {
-	case s.failed(err):
+	case s.failed(err), s.failed(s.extendGaps(st, &e, before.Stable)):
 	case !st.compacted(&e):
 		s.submit(st, c)
 	default:
