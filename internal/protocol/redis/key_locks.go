@@ -140,7 +140,8 @@ func (s *session) planLocks(t *transaction) *transactionLocks {
 			lastChange = at
 		}
 	}
-	for at, n := 0, 0; at < len(t.queue); at += n {
+	var n int // commands in the present step
+	for at := 0; at < len(t.queue); at += n {
 		q := t.queue[at]
 		n = max(setCommandsAt(t.queue[at:]), 1)
 		notified = notified || q.command.name == "xadd" || q.command.onChannels == access.Produce
