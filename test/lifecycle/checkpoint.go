@@ -5,6 +5,8 @@ package lifecycle
 import (
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/polylog-mq/polylog/test/harness"
@@ -15,8 +17,9 @@ import (
 // stops the workers.
 func (w *world) checkpoint() {
 	w.producers.stop()
-	for queue := range workers {
-		w.await(func() error { return errors.Join(w.nodes[0].drained(queue), w.standby.drained(queue)) })
+	for _, queue := range slices.Sorted(maps.Keys(workers)) { // a queue precedes its dead letters
+		w.nodes[0].awaitDrained(queue)
+		w.standby.awaitDrained(queue)
 	}
 	w.execute("FLUSH;")
 	w.awaitHealth()

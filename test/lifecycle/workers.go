@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"strings"
 
 	"github.com/aws/aws-sdk-go-v2/service/sqs"
@@ -91,17 +92,24 @@ func (w *world) workAMQP(ctx context.Context, queue string) error {
 	})
 }
 
-// drained returns an error unless a queue has no message in any state.
-func (n *node) drained(queue string) error {
-	var q struct {
-		Unknown                          bool
-		Ready, Unacked, Scheduled, Dying int64
+// awaitDrained waits until a queue has no message in any state, for as long as it keeps getting shorter. A worker needs
+// about four requests for each one of the publisher, so on a busy machine it falls behind by minutes.
+func (n *node) awaitDrained(queue string) {
+	for shortest := int64(math.MaxInt64); shortest > 0; {
+		n.w.await(func() error {
+			var q struct {
+				Unknown                          bool
+				Ready, Unacked, Scheduled, Dying int64
+			}
+			if err := n.get("/v1/queues/"+queue, &q); err != nil {
+				return err
+			}
+			length := q.Ready + q.Unacked + q.Scheduled + q.Dying
+			if q.Unknown || length >= shortest {
+				return fmt.Errorf("the queue %s at %s does not get shorter: %+v; its worker's latest error: %v", queue, n, q, n.w.workers.latestFailure(queue))
+			}
+			shortest = length
+			return nil
+		})
 	}
-	if err := n.get("/v1/queues/"+queue, &q); err != nil {
-		return err
-	}
-	if q.Unknown || q.Ready+q.Unacked+q.Scheduled+q.Dying > 0 {
-		return fmt.Errorf("the queue %s at %s is not empty: %+v; its worker's latest error: %v", queue, n, q, n.w.workers.latestFailure(queue))
-	}
-	return nil
 }
