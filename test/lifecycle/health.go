@@ -11,7 +11,8 @@ import (
 )
 
 // After a long stop Polylog holds back retention for ten minutes, in case the clock is wrong, and
-// health says so. That one warning counts as ok for holdTime.
+// health says so. That one warning counts as ok for holdTime. A restart or a new leader starts the
+// ten minutes again, so each event in that time extends it; a soak does not.
 var holdWarning = regexp.MustCompile(`^time has stepped forward[^;]*$`)
 
 const holdTime = 12 * time.Minute

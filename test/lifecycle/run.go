@@ -134,6 +134,9 @@ func (w *world) apply(e event) {
 	w.awaitProgress()
 	e.run(w)
 	w.awaitProgress()
+	if began.Before(w.holdEnds) {
+		w.holdEnds = time.Now().Add(holdTime)
+	}
 	took := time.Since(began)
 	w.checkpoint()
 	w.Logf("%s: passed in %.1fs, checkpoint %.1fs; acknowledged so far: %s", e.name, took.Seconds(), (time.Since(began) - took).Seconds(), w.totals())
