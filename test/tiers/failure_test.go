@@ -198,9 +198,9 @@ func TestDamagedBackup(t *testing.T) {
 		check(t, os.Truncate(path, 10))
 	}
 	restore := []string{"--restore-from", bucket.url(), "--restore-mode", "copy"}
-	_, err := n.try("backup verify")
-	check(t, contains(fmt.Sprint(err), "/base/0/"))
 	check(t, contains(harness.Refuses(t, restore...), "/base/0/"))
+	_, err := n.try("backup verify") // only now, because it starts a repair
+	check(t, contains(fmt.Sprint(err), "/base/0/"))
 
 	n.cli("backup now --full")
 	n.cli("backup verify")
