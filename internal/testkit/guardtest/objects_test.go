@@ -126,8 +126,13 @@ func (n *node) recordsIn(name string) (count int) {
 		return -1
 	}
 	for _, p := range t.Partitions {
+		// An entry publishes its partitions' offsets one after the other, so a dead letter can
+		// seem to be in neither its source nor its target. Ends answers between entries.
+		answer := make(chan shard.Ends, 1)
+		p.Replica().Ends(func(ends shard.Ends, _ error) { answer <- ends }) // empty for a deleted partition
+		ends := <-answer
 		var res shard.Result
-		if p.Replica().Read(&res, p.Replica().LogStartOffset(), p.Replica().HighWatermark(), 8<<20, true) == nil { // the read fails while the partition is trimmed or deleted
+		if p.Replica().Read(&res, ends.LogStartOffset, ends.High, 8<<20, true) == nil { // the read fails while the partition is trimmed or deleted
 			_ = res.Walk(func(_ *store.Run, h *record.Header, _ []byte) error { count += int(h.Count); return nil })
 		}
 		res.Release()
