@@ -360,7 +360,7 @@ func (s *Store) commit(c *cut) error {
 		}
 	}
 	for _, x := range s.pending.stale {
-		s.removeIndex(x)
+		_ = s.reader.Remove(x)
 	}
 	s.pending.clear()
 	s.surveyed.Store(false)
@@ -388,19 +388,13 @@ func (s *Store) discard(f *file) {
 	x := f.index
 	f.mu.Unlock()
 	if x != nil {
-		s.removeIndex(x)
+		_ = s.reader.Remove(x)
 	}
 	s.cache.Drop(f.cached)
 	if f.level > 0 {
-		s.reader.ForgetData(f.path)
-		_ = s.o.FS.Remove(f.path)
+		_ = s.reader.RemoveData(f.path)
 		s.stats.FilesFreed.Add(1)
 	}
-}
-
-func (s *Store) removeIndex(x *segment.Index) {
-	s.reader.Forget(x)
-	_ = s.o.FS.Remove(x.Path)
 }
 
 // oldestInMemory returns the oldest WAL file whose runs and records are kept in memory.

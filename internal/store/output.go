@@ -99,8 +99,8 @@ func (o *output) remove() {
 // discard removes a finished file that nothing will refer to.
 func (d *finished) discard(s *Store) {
 	s.cache.Drop(d.file.cached)
-	s.removeIndex(d.file.index)
-	_ = s.o.FS.Remove(d.file.path)
+	_ = s.reader.Remove(d.file.index)
+	_ = s.reader.RemoveData(d.file.path)
 }
 
 // install attaches the spans of finished files to their partitions. They replace the spans that

@@ -24,6 +24,8 @@ type files struct {
 	mu    sync.Mutex
 	byKey map[string]*handle
 	lru   list.List // of *handle without users, the least recently used first
+	// generation counts the calls of forget. A file that was being opened during one is not cached.
+	generation uint64
 }
 
 // handle is an open file. It is closed when the last user is done with it and
@@ -64,6 +66,7 @@ func (c *files) acquire(path string) (*handle, error) {
 		c.mu.Unlock()
 		return h, nil
 	}
+	generation := c.generation
 	c.mu.Unlock()
 	f, err := c.fs.Open(path)
 	if oserror.IsNotExist(err) {
@@ -79,7 +82,10 @@ func (c *files) acquire(path string) (*handle, error) {
 		c.use(h)
 		return h, nil
 	}
-	h := &handle{path: path, f: f, users: 1}
+	h := &handle{path: path, f: f, users: 1, dropped: c.generation != generation}
+	if h.dropped {
+		return h, nil
+	}
 	c.byKey[path] = h
 	for len(c.byKey) > c.max && c.lru.Len() > 0 {
 		c.drop(c.lru.Front().Value.(*handle))
@@ -122,10 +128,18 @@ func (c *files) drop(h *handle) {
 	}
 }
 
-// forget closes a file that is about to be removed.
+// remove deletes a file. No handle of it may stay cached, since that would keep its disk space.
+func (c *files) remove(path string) error {
+	c.forget(path)       // Windows cannot delete an open file
+	defer c.forget(path) // a reader may have opened it again
+	return c.fs.Remove(path)
+}
+
+// forget drops a file's handle.
 func (c *files) forget(path string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.generation++
 	if h := c.byKey[path]; h != nil {
 		c.drop(h)
 	}

@@ -98,14 +98,15 @@ func openIndex(fs vfs.FS, path string) (*Index, []Span, error) {
 	}, spans, nil
 }
 
-// Forget drops an index's file handle and cached blocks. Call it before removing the file.
-func (r *Reader) Forget(x *Index) {
-	r.files.forget(x.Path)
+// Remove deletes an index's file as RemoveData does, and drops its cached blocks.
+func (r *Reader) Remove(x *Index) error {
 	r.cache.forget(x)
+	return r.files.remove(x.Path)
 }
 
-// ForgetData drops a data file's handle. Call it before removing the file.
-func (r *Reader) ForgetData(path string) { r.files.forget(path) }
+// RemoveData deletes a data file, without syncing its folder. Its disk space is free once the
+// reads under way have ended. The error is the file system's.
+func (r *Reader) RemoveData(path string) error { return r.files.remove(path) }
 
 // ReadData fills p from a data file at offset off. Errors: *DamageError if the file is too
 // short, ErrGone.

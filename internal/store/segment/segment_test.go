@@ -341,9 +341,11 @@ func TestHandlesAndCacheAreBounded(t *testing.T) {
 	if len(r.cache.byKey) < 2 {
 		t.Fatal("nothing is cached")
 	}
-	r.Forget(x)
+	if err := r.Remove(x); err != nil {
+		t.Fatal(err)
+	}
 	if r.cache.size != 0 || len(r.cache.byKey) != 0 {
-		t.Fatalf("%d bytes cached of an index that was forgotten", r.cache.size)
+		t.Fatalf("%d bytes cached of an index that was removed", r.cache.size)
 	}
 }
 
