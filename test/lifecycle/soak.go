@@ -5,6 +5,7 @@ package lifecycle
 import (
 	"fmt"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"strings"
 	"time"
@@ -27,7 +28,7 @@ var resources = []struct {
 }{
 	{"MiB of heap", 8, metric("go_memstats_heap_alloc_bytes", mib)},
 	{"goroutines", 15, metric("go_goroutines", 1)},
-	{"open files", 15, metric("process_open_fds", 1)},
+	{"open files outside the segment cache", 15, (*node).uncachedFiles},
 	{"MiB on disk", 12, (*node).diskUse},
 }
 
@@ -103,6 +104,18 @@ func metric(name string, unit float64) func(*node) (float64, error) {
 		}
 		return value / unit, nil
 	}
+}
+
+func (n *node) uncachedFiles() (float64, error) {
+	folder := fmt.Sprintf("/proc/%d/fd", n.Pid())
+	descriptors, err := os.ReadDir(folder)
+	var targets []string
+	for _, d := range descriptors {
+		if target, err := os.Readlink(filepath.Join(folder, d.Name())); err == nil { // else closed meanwhile
+			targets = append(targets, target)
+		}
+	}
+	return float64(judge.UncachedFiles(targets)), err
 }
 
 // diskUse returns the size of the data folder in MiB.
