@@ -23,6 +23,10 @@ const unroutableInterval = 10 * time.Second
 type unroutableCounts struct {
 	logged atomic.Pointer[unroutable.Snapshot]
 
+	// submitMu is held from choosing a command until it is proposed, and is taken before mu. Without it
+	// a second caller of LogUnroutable could close the node in between, which would refuse the command.
+	submitMu sync.Mutex
+
 	mu     sync.Mutex
 	unsent map[unroutable.Exchange]*unsentCounts
 	// sent is the latest command. It is repeated until logged includes it.
@@ -156,6 +160,8 @@ func (x *Metadata) scheduleUnroutable() {
 // node that closes afterwards waits for the result.
 func (x *Metadata) LogUnroutable() {
 	u := &x.unroutable
+	u.submitMu.Lock()
+	defer u.submitMu.Unlock()
 	u.mu.Lock()
 	cmd := x.nextUnroutable()
 	u.mu.Unlock()
