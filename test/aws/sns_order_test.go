@@ -48,8 +48,13 @@ func TestOvertakenRetryIsReported(t *testing.T) {
 	deliver("g", "three")
 	a.gets("large", "one", "two", "three", "four", "unrelated")
 	harness.Eventually(t, func() error {
-		if !strings.Contains(s.Log(), `later one of its group" queue=small vhost=/`) {
+		if !strings.Contains(s.DataNode().Log(), `later one of its group" queue=small vhost=/`) {
 			return errors.New("the log does not name the queue")
+		}
+		if harness.AtGateway() { // it learns of the finding when the data node logs its counts
+			if _, _, code := s.CLI("", "check", "losses", "news.fifo"); code == 0 {
+				return errors.New("the gateway's check passes")
+			}
 		}
 		return nil
 	})

@@ -1,6 +1,7 @@
 package harness
 
 import (
+	"cmp"
 	"os"
 	"slices"
 	"strings"
@@ -37,9 +38,13 @@ func startGateway(t testing.TB, flags []string) *Server {
 		t.Fatalf("cluster invite: %s", errs)
 	}
 	s := StartIn(t, t.TempDir(), append(slices.Clone(flags), "--cluster-gateway", "--cluster-join", strings.TrimSpace(token), "--cluster-listen", Reserve(t))...)
+	s.dataNode = data
 	s.awaitInSync()
 	return s
 }
+
+// DataNode returns the node that holds the data of a server from Start: see AtGateway.
+func (s *Server) DataNode() *Server { return cmp.Or(s.dataNode, s) }
 
 // awaitInSync waits until the leader's reports say that a new node is not behind.
 func (s *Server) awaitInSync() {

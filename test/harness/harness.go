@@ -83,6 +83,8 @@ type Server struct {
 	log   *tail
 	took  time.Duration
 	ended chan error
+	// dataNode is the node behind a gateway that Start has returned, or nil.
+	dataNode *Server
 }
 
 // Start starts a server, with the given flags added to the harness's own. The server is killed
