@@ -8,9 +8,9 @@ const cachedFiles = 64
 // UncachedFiles counts the file descriptors that the store's cache of open segments does not
 // explain, given their targets in /proc.
 //
-// A rewrite that keeps records adds a segment and its index, so at the shop's pace the cache can
-// take longer to fill than a run lasts. It explains one descriptor for each existing file, up to its
-// size. Linux appends " (deleted)" to the name of a removed file, which therefore counts.
+// The shop's segments accumulate and are freed in cycles about as long as a quarter of a run, so
+// their handles can look like a leak. The cache explains one descriptor for each existing file, up to
+// its size. Linux appends " (deleted)" to the name of a removed file, which therefore counts.
 func UncachedFiles(targets []string) int {
 	cached := map[string]bool{}
 	for _, target := range targets {
