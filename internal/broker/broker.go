@@ -75,6 +75,7 @@ func Open(opts Options) (*Broker, error) {
 	meta, _ := opts.Store.Meta()
 	b := &Broker{opts: opts, cluster: meta.Cluster}
 	b.ready.done = make(chan struct{})
+	opts.Host.AwaitUpgrade() // until the metadata shows the feature level
 	b.node = shard.NewNode(shard.NodeOptions{
 		ID: opts.Node, Clock: opts.Clock, Log: opts.Logger, Store: opts.Store, Host: opts.Host, Rand: opts.Rand,
 		InFlight: opts.InFlight, Memory: opts.Memory, Background: opts.Background, LeaderChanged: b.leaderChanged,
@@ -137,6 +138,9 @@ func (b *Broker) leaderChanged(id record.ShardID, self bool, leader record.NodeI
 	}
 	if id == record.MetadataShard {
 		b.controller.Notify()
+		if self && !b.Replicated(id) {
+			b.node.RaiseAlone()
+		}
 	} else if self {
 		b.metadataHooks.ShardLed(id)
 	}

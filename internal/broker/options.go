@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"crypto/rand"
 	"fmt"
 	"io"
@@ -16,6 +17,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/group"
+	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
@@ -52,6 +54,8 @@ type Options struct {
 	// Shards is the number of data shards of a fresh cluster. Default
 	// DefaultShards.
 	Shards int
+	// Level is the feature level of a fresh cluster: member.OldestLevel or, by default, member.HighestLevel.
+	Level uint32
 	// InFlight bounds the bytes in flight. Default DefaultInFlight.
 	InFlight int64
 	// DefaultPartitions is the partition count of topics that do not specify
@@ -150,5 +154,6 @@ func (o *Options) complete() error {
 	if err := metadata.Begin(o.Store, o.Node, o.Shards, o.Rand); err != nil {
 		return fmt.Errorf("creating a cluster: %w", err)
 	}
-	return nil
+	// Not earlier, because an empty folder could still join a cluster of a lower level.
+	return o.Store.RaiseFormat(cmp.Or(o.Level, member.HighestLevel))
 }

@@ -3,7 +3,6 @@ package broker
 import (
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
-	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
@@ -21,6 +20,5 @@ func (b *Broker) repairOptions() replica.RepairOptions {
 			return 0, false
 		},
 		Describe: b.node.Describe,
-		MayFetch: func() bool { return b.FeatureLevel() >= member.Level2 },
 	}
 }

@@ -34,9 +34,9 @@ type cluster struct {
 	patience        time.Duration
 
 	newStore func() testStore
-	// c.histories is the value for Host.AllowHistories. c.restored is set once a majority has
+	// c.awaitsUpgrade starts the hosts restricted. c.restored is set once a majority has
 	// lost entries through a restore.
-	histories, restored bool
+	awaitsUpgrade, restored bool
 
 	// The simulated network.
 	delay func() time.Duration
@@ -93,7 +93,7 @@ func newCluster(t *testing.T, seed uint64, n int, change ...func(c *cluster)) *c
 		s.checkpointEvery = c.checkpointEvery
 		return s
 	}
-	c.tune.poison, c.histories = true, true
+	c.tune.poison = true
 	for _, f := range change {
 		f(c)
 	}
@@ -144,7 +144,9 @@ func (n *node) start() {
 		Fatal: func(err error) { n.fatal = err },
 	}, n.store, n.c.tune)
 	n.c.t.Cleanup(n.host.pages.closeAll) // a store must not close while one of its checkpoints is being read
-	n.host.AllowHistories(func() bool { return n.c.histories })
+	if n.c.awaitsUpgrade {
+		n.host.AwaitUpgrade()
+	}
 	n.machines = map[record.ShardID]*machine{}
 	for _, id := range n.c.groups {
 		m := newMachine(id)

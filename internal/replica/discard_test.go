@@ -52,7 +52,6 @@ func TestAStarvedFollowerDiscards(t *testing.T) {
 	if c.run(5 * time.Second); stored(0) != 10 || f.group().Starved() || !serves() {
 		t.Fatal("the follower is starved although the feature level does not allow that")
 	}
-	f.host.AllowDiscards(func() bool { return true })
 	if c.run(5 * time.Second); stored(0) != 0 || stored(1) != 10 || serves() {
 		t.Fatalf("the follower has %d deleted and %d live records, or serves them", stored(0), stored(1))
 	}

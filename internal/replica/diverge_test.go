@@ -96,10 +96,11 @@ func TestTheMemberWithLostEntriesStops(t *testing.T) {
 		{name: "later term, compacted", terms: 4, written: 60, compacted: true},
 	} {
 		for seed := range uint64(8) {
+			// Without histories, as in the logs of the earliest release, only the entries can be compared.
 			histories := tc.compacted || seed%2 == 0
 			t.Run(fmt.Sprintf("%s/histories=%t/seed=%d", tc.name, histories, seed), func(t *testing.T) {
 				c := newCluster(t, seed, 3, func(c *cluster) {
-					if c.histories = histories; tc.compacted {
+					if c.awaitsUpgrade = !histories; tc.compacted {
 						c.tune.keepBytes, c.tune.keepLeaderBytes, c.checkpointEvery = 0, 0, 5
 					}
 				})
@@ -161,7 +162,7 @@ func TestWithoutAMajorityNobodyStops(t *testing.T) {
 // the only member that has the latest entries.
 func TestAFrozenLeaderStops(t *testing.T) {
 	for seed := range uint64(4) {
-		c := newCluster(t, seed, 3, func(c *cluster) { c.histories = seed%2 == 0 })
+		c := newCluster(t, seed, 3, func(c *cluster) { c.awaitsUpgrade = seed%2 == 1 })
 		c.write(3)
 		c.converge()
 		frozen := c.leader()
@@ -231,13 +232,13 @@ func TestHistoryInACheckpoint(t *testing.T) {
 	}
 }
 
-// Below feature level 2 no history is sent or stored, because older versions would refuse the
+// Before the upgrade no history is sent or stored, because older versions would refuse the
 // messages and the checkpoint.
-func TestNoHistoryBelowTheFeatureLevel(t *testing.T) {
+func TestNoHistoryBeforeTheUpgrade(t *testing.T) {
 	for _, histories := range []bool{false, true} {
 		sent := false
 		c := newCluster(t, 1, 3, func(c *cluster) {
-			c.histories, c.checkpointEvery = histories, 5
+			c.awaitsUpgrade, c.checkpointEvery = !histories, 5
 			c.drop = func(_, _ record.NodeID, m Message) bool {
 				sent = sent || m.History != nil
 				return false

@@ -22,8 +22,8 @@ const (
 	entryHeaderSize = 10
 	flagHold        = 1 << 0
 	flagSelf        = 1 << 1 // only in a cutMeta
-	flagHistory     = 1 << 2 // only in a cutMeta, from feature level 2
-	flagMark        = 1 << 6 // only in a cutMeta, from feature level 3
+	flagHistory     = 1 << 2 // only in a cutMeta
+	flagMark        = 1 << 6 // only in a cutMeta
 )
 
 var errEntry = errors.New("unknown entry format")
@@ -46,7 +46,7 @@ type cutMeta struct {
 	header
 	self MemberID // 0 means the node id
 	conf *raftpb.ConfState
-	// history is nil below feature level 2.
+	// history is nil in what the earliest releases have written.
 	history history
 	// mark is fullness.mark, or 0. It is encoded last.
 	mark record.Index

@@ -28,11 +28,6 @@ type fullness struct {
 	surplus []Retained
 }
 
-// AllowDiscards sets the function that reports whether the cluster's feature level allows members to
-// be starved. Otherwise a full follower only lags. It must be called before the first step, and every
-// loop calls the function.
-func (h *Host) AllowDiscards(allowed func() bool) { h.discards = allowed }
-
 // TakesEntries reports whether the disk has room for the entries of other leaders.
 func (h *Host) TakesEntries() bool { return h.store.TakesEntries() }
 
@@ -63,7 +58,7 @@ func (g *Group) hasRoom(current bool) bool {
 // starve notes that this member lacks the room to reach a committed index. It returns false if the
 // group or the feature level does not allow a starved member.
 func (g *Group) starve(committed record.Index) bool {
-	if _, ok := g.sm.(Discarder); !ok || g.isLeader || g.host.discards == nil || !g.host.discards() {
+	if _, ok := g.sm.(Discarder); !ok || g.isLeader || g.host.AwaitsUpgrade() {
 		return false
 	}
 	g.full.target = max(g.full.target, committed)

@@ -8,8 +8,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// A header of the second version needs feature level 3, and is written only if one of its
-// additional fields is in use.
+// A header of the second version is written only if one of its additional fields is in use.
 const (
 	extendedVersion = 2
 	flagStepped     = 1 << 7

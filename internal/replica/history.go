@@ -107,13 +107,7 @@ func (g *Group) contradictedBy(encoded []byte) (bool, error) {
 	return g.history.contradicts(theirs, min(applied, g.Applied())), nil
 }
 
-// AllowHistories sets the function that reports whether the cluster's feature level allows
-// histories in checkpoints and messages. Without histories, a member detects a divergence only
-// from the appends that it receives. AllowHistories must be called before the first step; the
-// function is then called from every loop.
-func (h *Host) AllowHistories(allowed func() bool) { h.histories = allowed }
-
 // sharesHistory reports whether the history goes into checkpoints and messages.
 func (g *Group) sharesHistory() bool {
-	return g.historyStored || g.host.histories != nil && g.host.histories()
+	return g.historyStored || !g.host.AwaitsUpgrade()
 }

@@ -62,15 +62,15 @@ type Host struct {
 	logger    *slog.Logger
 	fatal     func(error)
 	tune      tuning
-	alone     bool        // see Options
-	histories func() bool // see AllowHistories
-	discards  func() bool // see AllowDiscards
-	backup    Backup      // nil until SetBackup
+	alone     bool   // see Options
+	backup    Backup // nil until SetBackup
 	time      hostTime
 
 	loops  []*loop
 	bytes  atomic.Int64 // total size of all groups' unanswered proposals
 	failed atomic.Bool
+	// restricted is set between AwaitUpgrade and Upgraded.
+	restricted atomic.Bool
 	// flushing is set while the flush goroutine is writing. flushWake wakes that goroutine.
 	flushing  atomic.Bool
 	flushWake chan struct{}

@@ -27,8 +27,6 @@ const (
 type TimeSource interface {
 	// TimeTrust is called for every entry, and must be cheap.
 	TimeTrust() Trust
-	// MayRewind reports whether the feature level allows extended headers.
-	MayRewind() bool
 }
 
 // hostTime watches the node's clock for jumps.
@@ -49,8 +47,7 @@ type hostTime struct {
 	loggedStep time.Duration
 }
 
-// SetTimeSource must be called before the first step. A host without a source trusts its clock, and
-// never rewinds.
+// SetTimeSource must be called before the first step. A host without a source trusts its clock.
 func (h *Host) SetTimeSource(s TimeSource) { h.time.source = s }
 
 func (h *Host) trust() Trust {
@@ -60,7 +57,8 @@ func (h *Host) trust() Trust {
 	return h.time.source.TimeTrust()
 }
 
-func (h *Host) mayRewind() bool { return h.time.source != nil && h.time.source.MayRewind() }
+// mayRewind reports whether entries may have extended headers.
+func (h *Host) mayRewind() bool { return !h.AwaitsUpgrade() }
 
 // ReviewTime makes the leaders look at the clock, because no timer notices a jump or a sleeping
 // machine. It should be called every second and when the trust changes, from any goroutine.
@@ -78,7 +76,7 @@ func (h *Host) ReviewTime() {
 }
 
 // ResetTime begins to rewind the groups that this node leads and that GroupsAhead lists. It does
-// nothing unless the time is trusted and MayRewind is true. Any goroutine may call it.
+// nothing unless the time is trusted. Any goroutine may call it.
 func (h *Host) ResetTime() { h.eachGroup((*Group).resetTime) }
 
 func (h *Host) eachGroup(visit func(*Group)) {

@@ -27,19 +27,9 @@ const (
 	NoHold Hold = iota
 	// StepHold follows a large step. Only TTLs up to ShortTTL expire.
 	StepHold
-	// LiftableHold takes the place of StepHold in a single-member group below feature level 3, whose
-	// headers can only suspend all expiry or none. See HoldLifter.
-	LiftableHold
 	// FullHold lets nothing expire.
 	FullHold
 )
-
-// HoldLifter is a StateMachine that can exempt single entries from a LiftableHold.
-type HoldLifter interface {
-	// OnlyShortTTLsDue reports whether an entry without Hold would expire some TTLs up to ShortTTL at
-	// the given log time, and nothing else.
-	OnlyShortTTLsDue(now record.LogTime) bool
-}
 
 // leaderTime is a leader's state for stamping entries.
 type leaderTime struct {
@@ -125,8 +115,6 @@ func (g *Group) logTime() (now record.LogTime, mono time.Duration) {
 		t.hold = NoHold
 	case h.mayRewind():
 		t.hold = StepHold
-	case g.alone():
-		t.hold = LiftableHold
 	default:
 		t.hold = FullHold
 	}
@@ -227,11 +215,7 @@ func (g *Group) reviewTime() {
 // nextHeader returns the header for an entry, given the latest result of logTime.
 func (g *Group) nextHeader(now record.LogTime) header {
 	t := &g.time
-	h := header{stamp: now + t.offset, offset: t.offset, hold: t.hold >= LiftableHold}
-	if t.hold == LiftableHold {
-		lifter, ok := g.sm.(HoldLifter)
-		h.hold = !ok || len(g.inFlight) > 0 || !lifter.OnlyShortTTLsDue(now)
-	}
+	h := header{stamp: now + t.offset, offset: t.offset, hold: t.hold == FullHold}
 	if (t.clock.Holding() || t.undo != undo{}) && g.host.mayRewind() {
 		h.stepped, h.undo = t.clock.Holding(), t.undo
 	}

@@ -59,12 +59,15 @@ type command struct {
 	body      []byte // a record batch
 	spliced   bool   // body was referenced, not copied
 	lane      uint64
+	newKind   bool // it must wait for the upgrade
 	done      func(c *command)
 
 	offset  record.Offset
 	err     error
 	settled int // how often Done was called
 }
+
+func (c *command) MayPrecedeUpgrade() bool { return !c.newKind }
 
 func newCommand(id uint64, partition, size int) *command {
 	var b record.Builder

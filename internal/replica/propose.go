@@ -35,6 +35,8 @@ type leading struct {
 	flying   int // bytes in flight
 	stuck    int // ticks spent waiting for an entry to be applied
 	spare    []*batch
+	// postponed has the proposals that wait for Host.Upgraded.
+	postponed []Proposal
 
 	// See backlog.
 	awaitsTurn, hasTurn bool
@@ -136,6 +138,12 @@ func (g *Group) enqueue(p Proposal) {
 		p.Done(NotLeaderError{g.lead})
 		return
 	}
+	if !g.postpone(p) {
+		g.push(p)
+	}
+}
+
+func (g *Group) push(p Proposal) {
 	g.queue.push(p, g.host.tune.lightBytes()/2)
 	g.waiting++
 }
@@ -235,7 +243,7 @@ func (g *Group) hasRoomForAll() bool {
 // and nil if nothing can be proposed now.
 func (g *Group) gather() *batch {
 	q, light := &g.queue, g.host.tune.lightBytes()
-	if q.empty() && !g.tickDue {
+	if q.empty() && (!g.tickDue || g.host.AwaitsUpgrade()) {
 		return nil
 	}
 	most := min(g.host.tune.entryBytes, g.host.stepBytes())
@@ -292,8 +300,7 @@ func (g *Group) proposeBatch(b *batch) bool {
 	b.size = store.Spliced(body, b.splices)
 	g.inFlight = append(g.inFlight, b)
 	g.flying += b.size
-	// A restart continues a hold only if the last entry has it, so a tick follows a lifted one.
-	g.tickDue = g.time.hold == LiftableHold && !h.hold && len(b.proposals) > 0
+	g.tickDue = false
 	if len(b.proposals) == 0 {
 		g.ticked, g.tickedAt = now, mono
 	}
@@ -433,6 +440,7 @@ func (g *Group) refuseWaiting(err error) {
 		g.held = nil
 		g.finish(b, err)
 	}
+	g.resumePostponed()
 	queue, refused := g.queue, 0
 	g.queue, g.blocked, g.tickDue = proposalQueue{}, false, false
 	for ; !queue.empty(); refused++ {

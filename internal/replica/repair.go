@@ -24,8 +24,6 @@ type RepairOptions struct {
 	GroupOf func(record.PartitionID) (record.ShardID, bool)
 	// Describe names a partition for the operator.
 	Describe func(record.PartitionID) string
-	// MayFetch reports whether all members understand WantRepair.
-	MayFetch func() bool
 }
 
 // repairer runs the repairs of a node, one at a time. The host's work queue owns it.
@@ -189,7 +187,7 @@ func (r *repairer) begin() {
 
 // sources returns the members that may be asked for records.
 func (r *repairer) sources(g *Group) []record.NodeID {
-	if !r.MayFetch() {
+	if r.host.AwaitsUpgrade() {
 		return nil
 	}
 	voters, learners := g.Members()

@@ -22,7 +22,7 @@ type Message struct {
 	Group    record.ShardID
 	Raft     *raftpb.Message
 	Snapshot *SnapshotMessage
-	// History may accompany Raft; see Host.AllowHistories. It summarizes the entries that
+	// History may accompany Raft. It summarizes the entries that
 	// the sender has applied, and is opaque to the transport.
 	History []byte
 	// Buffer, if set, holds the message's only entry, and the message has one reference to it. A
@@ -95,13 +95,13 @@ const (
 	// Fetching tells the leader that the snapshot it offered is being fetched.
 	Fetching
 	// WantRepair asks for the records of Range, starting at the offset in the field From, to
-	// replace damaged ones. It needs feature level 2.
+	// replace damaged ones.
 	WantRepair
 	// SendRepair answers WantRepair like SendData. The field At holds the sender's applied
 	// index, and the field Least its compaction epoch for the partition. The field Last is set
 	// if the sender has no good copy.
 	SendRepair
-	// WantRetained asks the leader which records the group retains. It needs feature level 3.
+	// WantRetained asks the leader which records the group retains.
 	WantRetained
 	// SendRetained answers WantRetained with a list of Retained in Body, as of the entry that the
 	// fields At and Term name.

@@ -9,6 +9,27 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
+// twoWaysToUpgrade is the advice for membership.ErrOlderNode.
+const twoWaysToUpgrade = "start this node with its former version again. Then either upgrade node by node to 1.0.0, run 'polylog cluster finish-upgrade', " +
+	"and continue with this version; or stop all nodes, and start all of them with this version"
+
+// awaitLevel waits until the feature level allows clients. An old cluster reaches it only with all its nodes,
+// so there is no timeout.
+func (s *Server) awaitLevel(ctx context.Context) error {
+	ticker := time.NewTicker(progressEvery)
+	defer ticker.Stop()
+	w := startWait{log: s.log, ticks: ticker.C, failure: s.failure, fetched: s.host.Fetched}
+	for {
+		members, changed := s.Broker().Metadata.WatchMembers()
+		if !members.BelowOldestLevel() {
+			return nil
+		}
+		if err := w.until(ctx, changed, false); err != nil {
+			return err
+		}
+	}
+}
+
 // awaitShards waits until the node can serve: every shard has a leader, and the node
 // has applied all earlier commits. If the cluster has lost its majority, the wait times
 // out: the node serves the requests it can and returns errors for the rest.

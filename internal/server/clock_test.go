@@ -74,14 +74,12 @@ func (c *wrongClock) await(t *testing.T, s *Server, text string) {
 
 func TestARestartDoesNotHideAHold(t *testing.T) {
 	t.Parallel()
-	for level, want := range map[uint32]string{1: "warning: time has stepped forward", member.Level3: "warning: time has stepped forward by 365 days"} {
-		c, fs := &wrongClock{Clock: clock.System()}, vfs.NewMem()
-		s := c.start(t, fs, level)
-		c.shift.Store(int64(year))
-		c.await(t, s, "by 365 days")
-		s.Stop()
-		c.await(t, c.start(t, fs, level), want)
-	}
+	c, fs := &wrongClock{Clock: clock.System()}, vfs.NewMem()
+	s := c.start(t, fs, 0)
+	c.shift.Store(int64(year))
+	c.await(t, s, "by 365 days")
+	s.Stop()
+	c.await(t, c.start(t, fs, 0), "warning: time has stepped forward by 365 days")
 }
 
 func TestACorrectedStepIsNoLongerReported(t *testing.T) {
@@ -107,13 +105,13 @@ func TestOnlyANewFolderStartsAtTheHighestLevel(t *testing.T) {
 		s.Stop()
 	}
 	want(c.start(t, vfs.NewMem(), 0), member.HighestLevel)
-	want(c.start(t, old, 1), 1)
-	want(c.start(t, old, 0), 1)
+	want(c.start(t, old, member.OldestLevel), member.OldestLevel)
+	want(c.start(t, old, 0), member.OldestLevel)
 
 	s := c.start(t, old, 0)
-	if err := s.Store().RaiseFormat(member.Level2); err != nil { // as after an interrupted first start
+	if err := s.Store().RaiseFormat(member.HighestLevel); err != nil { // as after an interrupted raise
 		t.Fatal(err)
 	}
 	s.Stop()
-	want(c.start(t, old, 0), member.Level2)
+	want(c.start(t, old, 0), member.HighestLevel)
 }

@@ -69,7 +69,7 @@ func (s *Server) enter(ctx context.Context, st *store.Store) (*entry, error) {
 	if err == nil && c.Gateway && !f.Gateway {
 		err = &Refusal{
 			Setting: "cluster.gateway", Err: fmt.Errorf("node %d has joined its cluster as a node with data", f.Node),
-			Way: "start it without this setting; a gateway joins with an empty folder, once the cluster's upgrade is final",
+			Way: "start it without this setting; a gateway joins with an empty folder",
 		}
 	}
 	if err != nil || !f.Member() {

@@ -4,7 +4,6 @@
 package server
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -62,7 +61,7 @@ type Options struct {
 	// memory.
 	Embedded bool
 	// InitialLevel is the feature level of a single node that starts on an empty folder. Default: the
-	// highest. A test can choose a lower one to get a folder as an upgrade finds it.
+	// highest. A test can choose member.OldestLevel to get a folder as an upgrade finds it.
 	InitialLevel uint32
 	// Prepare, if not nil, is called once the broker and SQL work, and before any client is served.
 	// Clients wait meanwhile. Its error ends the start.
@@ -234,13 +233,13 @@ func (s *Server) start(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if err := s.awaitLevel(ctx); err != nil {
+		return err
+	}
 	if err := s.awaitReplay(ctx); err != nil {
 		return err
 	}
 	if err := s.awaitShards(ctx); err != nil {
-		return err
-	}
-	if err := s.logFolderLevel(ctx, e); err != nil {
 		return err
 	}
 	if err := s.checkRestored(); err != nil {
@@ -338,11 +337,8 @@ func (s *Server) open(ctx context.Context, defaultPorts []*protocol) (*entry, er
 		Policy: access.Policy{Insecure: c.Insecure}, Shards: c.Data.Shards, Observer: s.observer(node),
 		Memory: s.memory.now, DefaultPartitions: int32(c.Kafka.DefaultPartitions), AutoCreate: c.Kafka.AutoCreateTopics, Groups: s.groups(),
 		ConsumerTimeout: c.AMQP.ConsumerTimeout, Joins: e.folder.Shards, Gateway: e.folder.Gateway, Sparse: e.folder.Sparse,
-		Tiers: tiering, Cold: s.coldOptions(), Trash: metadata.TrashOptions{Retention: c.Trash.ChosenRetention()},
+		Tiers: tiering, Cold: s.coldOptions(), Trash: metadata.TrashOptions{Retention: c.Trash.ChosenRetention()}, Level: s.opts.InitialLevel,
 	})
-	if err == nil && !known { // only now, because an empty folder could still join a cluster of a lower level
-		err = st.RaiseFormat(cmp.Or(s.opts.InitialLevel, member.HighestLevel))
-	}
 	if err != nil {
 		return nil, refuseData(c.Data.Dir, err)
 	}
@@ -426,6 +422,8 @@ func (s *Server) runLinks() {
 func (s *Server) fail(err error) {
 	if errors.Is(err, transport.ErrLevel) {
 		err = &Refusal{Setting: "data.dir", Err: err, Way: "start this node with the version that the others run"}
+	} else if errors.Is(err, membership.ErrOlderNode) {
+		err = &Refusal{Setting: "data.dir", Err: err, Way: twoWaysToUpgrade}
 	} else if errors.Is(err, transport.ErrRetired) || errors.Is(err, member.ErrRetired) {
 		err = &Refusal{Setting: "data.dir", Err: err, Way: "the cluster no longer needs this folder; the machine can join again with an empty one"}
 	} else if _, ok := errors.AsType[*membership.TurnedAway](err); ok {

@@ -147,14 +147,6 @@ func (g *groups) Tick(e *replica.Entry) {
 // RewindTime implements shard.Component.
 func (g *groups) RewindTime(e *replica.Entry) { g.state.RewindTime(e.Now) }
 
-// Due implements shard.Component.
-func (g *groups) Due(now record.LogTime) shard.Due {
-	if g.state.ExpiryDue(now) {
-		return shard.RetentionDue
-	}
-	return shard.NothingDue
-}
-
 // NextDeadline implements shard.Component.
 func (g *groups) NextDeadline() (record.LogTime, bool) { return g.state.NextDeadline() }
 

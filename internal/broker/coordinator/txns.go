@@ -113,14 +113,6 @@ func (t *txns) Tick(e *replica.Entry) {
 // RewindTime implements shard.Component.
 func (t *txns) RewindTime(e *replica.Entry) { t.state.RewindTime(e.Now) }
 
-// Due implements shard.Component.
-func (t *txns) Due(now record.LogTime) shard.Due {
-	if t.state.ExpiryDue(now) {
-		return shard.RetentionDue
-	}
-	return shard.NothingDue
-}
-
 // NextDeadline implements shard.Component.
 func (t *txns) NextDeadline() (record.LogTime, bool) { return t.state.NextDeadline() }
 

@@ -259,12 +259,6 @@ func (c *component) Tick(e *replica.Entry) {
 // RewindTime implements shard.Component. Items expire at dates that clients have chosen.
 func (c *component) RewindTime(*replica.Entry) { c.holdUntil = 0 }
 
-// Due implements shard.Component.
-func (c *component) Due(now record.LogTime) shard.Due {
-	at, ok := c.state.NextDeadline()
-	return shard.DueByDate(now, at, ok)
-}
-
 // NextDeadline implements shard.Component. Reads skip expired items, so their
 // removal can wait.
 func (c *component) NextDeadline() (record.LogTime, bool) {

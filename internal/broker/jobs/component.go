@@ -102,9 +102,6 @@ func (*component) Tick(*replica.Entry) {}
 // RewindTime implements shard.Component. Tasks have no timers.
 func (*component) RewindTime(*replica.Entry) {}
 
-// Due implements shard.Component.
-func (*component) Due(record.LogTime) shard.Due { return shard.NothingDue }
-
 // NextDeadline implements shard.Component.
 func (*component) NextDeadline() (record.LogTime, bool) { return 0, false }
 

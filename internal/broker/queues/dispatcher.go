@@ -424,7 +424,6 @@ func (d *dispatcher) expired(w lease.Want, f *bufferedRecord, deadline record.Lo
 		d.Drop(w, d.found(f))
 		return
 	}
-	d.q.expiring = true
 	d.MarkDead(w, d.found(f), lease.Expired, deadline)
 }
 

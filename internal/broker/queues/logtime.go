@@ -12,18 +12,9 @@ func (q *shardQueues) RewindTime(e *replica.Entry) {
 	q.followTime(e)
 }
 
-// Due implements shard.Component. The dispatchers have already left out the TTLs that are held.
-func (q *shardQueues) Due(record.LogTime) shard.Due {
-	if q.expiring {
-		return shard.ShortTTLDue
-	}
-	return shard.NothingDue
-}
-
 // followTime takes over an entry's time and hold.
 func (q *shardQueues) followTime(e *replica.Entry) {
 	q.now, q.nowAt, q.heldTTL = e.Now, q.clock.Mono(), q.shard.HeldTTL(e)
-	q.expiring = q.expiring && (len(q.dirty) > 0 || q.proposed != nil || len(q.inLog) > 0)
 	if q.timeOffset == e.Offset {
 		return
 	}

@@ -83,9 +83,7 @@ type shardQueues struct {
 	// timeOffset is Entry.Offset of that entry. TTLs of heldTTL ms or more do not expire for now.
 	timeOffset record.LogTime
 	heldTTL    int64
-	// expiring is set while a report may have expired records that are not applied yet.
-	expiring bool
-	due      expiries
+	due        expiries
 	// buffered are the dispatchers that have kept their read buffers, the oldest
 	// first.
 	buffered []*dispatcher

@@ -178,10 +178,16 @@ func (c *component) TrashChanged(p *shard.Partition) {
 	}
 }
 
+// longOverdue reports whether a key's date passed so long ago that it is taken for a long TTL which a wrong clock has cut short.
+func (c *component) longOverdue(now record.LogTime) bool {
+	at, ok := c.state.NextDeadline()
+	return ok && now-at > replica.ShortTTL
+}
+
 // Tick implements shard.Component. A later tick retries a deletion that fails.
 func (c *component) Tick(e *replica.Entry) {
 	c.startCounting()
-	if e.Hold && (!e.ShortTTLs || c.Due(e.Now) == shard.RetentionDue) {
+	if e.Hold && (!e.ShortTTLs || c.longOverdue(e.Now)) {
 		c.holdUntil = e.Now + holdDelay
 		return
 	}
@@ -212,12 +218,6 @@ func (c *component) RewindTime(e *replica.Entry) {
 	for _, h := range c.handles() {
 		h.waiters.wakeAll() // consumers that wait to reclaim have computed their wait by the old time
 	}
-}
-
-// Due implements shard.Component.
-func (c *component) Due(now record.LogTime) shard.Due {
-	at, ok := c.state.NextDeadline()
-	return shard.DueByDate(now, at, ok)
 }
 
 // NextDeadline implements shard.Component.

@@ -28,8 +28,6 @@ type Component interface {
 	// RewindTime is called before the commands of an entry that sets log time back (ADR 68). Timers
 	// must still fire, and no past event may stay dated after e.Now.
 	RewindTime(e *replica.Entry)
-	// Due says what an entry without Hold would expire at a log time.
-	Due(now record.LogTime) Due
 	NextDeadline() (record.LogTime, bool)
 	LeaderChanged(self bool, leader record.NodeID, term record.Term)
 	// Reset empties the state. Sections then registers the parts that go into checkpoints, each

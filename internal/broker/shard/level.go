@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 
 	"github.com/polylog-mq/polylog/internal/lib/atomicptr"
-	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
@@ -35,6 +35,9 @@ type levelWaiter struct {
 // metadata group's loop calls it.
 func (n *Node) PublishLevel(s *member.Snapshot) {
 	atomicptr.Store(&n.level.members, s)
+	if !s.BelowOldestLevel() && n.Host != nil {
+		n.Host.Upgraded()
+	}
 	n.publishLayout(s)
 	n.startAnnouncing()
 }
@@ -49,8 +52,38 @@ func (n *Node) FeatureLevel() uint32 {
 	return 1
 }
 
-// RequireLevel calls done(nil) once the feature level is at least level; call it before
-// proposing a command of that level. A single node raises its data format and logs the level
+// Has reports whether the logged feature level has a capability. See FeatureLevel.
+func (n *Node) Has(c member.Capability) bool { return n.FeatureLevel() >= c.Level() }
+
+// RaiseAlone is called when this node has become the leader of a metadata group without other members. It logs
+// the level that the node must have to serve clients. Outside a cluster, that is also the folder's data format, which
+// gives a new folder its level, and completes a raise that was interrupted.
+func (n *Node) RaiseAlone() {
+	s, level := atomicptr.Load(&n.level.members), uint32(member.OldestLevel)
+	var cmd member.Command = &member.SetLevel{Level: level}
+	if !s.Founded() {
+		level = max(level, n.Store.Format())
+		cmd = &member.SetLevelAlone{Level: level}
+	}
+	if s.FeatureLevel() >= level || !n.metadata.Leads() {
+		return
+	}
+	n.RunInBackground(func() {
+		done := func(_ any, err error) {
+			if err != nil && !errors.Is(err, replica.ErrStopped) {
+				n.Log.Warn("cannot raise the feature level yet", "error", err)
+				n.Clock.AfterFunc(ResendDelay, n.RaiseAlone)
+			}
+		}
+		if err := n.Store.RaiseFormat(level); err != nil {
+			done(nil, err)
+			return
+		}
+		n.metadata.ProposeOwn(KindMember, cmd.AppendTo(nil), done)
+	})
+}
+
+// RequireLevel calls done(nil) once the feature level is at least level. A single node raises its data format and logs the level
 // first. A cluster whose upgrade is not final answers ErrUpgradeUnfinished, and so does a node
 // that cannot write its new format. Other errors are those of ReadBarrier and Proposer.Propose.
 //
@@ -60,7 +93,7 @@ func (n *Node) RequireLevel(level uint32, done func(error)) {
 	l := &n.level
 	s := atomicptr.Load(&l.members)
 	switch {
-	case s != nil && s.FeatureLevel() >= level && !l.raising.Load(), fault.On(fault.IgnoreLevel) && s != nil && s.Founded():
+	case s != nil && s.FeatureLevel() >= level && !l.raising.Load():
 		done(nil)
 		return
 	case s == nil || s.FeatureLevel() < level && s.Founded():

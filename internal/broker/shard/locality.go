@@ -25,7 +25,7 @@ import (
 
 // layout is what a node derives from the cluster's members. It is immutable.
 type layout struct {
-	// movable is set from feature level 2. others then lists all other nodes, ascending.
+	// movable is set in a cluster. others then lists all other nodes, ascending.
 	movable bool
 	others  []record.NodeID
 	// spread means that there are more nodes for data than a shard has replicas, so that shards move
@@ -98,8 +98,7 @@ func (s *Shard) belongsHere() bool {
 	case g.Starved() && !fault.On(fault.FullStaysLocal):
 		return false
 	case !l.spread && !s.Remote():
-		// Every node is to have every shard. One that joined below feature level 2 cannot ask the
-		// leader, and waits for its copy.
+		// Every node is to have every shard. One that has just joined waits for its copy.
 		return status.Member || !n.Sparse && !(l.movable && s.stored)
 	}
 	members := atomicptr.Load(&n.level.members)

@@ -7,44 +7,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/replica"
 )
 
-// Due classifies what is about to expire, by the harm that a wrong clock would do.
-type Due uint8
-
-// The classes, in ascending order of harm.
-const (
-	NothingDue Due = iota
-	// ShortTTLDue may expire even in the minutes after a large step of log time.
-	ShortTTLDue
-	// RetentionDue must wait until those minutes are over.
-	RetentionDue
-)
-
-// DueByDate classifies an expiry date whose TTL is unknown; has is false if there is none. A date
-// that passed long ago is taken for a long TTL that a wrong clock has cut short.
-func DueByDate(now, date record.LogTime, has bool) Due {
-	switch {
-	case !has || date > now:
-		return NothingDue
-	case now-date <= replica.ShortTTL:
-		return ShortTTLDue
-	}
-	return RetentionDue
-}
-
-// due returns the most harmful class of what an entry without Hold would expire.
-func (s *Shard) due(now record.LogTime) (due Due) {
-	if at, ok := s.topics.NextDeadline(); ok && at <= now || s.producers.ExpiryDue(now) {
-		return RetentionDue
-	}
-	for _, c := range s.components {
-		due = max(due, c.Due(now))
-	}
-	return due
-}
-
-// OnlyShortTTLsDue implements replica.HoldLifter.
-func (s *Shard) OnlyShortTTLsDue(now record.LogTime) bool { return s.due(now) == ShortTTLDue }
-
 // HeldTTL returns the shortest TTL, in ms, that the leader must not let expire after the given
 // entry. Replicas differ in it, so it must not affect the logged state. It runs on the loop.
 func (s *Shard) HeldTTL(e *replica.Entry) int64 {
@@ -55,7 +17,7 @@ func (s *Shard) HeldTTL(e *replica.Entry) int64 {
 	switch {
 	case hold == replica.NoHold && !e.Hold:
 		return math.MaxInt64
-	case hold == replica.LiftableHold && s.due(e.Now) != RetentionDue, hold <= replica.StepHold && e.ShortTTLs:
+	case hold <= replica.StepHold && e.ShortTTLs:
 		return replica.ShortTTL + 1
 	}
 	return 0

@@ -37,6 +37,9 @@ type Command struct {
 // Size implements replica.Proposal.
 func (c *Command) Size() int { return len(c.body) + ProposalOverhead }
 
+// MayPrecedeUpgrade implements replica.Upgrader.
+func (c *Command) MayPrecedeUpgrade() bool { return c.kind == KindMember }
+
 // Done implements replica.Proposal.
 func (c *Command) Done(err error) {
 	c.node.Release(c.Size())

@@ -147,7 +147,8 @@ func (l *proposalQueue) leaderChanged(leader record.NodeID, leads bool) {
 // requestOpen asks the leader which number is next; mu is held. For a remote shard it also asks for
 // the results of all pending commands.
 func (l *proposalQueue) requestOpen() {
-	if l.leader == 0 || l.leader == l.m.node.ID {
+	// Before the upgrade, the leader may be of a release that would log commands which it cannot apply.
+	if l.leader == 0 || l.leader == l.m.node.ID || l.m.node.Host.AwaitsUpgrade() {
 		return
 	}
 	l.attachment++

@@ -48,9 +48,6 @@ func (n *Node) Recoveries(id record.ShardID) uint32 {
 
 // RecoveredShards returns the data shards whose Recoveries are above 0, in order.
 func (n *Node) RecoveredShards() []record.ShardID {
-	if n.FeatureLevel() < member.Level2 {
-		return nil
-	}
 	return slices.DeleteFunc(n.Shards(), func(id record.ShardID) bool { return n.Recoveries(id) == 0 })
 }
 

@@ -101,9 +101,6 @@ func (c *component) RewindTime(e *replica.Entry) {
 	c.state.RewindTime(e.Now, e.Rewound)
 }
 
-// Due implements shard.Component.
-func (c *component) Due(record.LogTime) shard.Due { return shard.NothingDue }
-
 // NextDeadline implements shard.Component.
 func (c *component) NextDeadline() (record.LogTime, bool) { return c.state.NextDeadline() }
 

@@ -10,7 +10,6 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
-	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // ErrClocksDisagree refuses to reset log time while the right time is in dispute.
@@ -30,8 +29,7 @@ type ClockStatus struct {
 	Step, HoldLeft time.Duration
 }
 
-// ClockStatus does not wait. What it says of other nodes may be a few seconds old, and is missing
-// below feature level 3.
+// ClockStatus does not wait. What it says of other nodes may be a few seconds old.
 func (m *Manager) ClockStatus() ClockStatus {
 	s := ClockStatus{Now: m.o.Clock.Now(), Trust: m.TimeTrust(), Offsets: map[record.NodeID]time.Duration{}, Ahead: map[record.ShardID]time.Duration{}}
 	s.Step, s.HoldLeft = m.host.Stepped()
@@ -74,17 +72,14 @@ func (m *Manager) clockFinding() string {
 }
 
 // ResetClock sets log time back to cluster time in all groups in which it is ahead, and returns when
-// that is committed. A single node first raises its feature level to 3, if there is such a group.
-// Errors: ErrClocksDisagree, broker.ErrUpgradeUnfinished, and a timeout; the call can be repeated.
+// that is committed.
+// Errors: ErrClocksDisagree and a timeout; the call can be repeated.
 func (m *Manager) ResetClock(ctx context.Context) error {
 	switch s := m.ClockStatus(); {
 	case s.Disputed:
 		return ErrClocksDisagree
 	case len(s.Ahead) == 0:
 		return nil
-	}
-	if err := m.env.await(ctx, func(done func(error)) { m.broker.RequireLevel(member.Level3, done) }); err != nil {
-		return err
 	}
 	ctx, cancel := m.env.WithTimeout(ctx, commandTime)
 	defer cancel()

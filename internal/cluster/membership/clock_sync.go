@@ -12,7 +12,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
-	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 const (
@@ -45,7 +44,7 @@ type clockSample struct {
 // attachClock connects the host to cluster time.
 func (m *Manager) attachClock() {
 	m.clocks.questions, m.clocks.answers = map[record.NodeID]clockQuestion{}, map[record.NodeID]clockSample{}
-	if m.comparesClocks() && !fault.On(fault.StampBeforeAgreement) {
+	if m.isMember() && !fault.On(fault.StampBeforeAgreement) {
 		atomicptr.Store(&m.o.Clock.adopted, &adoptedTime{trust: replica.TimeUnknown})
 	}
 	m.host.SetTimeSource(m)
@@ -57,21 +56,14 @@ func (m *Manager) attachClock() {
 	})
 }
 
-// comparesClocks goes by the data format, which is known before the metadata is replayed. It is raised
-// only when all nodes run a program of that level.
-func (m *Manager) comparesClocks() bool { return m.isMember() && m.o.Data.Format() >= member.Level3 }
-
 // TimeTrust implements replica.TimeSource.
 func (m *Manager) TimeTrust() replica.Trust { return atomicptr.Load(&m.o.Clock.adopted).trust }
-
-// MayRewind implements replica.TimeSource.
-func (m *Manager) MayRewind() bool { return m.members().FeatureLevel() >= member.Level3 }
 
 // keepTime compares clocks, and lets the host notice jumps, until ctx is done.
 func (m *Manager) keepTime(ctx context.Context) {
 	var warning finding
 	for ctx.Err() == nil {
-		if m.comparesClocks() {
+		if m.isMember() {
 			m.askClocks()
 		}
 		m.host.ReviewTime()

@@ -19,12 +19,12 @@ const (
 	sayBroker  = 16
 	sayCommand = 1 // an 8-byte request id, a membership command
 	sayAnswer  = 2 // the request id, an answer as JSON
-	sayReport  = 3 // a report as JSON
+	sayOldest  = 3 // a report of a node at feature level 1; see Manager.meetOlder
 	sayDrain   = 4 // the receiver must hand over all groups it leads
 	sayCall    = 5 // call number, service name, request body; see Calls
 	sayReturn  = 6 // call number, service name, reply body
-	sayReport2 = 7 // a report in binary form, since feature level 2
-	sayReport3 = 8 // the same with further fields, since feature level 3
+	sayOlder   = 7 // likewise at level 2
+	sayReport  = 8 // a report
 )
 
 // answer is a command's result.
@@ -190,8 +190,10 @@ func (m *Manager) Received(from record.NodeID, _ uint64, body []byte) {
 	switch kind, rest := body[0], body[1:]; {
 	case kind >= sayBroker:
 		err = m.broker.Received(from, body)
-	case kind == sayReport || kind == sayReport2 || kind == sayReport3:
-		err = m.reports.take(from, kind, rest)
+	case kind == sayReport:
+		err = m.reports.take(from, rest)
+	case kind == sayOldest || kind == sayOlder:
+		m.meetOlder(from)
 	case kind == sayCall || kind == sayReturn:
 		err = m.o.Calls.received(from, kind, rest)
 	case kind == sayDrain:

@@ -11,7 +11,7 @@ import (
 )
 
 // divergence lists the nodes whose replicas were found to differ from this node's; see
-// replica.Status. It is part of the status reports from feature level 2 on.
+// replica.Status. It is part of the status reports.
 type divergence struct {
 	Differs  []record.NodeID `json:"differs,omitempty"`
 	Diverged []record.NodeID `json:"diverged,omitempty"`

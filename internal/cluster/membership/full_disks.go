@@ -34,9 +34,6 @@ func (m *Manager) watchDisks(s *member.Snapshot) {
 	}
 	m.host.AvoidSuccessors(unfit)
 	m.watch.noteFull(full, m.env.Now())
-	if s.FeatureLevel() < member.Level3 {
-		return
-	}
 	for _, id := range m.broker.Shards() {
 		if g := m.host.Group(id); g != nil {
 			g.SetMajorityFull(full != nil && majorityFull(g.Status().Voters, m.reports.get))

@@ -10,11 +10,6 @@ import (
 // refuseRole returns why a node cannot join as a gateway, or as the replacement of one, or nil.
 func refuseRole(s *member.Snapshot, r *transport.Request) *transport.Refusal {
 	switch old := s.Node(r.Replaces); {
-	case r.Gateway && !s.AllowsGateways():
-		return &transport.Refusal{
-			Reason: "a gateway needs feature level 2, and the cluster's upgrade is not final",
-			Way:    "upgrade all nodes, then finish the upgrade with 'polylog cluster finish-upgrade'",
-		}
 	case old == nil || old.Retired || old.Gateway == r.Gateway:
 		return nil
 	case old.Gateway:

@@ -24,6 +24,9 @@ func (s *Status) Health() (health, why string) {
 	if advice := s.splitAdvice(); advice != "" {
 		return HealthDegraded, advice
 	}
+	if s.upgradeWaits != "" {
+		return HealthDegraded, s.upgradeWaits
+	}
 	if s.Alone || len(s.Nodes) == 1 {
 		return HealthAlone, ""
 	}

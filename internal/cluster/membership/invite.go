@@ -151,7 +151,7 @@ func (m *Manager) Admit(ctx context.Context, r *transport.Request) (*transport.A
 	if r.Rebuild {
 		return m.admitSuccessor(ctx, s, r)
 	}
-	// A node that lags, or replays its log, would refuse a new invitation or admit a fourth node.
+	// A node that lags, or replays its log, would refuse a new invitation.
 	// Without a majority nobody can be admitted, and a refusal from the old state is still useful.
 	if m.env.await(ctx, m.host.Group(record.MetadataShard).ReadIndex) == nil {
 		s = m.members()
@@ -182,7 +182,7 @@ func (m *Manager) Admit(ctx context.Context, r *transport.Request) (*transport.A
 // The planner would replace that member's replicas anyway. With three nodes it would not, and the
 // operator decides.
 func formerSelf(s *member.Snapshot, r *transport.Request) *member.Node {
-	if !r.Vouched || r.Replaces != 0 || s.Size() <= member.Replicas || s.FeatureLevel() < member.Level2 || s.ByKey(r.Key) != nil {
+	if !r.Vouched || r.Replaces != 0 || s.Size() <= member.Replicas || s.ByKey(r.Key) != nil {
 		return nil
 	}
 	for _, n := range slices.Backward(s.Nodes()) {
@@ -215,7 +215,7 @@ func (m *Manager) admit(ctx context.Context, s *member.Snapshot, cmd *member.Joi
 	if joined.Node > s.LastNode() && cmd.Replaces == 0 { // other nodes may have joined at the same time
 		size += int(joined.Node - s.LastNode())
 	}
-	a.Sparse = size > member.Replicas && s.FeatureLevel() >= member.Level2
+	a.Sparse = size > member.Replicas
 	if m.o.SecretsKey != nil {
 		a.SecretsKey = m.o.SecretsKey()
 	}
@@ -230,7 +230,7 @@ func (m *Manager) refusePlace(s *member.Snapshot, r *transport.Request) *transpo
 	if s.ByKey(r.Key) != nil { // the node was already admitted, but the reply was lost
 		return nil
 	}
-	if r.Info.Level < s.FeatureLevel() {
+	if r.Info.Level < s.FeatureLevel() || s.BelowOldestLevel() && r.Info.Level < m.env.Level {
 		return &transport.Refusal{Reason: transport.ErrLevel.Error(), Way: "start this node with the version that the others run"}
 	}
 	if refusal := refuseRole(s, r); refusal != nil {
@@ -250,15 +250,14 @@ func (m *Manager) refusePlace(s *member.Snapshot, r *transport.Request) *transpo
 			}
 		}
 	}
-	const way = "name the node whose place this one takes with --cluster-replace; 'polylog cluster status' lists them"
 	switch {
 	case r.Replaces != 0:
-		return &transport.Refusal{Reason: fmt.Sprintf("the cluster has no node %d", r.Replaces), Way: way}
-	case s.Full() && !r.Gateway && !fault.On(fault.AdmitFourth):
 		return &transport.Refusal{
-			Reason: "the cluster has three nodes, which is the limit until its upgrade is final",
-			Way:    "upgrade all nodes and finish the upgrade with 'polylog cluster finish-upgrade', or " + way,
+			Reason: fmt.Sprintf("the cluster has no node %d", r.Replaces),
+			Way:    "name the node whose place this one takes with --cluster-replace; 'polylog cluster status' lists them",
 		}
+	case s.BelowOldestLevel():
+		return &transport.Refusal{Reason: "the cluster is being upgraded, and admits only the replacement of a node", Later: true}
 	}
 	return nil
 }

@@ -19,10 +19,10 @@ import (
 type upgrade struct {
 	// Format is the data format of the node's folder, Logged the feature level that the node
 	// has applied.
-	Format uint32 `json:"format,omitempty"`
-	Logged uint32 `json:"logged,omitempty"`
+	Format uint32
+	Logged uint32
 	// Finishing is the feature level that the node is about to log, 0 if none.
-	Finishing uint32 `json:"finishing,omitempty"`
+	Finishing uint32
 }
 
 // DataFormat is the version of a node's data folder; see store.Store.
@@ -52,24 +52,32 @@ func (m *Manager) FinishUpgrade(ctx context.Context) error {
 	}
 	ctx, cancel := m.env.WithTimeout(ctx, commandTime)
 	defer cancel()
+	if err := m.raise(ctx, m.env.Level); err != nil {
+		return err
+	}
+	m.o.Logger.Info("the upgrade is final: older versions are refused from now on", "feature_level", m.env.Level)
+	return m.awaitAll(ctx, "applied the new feature level", func(u upgrade) bool { return u.Logged >= m.env.Level })
+}
+
+// raise takes the two steps to the next level.
+func (m *Manager) raise(ctx context.Context, level uint32) error {
 	m.finishing.Add(1)
 	defer m.finishing.Add(-1)
 	m.again()
 	if !fault.On(fault.LevelBeforeFormat) {
-		if err := m.awaitFormats(ctx); err != nil {
+		if err := m.awaitFormats(ctx, level); err != nil {
 			return err
 		}
 	}
-	if _, err := m.command(ctx, &member.SetLevel{Level: m.env.Level}); err != nil {
-		return err
-	}
-	m.o.Logger.Info("the upgrade is final: older versions are refused from now on", "feature_level", m.env.Level)
-	return m.awaitAll(ctx, "applied the new feature level", func(u upgrade) uint32 { return u.Logged })
+	_, err := m.command(ctx, &member.SetLevel{Level: level})
+	return err
 }
 
 // upgrading returns the nodes that an upgrade must wait for.
 func (m *Manager) upgrading(s *member.Snapshot) []*member.Node {
-	return slices.DeleteFunc(s.Nodes(), func(n *member.Node) bool { return fault.On(fault.LevelWithoutAbsent) && m.reports.get(n.ID) == nil })
+	return slices.DeleteFunc(s.Nodes(), func(n *member.Node) bool {
+		return m.reports.get(n.ID) == nil && (fault.On(fault.LevelWithoutAbsent) || s.BelowOldestLevel() && !m.neededForOldest(s, n))
+	})
 }
 
 // allUpgraded returns nil if all nodes are reachable and support this program's level.
@@ -87,10 +95,10 @@ func (m *Manager) allUpgraded(s *member.Snapshot) error {
 
 // awaitFormats waits until every node has raised its data format, including those that join meanwhile. A node that
 // joins later is admitted by one of them, which passes on its format; see admissionLevel.
-func (m *Manager) awaitFormats(ctx context.Context) error {
+func (m *Manager) awaitFormats(ctx context.Context, level uint32) error {
 	for {
 		last := m.members().LastNode()
-		if err := m.awaitAll(ctx, "raised its data format", func(u upgrade) uint32 { return u.Format }); err != nil {
+		if err := m.awaitAll(ctx, "raised its data format", func(u upgrade) bool { return u.Format >= level }); err != nil {
 			return err
 		}
 		err := m.env.await(ctx, func(done func(error)) { m.broker.ReadBarrier(record.MetadataShard, done) })
@@ -103,14 +111,13 @@ func (m *Manager) awaitFormats(ctx context.Context) error {
 // admissionLevel returns the data format for a node that supports the given level, and whose joining is logged. While an
 // upgrade is being finished, that is above the cluster's feature level.
 func (m *Manager) admissionLevel(supported uint32) uint32 {
-	return max(m.members().FeatureLevel(), min(m.o.Data.Format(), supported))
+	return max(m.members().FeatureLevel(), member.OldestLevel, min(m.o.Data.Format(), supported))
 }
 
-// awaitAll waits until, in every node's report, the value that field() selects has reached this
-// program's feature level.
-func (m *Manager) awaitAll(ctx context.Context, what string, field func(upgrade) uint32) error {
+// awaitAll waits until every node's report meets a condition.
+func (m *Manager) awaitAll(ctx context.Context, what string, met func(upgrade) bool) error {
 	for _, n := range m.upgrading(m.members()) {
-		for r := m.reports.get(n.ID); r == nil || field(r.upgrade) < m.env.Level; r = m.reports.get(n.ID) {
+		for r := m.reports.get(n.ID); r == nil || !met(r.upgrade); r = m.reports.get(n.ID) {
 			if m.env.sleep(ctx, drainLook); ctx.Err() != nil {
 				return fmt.Errorf("node %d has not %s; its log may say why: %w", n.ID, what, ctx.Err())
 			}
@@ -158,11 +165,10 @@ func (m *Manager) followUpgrade(s *member.Snapshot) {
 // upgrade returns what this node reports about the feature level.
 func (m *Manager) upgrade(s *member.Snapshot) upgrade {
 	u := upgrade{Format: m.o.Data.Format(), Logged: s.FeatureLevel()}
-	if s.Founded() && u.Logged < member.Level2 && u.Format > u.Logged && !m.metadata.FlushUnguarded() {
-		u.Format = u.Logged // so that the new level waits for this node's commands (ADR 66)
-	}
 	if m.finishing.Load() > 0 {
-		u.Finishing = m.env.Level
+		if u.Finishing = m.env.Level; s.BelowOldestLevel() {
+			u.Finishing = member.OldestLevel
+		}
 	}
 	return u
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
-// From feature level 3 on, a shard's leader keeps a moving average of the shard's load and reports it. Every
+// A shard's leader keeps a moving average of the shard's load and reports it. Every
 // node remembers the last report, and a new leader continues from there, so the average survives elections
 // (ADR 81).
 
@@ -180,7 +180,7 @@ func (r rest) note(id record.ShardID, p *member.Placement, now time.Time) rest {
 	return r
 }
 
-// addLoadFacts adds the facts that the planner uses from feature level 3 on.
+// addLoadFacts adds the facts about load and topics.
 func (m *Manager) addLoadFacts(f *member.Facts) {
 	f.Topics, f.LeastLoad = m.broker.WidestTopics(), m.o.Load.Least
 	now := m.env.Now()

@@ -65,8 +65,6 @@ type Broker interface {
 
 // Metadata is what the manager needs of the metadata group. *metadata.Metadata implements it.
 type Metadata interface {
-	// FlushUnguarded reports whether the commands that must precede feature level 2 are in the log.
-	FlushUnguarded() bool
 	// Controller returns the metadata group's leader, 0 if none is known.
 	Controller() record.NodeID
 	// WatchMembers returns the members, and a channel that is closed when they change.
@@ -140,7 +138,7 @@ type Manager struct {
 	watch     watch
 	clocks    clocks
 	waitsFor  atomicptr.Pointer[string] // see NoteWaiting
-	finishing atomic.Int32              // calls of FinishUpgrade under way
+	finishing atomic.Int32              // calls of raise under way
 	// readReplicas has the followers to which consumers were sent.
 	readReplicas readReplicas
 	// recovering holds the shards that continueRecoveries is working on.
@@ -188,6 +186,8 @@ type Manager struct {
 	triedRebuild time.Time
 	// The latest configuration warning, divergence advice and split advice; see logFindings.
 	warning, advice, split finding
+	// waitsToRaise is the latest reason why the level has not reached member.OldestLevel.
+	waitsToRaise finding
 	// missing has the peers that this node has lost contact with, and that other nodes still reach.
 	missing  gaps
 	slowness slowness
@@ -280,8 +280,6 @@ func (m *Manager) Attach(h *replica.Host, b Broker, meta Metadata, l net.Listene
 	m.host, m.broker, m.metadata = h, b, meta
 	m.attachClock()
 	m.open.Store(true)
-	h.AllowHistories(func() bool { return m.members().FeatureLevel() >= member.Level2 })
-	h.AllowDiscards(func() bool { return m.members().FeatureLevel() >= member.Level3 })
 	f := m.o.Folder
 	if !f.Member() {
 		return nil
@@ -361,13 +359,13 @@ func (m *Manager) isMember() bool {
 // step runs one round of the periodic tasks.
 func (m *Manager) step(ctx context.Context, s *member.Snapshot) {
 	m.follow(s)
-	m.disconnectRetired(s)
+	m.disconnectRetired()
 	m.start(ctx)
 	m.foundAgain(ctx)
 	if !s.Founded() {
 		return
 	}
-	if n := s.Node(m.broker.NodeID()); n != nil && n.Retired && s.FeatureLevel() >= member.Level2 && !fault.On(fault.WelcomeRetired) {
+	if n := s.Node(m.broker.NodeID()); n != nil && n.Retired && !fault.On(fault.WelcomeRetired) {
 		m.turnAway(transport.ErrRetired)
 		return
 	}
@@ -375,6 +373,10 @@ func (m *Manager) step(ctx context.Context, s *member.Snapshot) {
 	m.noteCreation(s)
 	m.followUpgrade(s)
 	m.report(s)
+	if s.BelowOldestLevel() {
+		m.raiseToOldest(ctx, s)
+		return
+	}
 	m.watchNodes(s)
 	m.watchDisks(s)
 	if s.Size() <= member.Replicas || m.env.since(m.examined) >= reportEvery {
@@ -394,7 +396,7 @@ func (m *Manager) step(ctx context.Context, s *member.Snapshot) {
 	m.continueRecoveries(ctx, s)
 	m.lead(s)
 	m.recallReaders(s)
-	m.stopIfUnusable(s)
+	m.stopIfUnusable()
 }
 
 // follow tracks the other nodes' addresses and saves them for the next start, when the
@@ -434,11 +436,11 @@ func (m *Manager) follow(s *member.Snapshot) {
 	}
 }
 
-// disconnectRetired closes the connections of the nodes that have left the cluster. From feature level 2 on, a live
+// disconnectRetired closes the connections of the nodes that have left the cluster. A live
 // node stops when it applies its retirement, and first gets lingerTime to deliver its last messages of Redis channels.
-func (m *Manager) disconnectRetired(s *member.Snapshot) {
+func (m *Manager) disconnectRetired() {
 	for _, id := range slices.Sorted(maps.Keys(m.lingering)) {
-		if s.FeatureLevel() < member.Level2 || m.reports.get(id) == nil || m.env.since(m.lingering[id]) >= lingerTime {
+		if m.reports.get(id) == nil || m.env.since(m.lingering[id]) >= lingerTime {
 			m.Know(map[record.NodeID]string{id: ""})
 			delete(m.lingering, id)
 		}

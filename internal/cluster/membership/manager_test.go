@@ -58,14 +58,14 @@ func TestOnlyANodeThatHasJustJoinedMarksAFirstStart(t *testing.T) {
 
 func TestALiveRetiredNodeKeepsItsConnectionsBriefly(t *testing.T) {
 	m, n := startManager(t, open(t, newDisk(t)))
-	state, info := member.New(), member.Info{Peers: "node:1", Level: member.Level2}
+	state, info := member.New(), member.Info{Peers: "node:1", Level: member.OldestLevel}
 	apply := func(cmd member.Command) {
 		t.Helper()
 		if _, err := state.Apply(0, cmd); err != nil {
 			t.Fatal(err)
 		}
 		m.follow(state.Snapshot())
-		m.disconnectRetired(state.Snapshot())
+		m.disconnectRetired()
 	}
 	key := []byte("founder")
 	apply(&member.Found{Node: 1, Key: key, Authority: member.Authority{Certificate: key, Key: key}, Info: info})
@@ -80,7 +80,7 @@ func TestALiveRetiredNodeKeepsItsConnectionsBriefly(t *testing.T) {
 		t.Errorf("after the retirement, the addresses are %v", n.addresses)
 	}
 	n.now = n.now.Add(lingerTime)
-	if m.disconnectRetired(state.Snapshot()); n.addresses[live] != "" {
+	if m.disconnectRetired(); n.addresses[live] != "" {
 		t.Error("a retired node that does not stop stays connected")
 	}
 }

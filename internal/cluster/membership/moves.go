@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/member"
 )
@@ -53,7 +52,7 @@ func (m *Manager) addMoves(s *Status, members *member.Snapshot) {
 		shard := &s.Shards[i]
 		p := members.Placement(shard.ID)
 		growing := len(p.Voters) == 1 && len(p.Learners) > 1 && shard.ID != record.MetadataShard
-		if growing || s.changesLeader(shard) || p.Move.To != 0 || !p.Done() && p.Revision > 0 && members.FeatureLevel() >= member.Level2 {
+		if growing || s.changesLeader(shard) || p.Move.To != 0 || !p.Done() && p.Revision > 0 {
 			s.Settled = false
 		}
 		if p.Move.To != 0 {
@@ -84,14 +83,14 @@ func (m *Manager) describeMove(s *Status, shard *ShardStatus, p *member.Placemen
 	return move
 }
 
-// current returns the members as of a ReadIndex, for a request that needs feature level 2.
+// current returns the members as of a ReadIndex, for a request that needs member.MovableReplicas.
 func (m *Manager) current(ctx context.Context) (*member.Snapshot, error) {
 	if err := m.env.await(ctx, func(done func(error)) { m.broker.ReadBarrier(record.MetadataShard, done) }); err != nil {
 		return nil, err
 	}
 	s := m.members()
-	if s.Founded() && s.FeatureLevel() < member.Level2 {
-		return nil, broker.ErrUpgradeUnfinished
+	if s.Founded() && !s.Has(member.MovableReplicas) {
+		return nil, errOnlyReplacement
 	}
 	return s, nil
 }

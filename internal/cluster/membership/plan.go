@@ -64,9 +64,6 @@ func (m *Manager) facts(s *member.Snapshot) member.Facts {
 		RepairAfter: m.o.RepairAfter.Milliseconds(), Balance: !m.o.Manual,
 		Holds: func(id record.ShardID, n record.NodeID) bool {
 			l, ok := leaders[id]
-			if s.FeatureLevel() < member.Level2 {
-				return ok && slices.Contains(l.Holds, n)
-			}
 			// An older report may be about a replica that the node has dropped since.
 			return ok && l.Revision == s.Placement(id).Revision && (l.node == n || slices.Contains(l.Holds, n))
 		},
@@ -78,9 +75,7 @@ func (m *Manager) facts(s *member.Snapshot) member.Facts {
 		l, ok := leaders[id]
 		f.Groups[id] = member.GroupFacts{Leaderless: !ok, Bytes: l.Bytes}
 	}
-	if s.FeatureLevel() >= member.Level3 {
-		m.addLoadFacts(&f)
-	}
+	m.addLoadFacts(&f)
 	for _, n := range s.Nodes() {
 		facts := member.NodeFacts{Unfit: true}
 		if r := m.reports.get(n.ID); r != nil {
@@ -160,12 +155,12 @@ func (m *Manager) placeShard(s *member.Snapshot, id record.ShardID) {
 // first, through the broker, so that the consumers keep their leases.
 func (m *Manager) yields(s *member.Snapshot, id record.ShardID) bool {
 	voters := s.Placement(id).Voters
-	return s.FeatureLevel() >= member.Level2 && len(voters) > 1 && !slices.Contains(voters, m.broker.NodeID())
+	return len(voters) > 1 && !slices.Contains(voters, m.broker.NodeID())
 }
 
 // logPlaced logs Placed for the groups that this node has seen reach their placement.
 func (m *Manager) logPlaced(ctx context.Context, s *member.Snapshot) {
-	if s.FeatureLevel() < member.Level2 || m.loggingPlaced.Load() {
+	if m.loggingPlaced.Load() {
 		return
 	}
 	var due []*member.Placed

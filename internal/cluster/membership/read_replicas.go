@@ -99,9 +99,6 @@ func (m *Manager) ServesReads(shard record.ShardID) bool {
 // This node leads the shard, and the caller sends a consumer to that follower.
 func (m *Manager) ReadReplica(shard record.ShardID, rack, protocol string) record.NodeID {
 	s := m.members()
-	if s.FeatureLevel() < member.Level3 { // an older follower would refuse the consumer
-		return 0
-	}
 	listens := func(a member.Address) bool { return a.Protocol == protocol }
 	for _, id := range s.Placement(shard).Voters {
 		if n := s.Node(id); n != nil && n.Rack == rack && slices.ContainsFunc(n.Addresses, listens) && m.takesReaders(shard, id) {

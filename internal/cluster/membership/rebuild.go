@@ -160,8 +160,6 @@ func (m *Manager) admitSuccessor(ctx context.Context, s *member.Snapshot, r *tra
 	switch {
 	case old.Retired:
 		return nil, &transport.Refusal{Reason: member.ErrRetired.Error()}
-	case s.FeatureLevel() < member.Level2:
-		return nil, &transport.Refusal{Reason: "the cluster's upgrade is not final", Later: true}
 	case slices.ContainsFunc(s.Nodes(), func(n *member.Node) bool { return n.Replaces == old.ID }):
 		return nil, &transport.Refusal{Reason: fmt.Sprintf("another node is replacing node %d", old.ID)}
 	}
@@ -207,8 +205,8 @@ func (s *Status) needsDataOf(id record.NodeID) string {
 
 // stopIfUnusable ends the process of a node that needs a rebuild, once it has handed over its shards
 // and the cluster can do without it. Until then the node keeps voting.
-func (m *Manager) stopIfUnusable(members *member.Snapshot) {
-	if m.o.Store == nil || members.FeatureLevel() < member.Level2 || m.env.since(m.triedRebuild) < remindEvery {
+func (m *Manager) stopIfUnusable() {
+	if m.o.Store == nil || m.env.since(m.triedRebuild) < remindEvery {
 		return
 	}
 	damage := m.o.Store.CheckpointDamage()

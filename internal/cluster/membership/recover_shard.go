@@ -66,8 +66,8 @@ func (m *Manager) PlanRecovery(ctx context.Context, id record.ShardID) (*Recover
 		return nil, notRecovered("the metadata has no majority either: if that is permanently lost, recover shard 0 first")
 	}
 	s := m.members()
-	if s.FeatureLevel() < member.Level2 {
-		return nil, broker.ErrUpgradeUnfinished
+	if !s.Has(member.MovableReplicas) {
+		return nil, errOnlyReplacement
 	}
 	r := &Recovery{Recover: member.Recover{Shard: id, After: s.Placement(id).Revision, Term: s.Recovery(id).Term}}
 	answers := m.surveyAll(ctx, id)

@@ -8,13 +8,10 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
-// This file creates and drops this node's replicas of data shards, from feature level 2 on.
+// This file creates and drops this node's replicas of data shards.
 
 // replicaChanges returns the shards whose replica on this node must be created or dropped.
 func (m *Manager) replicaChanges(s *member.Snapshot) (ids []record.ShardID) {
-	if s.FeatureLevel() < member.Level2 {
-		return nil
-	}
 	self := m.broker.NodeID()
 	for _, id := range m.broker.Shards() {
 		p, g := s.Placement(id), m.host.Group(id)

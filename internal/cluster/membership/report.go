@@ -15,33 +15,32 @@ import (
 
 // report is the status that a node sends each second.
 type report struct {
-	Version string `json:"version"`
+	Version string
 	// Leads are the groups that the node leads.
-	Leads map[record.ShardID]led `json:"leads,omitempty"`
+	Leads map[record.ShardID]led
 	condition
 	upgrade
 	divergence
 	// UnreadableGroups are the groups in which the node cannot read some records.
-	UnreadableGroups []record.ShardID `json:"unreadableGroups,omitempty"`
+	UnreadableGroups []record.ShardID
 	// Reaches are the peers that the node is in contact with, ascending; see Manager.hears.
-	Reaches []record.NodeID `json:"reaches,omitempty"`
+	Reaches []record.NodeID
 	// Level is the highest feature level that the node supports. Uptime is its process's uptime
 	// in milliseconds.
-	Level  uint32 `json:"level"`
-	Uptime int64  `json:"uptime"`
+	Level  uint32
+	Uptime int64
 	// Stalled is how long the node's disk has been stuck on a write, in milliseconds.
-	Stalled int64 `json:"stalled,omitempty"`
-	// WriteTime is slowness.writeTime. It is reported from feature level 3 on.
-	WriteTime time.Duration `json:"-"`
-	// Loads has the load of the data shards in Leads, from feature level 3 on.
-	Loads map[record.ShardID]load `json:"-"`
+	Stalled int64
+	// WriteTime is slowness.writeTime.
+	WriteTime time.Duration
+	// Loads has the load of the data shards in Leads.
+	Loads map[record.ShardID]load
 	// DiskUsed and DiskTotal are the results of diskShare. Copied has the bytes that the node
-	// has received of each shard that moves to it. Manual is Options.Manual. All are reported from
-	// feature level 2 on.
-	DiskUsed  uint64                    `json:"diskUsed,omitempty"`
-	DiskTotal uint64                    `json:"diskTotal,omitempty"`
-	Copied    map[record.ShardID]uint64 `json:"copied,omitempty"`
-	Manual    bool                      `json:"manual,omitempty"`
+	// has received of each shard that moves to it. Manual is Options.Manual.
+	DiskUsed  uint64
+	DiskTotal uint64
+	Copied    map[record.ShardID]uint64
+	Manual    bool
 
 	at time.Time
 }
@@ -55,47 +54,47 @@ func (r *report) reaches(id record.NodeID) bool {
 type condition struct {
 	// Draining means that the node must not lead any group; Starting, that it does not serve
 	// clients yet.
-	Draining bool `json:"draining,omitempty"`
-	Starting bool `json:"starting,omitempty"`
+	Draining bool
+	Starting bool
 	// Full means that the node's disk is too full to accept records.
-	Full bool `json:"full,omitempty"`
+	Full bool
 	// Starved means that some of the node's replicas are behind for lack of disk space, and Slow that its
-	// disk is steadily slow. Both are reported from feature level 3 on.
-	Starved bool `json:"-"`
-	Slow    bool `json:"-"`
+	// disk is steadily slow.
+	Starved bool
+	Slow    bool
 	// Damaged means that the node has files that are not repaired yet. Unreadable means that it
 	// cannot read some records in them; report.UnreadableGroups lists the affected groups.
-	Damaged    bool `json:"damaged,omitempty"`
-	Unreadable bool `json:"unreadable,omitempty"`
+	Damaged    bool
+	Unreadable bool
 	// Partial means that the node cannot reach a peer that other nodes reach.
-	Partial bool `json:"partial,omitempty"`
+	Partial bool
 	// NoBucket means that the node cannot upload to the cluster's object storage.
-	NoBucket bool `json:"noBucket,omitempty"`
+	NoBucket bool
 	// Loopback means that Kafka clients on other machines cannot reach the node.
-	Loopback bool `json:"loopback,omitempty"`
+	Loopback bool
 	// Steady means that the node has neither restarted nor been unfit to lead for steadyAfter.
-	Steady bool `json:"steady,omitempty"`
+	Steady bool
 }
 
 // The type led is a leader's report on one of its groups.
 type led struct {
 	// Holds lists the members that have caught up.
-	Holds []record.NodeID `json:"holds,omitempty"`
+	Holds []record.NodeID
 	// Behind is the slowest member's lag, in entries.
-	Behind uint64 `json:"behind,omitempty"`
-	// The rest is reported from feature level 2 on. Revision is that of the placement that the
+	Behind uint64
+	// Revision is that of the placement that the
 	// leader knows, and Bytes the size of its replica.
-	Revision uint32 `json:"revision,omitempty"`
-	Bytes    uint64 `json:"bytes,omitempty"`
+	Revision uint32
+	Bytes    uint64
 	replicas
 }
 
 // replicas is a leader's report on its group's members, for the nodes that have no replica.
 type replicas struct {
-	Term     record.Term     `json:"term,omitempty"`
-	Voters   []record.NodeID `json:"voters,omitempty"`
-	Learners []record.NodeID `json:"learners,omitempty"`
-	Joint    bool            `json:"joint,omitempty"`
+	Term     record.Term
+	Voters   []record.NodeID
+	Learners []record.NodeID
+	Joint    bool
 }
 
 // sameMembers reports whether two reports differ only in figures that can wait for the next one.
@@ -123,8 +122,8 @@ type reports struct {
 	measured map[record.ShardID]measured
 }
 
-func (r *reports) take(from record.NodeID, kind byte, body []byte) error {
-	got, err := decodeReport(kind, body)
+func (r *reports) take(from record.NodeID, body []byte) error {
+	got, err := decodeReport(body)
 	if err == nil {
 		r.put(from, got)
 	}
@@ -212,15 +211,10 @@ func (m *Manager) report(members *member.Snapshot) {
 	r.Level, r.Uptime = m.env.Level, m.env.since(m.began).Milliseconds()
 	r.WriteTime = m.slowness.writeTime()
 	r.upgrade, r.UnreadableGroups = m.upgrade(members), m.host.Unreadable()
-	if members.FeatureLevel() >= member.Level2 {
-		r.divergence = m.ownDivergence()
-		r.Manual = m.o.Manual
-		m.addSizes(r, members)
-	}
-	if members.FeatureLevel() >= member.Level3 {
-		m.addLoads(r)
-	}
-	message := r.encode(members.FeatureLevel())
+	r.divergence, r.Manual = m.ownDivergence(), m.o.Manual
+	m.addSizes(r, members)
+	m.addLoads(r)
+	message := r.encode()
 	for _, id := range m.peerIDs {
 		m.Work(id, 0, 0, message)
 	}
@@ -280,10 +274,7 @@ func (m *Manager) leads(members *member.Snapshot) map[record.ShardID]led {
 		if !s.Ready {
 			continue
 		}
-		l := led{}
-		if members.FeatureLevel() >= member.Level2 {
-			l.Revision, l.replicas = members.Placement(id).Revision, replicas{s.Term, s.Voters, s.Learners, s.Joint}
-		}
+		l := led{Revision: members.Placement(id).Revision, replicas: replicas{s.Term, s.Voters, s.Learners, s.Joint}}
 		for _, p := range s.Peers {
 			if p.CaughtUp {
 				l.Holds = append(l.Holds, p.Node)

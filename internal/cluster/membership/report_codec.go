@@ -1,7 +1,6 @@
 package membership
 
 import (
-	"encoding/json"
 	"fmt"
 	"maps"
 	"math"
@@ -13,33 +12,15 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
-// Every node decodes a report from every other node each second. At feature level 1 reports are
-// JSON; from level 2 on they have the cheaper form of this file (docs/format/member.md).
+// This file has the form of a report between nodes (docs/format/member.md).
 
-// encode returns the message that carries the report at a feature level.
-func (r *report) encode(level uint32) []byte {
-	if level >= member.Level3 {
-		return codec.AppendFields(codec.AppendFields([]byte{sayReport3}, r.fields), r.fields3)
-	}
-	if level >= member.Level2 {
-		return codec.AppendFields([]byte{sayReport2}, r.fields)
-	}
-	text, _ := json.Marshal(r) // encoding numbers and text cannot fail
-	return append([]byte{sayReport}, text...)
-}
+// encode returns the message that carries the report.
+func (r *report) encode() []byte { return codec.AppendFields([]byte{sayReport}, r.fields) }
 
-func decodeReport(kind byte, body []byte) (r *report, err error) {
-	r = &report{}
-	if kind == sayReport {
-		err = json.Unmarshal(body, r)
-	} else {
-		in := codec.NewReader(body)
-		if in.Fields(r.fields); kind == sayReport3 {
-			in.Fields(r.fields3)
-		}
-		err = in.Close()
-	}
-	if err != nil {
+func decodeReport(body []byte) (*report, error) {
+	r, in := &report{}, codec.NewReader(body)
+	in.Fields(r.fields)
+	if err := in.Close(); err != nil {
 		return nil, fmt.Errorf("reading a report: %w", err)
 	}
 	return r, nil
@@ -76,10 +57,6 @@ func (r *report) fields(f *codec.Fields) {
 		nodeFields(f, &l.Learners)
 		nodeFields(f, &l.Holds)
 	})
-}
-
-// fields3 are the fields that follow from feature level 3 on.
-func (r *report) fields3(f *codec.Fields) {
 	f.Bool(&r.Starved)
 	f.Bool(&r.Slow)
 	codec.Int(f, &r.WriteTime)

@@ -7,44 +7,37 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/cluster/transport"
 	"github.com/polylog-mq/polylog/internal/record"
-	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
 func fullReport() *report {
 	return &report{
 		Version: "v", Level: 2, Uptime: 3, Stalled: 4, DiskUsed: 5, DiskTotal: 6, Manual: true, Reaches: nodeIDs{1, 3},
-		condition:        condition{true, true, true, false, false, true, true, true, true, true, true},
-		upgrade:          upgrade{7, 8, 9},
-		divergence:       divergence{nodeIDs{4}, nodeIDs{5}, []transport.Outsider{{Node: 6, Address: "a:1"}}},
+		condition:  condition{true, true, true, true, true, true, true, true, true, true, true},
+		upgrade:    upgrade{7, 8, 9},
+		divergence: divergence{nodeIDs{4}, nodeIDs{5}, []transport.Outsider{{Node: 6, Address: "a:1"}}},
+		WriteTime:  16, Loads: map[record.ShardID]load{2: {17, 18, 19, 20, []partitionSum{{21, 22}}}},
 		UnreadableGroups: []record.ShardID{0, 2},
 		Copied:           map[record.ShardID]uint64{3: 10, 4: 11},
 		Leads:            map[record.ShardID]led{0: {}, 2: {nodeIDs{3, 1}, 12, 13, 14, replicas{15, nodeIDs{1, 2, 3}, nodeIDs{4}, true}}},
 	}
 }
 
-func TestReportsArriveWholeAtEachLevel(t *testing.T) {
-	for level := range uint32(member.HighestLevel) {
-		want := fullReport()
-		if level+1 >= member.Level3 {
-			want.Starved, want.Slow, want.WriteTime = true, true, 16
-			want.Loads = map[record.ShardID]load{2: {17, 18, 19, 20, []partitionSum{{21, 22}}}}
-		}
-		message := want.encode(level + 1)
-		if got, err := decodeReport(message[0], message[1:]); err != nil || !reflect.DeepEqual(got, want) {
-			t.Errorf("level %d: %+v, %v", level+1, got, err)
-		}
+func TestReportsArriveWhole(t *testing.T) {
+	want := fullReport()
+	if got, err := decodeReport(want.encode()[1:]); err != nil || !reflect.DeepEqual(got, want) {
+		t.Errorf("%+v, %v", got, err)
 	}
 }
 
 func FuzzReport(f *testing.F) {
-	f.Add(fullReport().encode(member.Level3)[1:])
+	f.Add(fullReport().encode()[1:])
 	f.Fuzz(func(t *testing.T, body []byte) {
-		r, err := decodeReport(sayReport3, body)
+		r, err := decodeReport(body)
 		if err != nil {
 			return
 		}
-		if again, err := decodeReport(sayReport3, r.encode(member.Level3)[1:]); err != nil || !reflect.DeepEqual(again, r) {
+		if again, err := decodeReport(r.encode()[1:]); err != nil || !reflect.DeepEqual(again, r) {
 			t.Errorf("%+v is read back as %+v, %v", r, again, err)
 		}
 	})

@@ -30,6 +30,8 @@ type Status struct {
 	spread bool
 	// lastNode is the highest id that a node has had.
 	lastNode record.NodeID
+	// upgradeWaits is the result of Manager.upgradeWaitsFor.
+	upgradeWaits string
 }
 
 // NodeStatus is the status of one node.
@@ -120,7 +122,7 @@ type ShardStatus struct {
 	Preferred record.NodeID
 	// Bytes is the size of the leader's replica, 0 if unknown.
 	Bytes uint64
-	// Load is known for a data shard of a cluster, from feature level 3 on. Busiest is in descending order.
+	// Load is known for a data shard of a cluster. Busiest is in descending order.
 	Load    member.Load
 	Busiest []PartitionLoad
 	// Unavailable means that this node reaches no majority of the voters.
@@ -152,7 +154,7 @@ func (m *Manager) Status() Status {
 
 // status is Status without the planner's part. Its time is linear in the nodes and the shards.
 func (m *Manager) status(members *member.Snapshot) Status {
-	s := Status{Alone: !members.Founded(), spread: members.Size() > member.Replicas && members.FeatureLevel() >= member.Level2}
+	s := Status{Alone: !members.Founded(), spread: members.Size() > member.Replicas, upgradeWaits: m.upgradeWaitsFor(members)}
 	nodes, leaders := members.Nodes(), m.reports.leaders()
 	s.Nodes, s.lastNode = make([]NodeStatus, len(nodes)), members.LastNode()
 	for i, n := range nodes {

@@ -128,7 +128,7 @@ func (p *Peers) serveConn(raw net.Conn) {
 	known()
 	socket.from = watched{raw}
 	if v.hello.class == work {
-		v.guard = p.newStallGuard(v.hello, socket.from)
+		v.guard = p.newStallGuard(v.hello.from, socket.from)
 		socket.from = v.guard
 		defer p.arrived(v)()
 	}

@@ -44,7 +44,7 @@ type hello struct {
 }
 
 // revisionFlag, in the id of a recovered group, marks an entry that holds the position's revision in
-// place of its term. Only clusters at feature level 2 have revisions.
+// place of its term.
 const revisionFlag record.ShardID = 1 << 31
 
 // helloResult is the reply to a hello. The numbers are part of the protocol.

@@ -49,7 +49,7 @@ type Admission struct {
 	// Nodes holds the addresses of all nodes; Shards lists the data shards.
 	Nodes  map[record.NodeID]string `json:"nodes"`
 	Shards []record.ShardID         `json:"shards"`
-	// Level is the cluster's feature level, or the one that it is about to log; 0 from a node that supports only level 1.
+	// Level is the data format that the joining node must have. The earliest release omits it.
 	Level uint32 `json:"level,omitempty"`
 	// Gateway is set if the node was admitted as a gateway.
 	Gateway bool `json:"gateway,omitempty"`

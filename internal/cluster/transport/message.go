@@ -124,7 +124,7 @@ const (
 	raftReject = 1 << iota
 	raftSnapshot
 	raftContext
-	raftHistory // from feature level 2
+	raftHistory
 )
 
 func appendRaft(dst []byte, m *raftpb.Message, history []byte) []byte {

@@ -36,7 +36,7 @@ type Worker interface {
 	// or the outbound connection is down. Earlier messages may or may not have arrived.
 	Linked(node record.NodeID, session uint64)
 	// Stalled reports that nothing has arrived from a node for lateTime, so the messages that
-	// follow may be late. It is not called for nodes below feature level 2.
+	// follow may be late.
 	Stalled(node record.NodeID)
 	// Received handles a message and takes ownership of body. session identifies the
 	// sender's connection; no message of an earlier session follows.

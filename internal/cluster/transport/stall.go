@@ -8,7 +8,6 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/lib/atomicptr"
 	"github.com/polylog-mq/polylog/internal/record"
-	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // errStalled ends a work connection whose bytes arrive after a stall.
@@ -22,23 +21,19 @@ type stallGuard struct {
 	from  io.Reader
 	began time.Time
 	heard atomic.Int64 // time of the latest read, relative to g.began
-	// onRead, if set, is called with the preceding gap before the bytes of a read are returned.
+	// onRead is called with the preceding gap before the bytes of a read are returned.
 	onRead func(gap time.Duration)
 }
 
 // newStallGuard returns the guard of an inbound work connection. Shorter gaps than stallTime are
-// reported to the Worker, unless the sender is too old to send a heartbeat every workBeatEvery.
-func (p *Peers) newStallGuard(h *hello, from io.Reader) *stallGuard {
-	g := &stallGuard{from: from, began: time.Now()}
-	if h.level >= member.Level2 {
-		g.onRead = func(gap time.Duration) {
-			p.silence.end()
-			if gap > lateTime {
-				p.o.Worker.Stalled(h.from)
-			}
+// reported to the Worker.
+func (p *Peers) newStallGuard(node record.NodeID, from io.Reader) *stallGuard {
+	return &stallGuard{from: from, began: time.Now(), onRead: func(gap time.Duration) {
+		p.silence.end()
+		if gap > lateTime {
+			p.o.Worker.Stalled(node)
 		}
-	}
-	return g
+	}}
 }
 
 // silence tracks the gaps in which no node was heard. Its times are relative to s.began, and 0
@@ -82,7 +77,7 @@ func (g *stallGuard) Read(b []byte) (int, error) {
 	if err == nil && gap > stallTime {
 		return 0, errStalled
 	}
-	if n > 0 && g.onRead != nil {
+	if n > 0 {
 		g.onRead(gap)
 	}
 	g.heard.Store(int64(time.Since(g.began)))

@@ -275,8 +275,6 @@ const (
 	VoteBeforeCopy
 	// JoinTwice gives a node that repeats its request to join a second id (state/member).
 	JoinTwice
-	// AdmitFourth admits a node for which the cluster has no position (cluster/membership).
-	AdmitFourth
 	// ForgetReplaces admits a replacement as a further node (cluster/membership).
 	ForgetReplaces
 	// StalePlacement carries out placements without a ReadIndex (cluster/membership).
@@ -290,8 +288,6 @@ const (
 	// LevelBeforeFormat logs the feature level before all nodes have raised their data format
 	// (cluster/membership).
 	LevelBeforeFormat
-	// IgnoreLevel allows new commands in a cluster whose upgrade is not final (broker).
-	IgnoreLevel
 	// WelcomeRetired accepts the connections of a retired node (cluster/transport).
 	WelcomeRetired
 	// MirrorClosesGaps appends a copied batch at the partition's end instead of its own offset (state/topic).
@@ -347,8 +343,6 @@ const (
 	RepairFillsTarget
 	// SlowLeaderFlaps does not lengthen the wait of a disk that is slow again (cluster/membership).
 	SlowLeaderFlaps
-	// ReplayPlacesAnew spreads the partitions of a command that was logged without a spread (state/topic).
-	ReplayPlacesAnew
 	// UnknownLoadIsZero lets a new leader take the load before its election for zero (cluster/membership).
 	UnknownLoadIsZero
 	// BalanceWithoutMargin moves replicas and leaders for any measured gain, however small (state/member).
@@ -408,15 +402,15 @@ var names = [...]string{
 	"confirm-before-commit", "position-by-change-lsn", "slot-ahead", "offsets-outside-transaction", "upload-before-intent",
 	"cut-unchecked", "base-valid-too-early", "delete-under-backup", "copy-deletes", "two-owners", "recover-keeps-numbers",
 	"drop-before-placed", "drop-on-replay", "same-rack",
-	"flapping-plan", "vote-before-copy", "join-twice", "admit-fourth", "forget-replaces", "stale-placement", "flapping-leader",
-	"forget-start", "level-without-absent", "level-before-format", "ignore-level", "welcome-retired",
+	"flapping-plan", "vote-before-copy", "join-twice", "forget-replaces", "stale-placement", "flapping-leader",
+	"forget-start", "level-without-absent", "level-before-format", "welcome-retired",
 	"mirror-closes-gaps", "mirror-keeps-epoch", "foreign-producer-in-dedup", "offsets-before-records", "offsets-before-marker",
 	"overwrite-moved-group", "promote-before-drained", "open-transaction-after-failover",
 	"trash-forgets-offsets", "trash-skips-marker", "recover-drops-trash", "stale-handle", "erase-after-restore", "trash-fills-disk",
 	"remote-is-empty", "result-on-leader-only", "missing-is-deleted", "await-members-only",
 	"learner-is-local", "promise-after-drop", "serve-after-drop",
 	"discard-before-mark", "marked-replica-serves", "full-stays-local", "repair-fills-target", "slow-leader-flaps",
-	"replay-places-anew", "unknown-load-is-zero", "balance-without-margin",
+	"unknown-load-is-zero", "balance-without-margin",
 	"tombstone-on-return", "create-shard-twice",
 	"purge-counts-as-ack", "count-before-start", "unroutable-counts-as-delivered",
 	"unsearched-means-absent", "evicted-means-acknowledged",

@@ -53,8 +53,6 @@ func TestTimeToLiveSetting(t *testing.T) {
 // disputedTime is a replica.TimeSource that does not trust the clock while it is set.
 type disputedTime struct{ atomic.Bool }
 
-func (*disputedTime) MayRewind() bool { return false }
-
 func (d *disputedTime) TimeTrust() replica.Trust {
 	if d.Load() {
 		return replica.TimeGuessed

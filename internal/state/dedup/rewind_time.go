@@ -22,8 +22,3 @@ func (t *Table) RewindTime(now record.LogTime) {
 		deadline.Set(&t.due, l)
 	}
 }
-
-// ExpiryDue reports whether a Tick without hold might forget a producer.
-func (t *Table) ExpiryDue(now record.LogTime) bool {
-	return deadline.Len(&t.due) > 0 && deadline.First(&t.due).due <= now
-}

@@ -42,6 +42,3 @@ func (s *State) rewindTxns(now record.LogTime, g *group) {
 		}
 	}
 }
-
-// ExpiryDue reports whether a Tick without hold might delete an offset or a group.
-func (s *State) ExpiryDue(now record.LogTime) bool { return s.expiries.next() <= now }

@@ -16,7 +16,7 @@ const (
 	testDisk        = 100_000
 )
 
-// cluster is a state at feature level 2, with a model of the nodes that carry its plans out.
+// cluster is a state with a model of the nodes that carry its plans out.
 type cluster struct {
 	t      testing.TB
 	s      *State
@@ -30,7 +30,7 @@ type cluster struct {
 	holds map[replicaKey]bool
 	moves map[Reason]int
 	log   []string
-	// measure, unless it is nil, adds the facts of feature level 3.
+	// measure, unless it is nil, adds the facts about load.
 	measure func(*Facts)
 }
 
@@ -56,7 +56,7 @@ func newCluster(t testing.TB, shards int, racks string) *cluster {
 
 // rackInfo describes a node in the rack named by a letter, or in none for '-'.
 func rackInfo(rack rune) Info {
-	return Info{Peers: "a:1", Level: Level2, Rack: strings.Trim(string(rack), "-")}
+	return Info{Peers: "a:1", Level: OldestLevel, Rack: strings.Trim(string(rack), "-")}
 }
 
 func (c *cluster) join(rack rune, replaces record.NodeID) record.NodeID {

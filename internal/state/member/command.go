@@ -35,7 +35,7 @@ type (
 	// gets that member's id again. Errors: ErrNotFounded, ErrInvitation, ErrRetired,
 	// ErrUnknownNode (the node to replace does not exist), ErrTooMany, ErrInvalid.
 	//
-	// Gateway needs feature level 2. A gateway replaces only a gateway, which is retired at once.
+	// Gateway needs MovableReplicas. A gateway replaces only a gateway, which is retired at once.
 	Join struct {
 		Secret   [32]byte
 		Vouched  bool
@@ -55,7 +55,7 @@ type (
 	}
 
 	// Place sets the nodes that hold a shard's replicas. After is the revision of the placement
-	// that it was planned from. Leader and Move are as in Placement, and need feature level 2.
+	// that it was planned from. Leader and Move are as in Placement, and need MovableReplicas.
 	// Errors: ErrStale, also if a voter has been released from the shard since; ErrInvalid.
 	Place struct {
 		Shard            record.ShardID
@@ -66,7 +66,7 @@ type (
 	}
 
 	// Placed records that a shard's Raft group has reached the placement with this revision, so
-	// that the removed replicas may be dropped. It needs feature level 2. Errors: ErrStale,
+	// that the removed replicas may be dropped. It needs MovableReplicas. Errors: ErrStale,
 	// ErrInvalid.
 	Placed struct {
 		Shard    record.ShardID
@@ -74,18 +74,17 @@ type (
 	}
 
 	// AddShards creates data shards with their first placements. Their ids follow the last placed
-	// shard's without a gap. It needs feature level 2. Errors: ErrStale, ErrTooMany, ErrInvalid.
+	// shard's without a gap. It needs MovableReplicas. Errors: ErrStale, ErrTooMany, ErrInvalid.
 	AddShards struct{ Places []Place }
 
-	// SetRetiring asks the planner to empty and retire a node, or cancels that. It needs feature
-	// level 2. Errors: ErrUnknownNode, ErrRetired, or ErrInvalid if fewer than three nodes would stay.
+	// SetRetiring asks the planner to empty and retire a node, or cancels that. It needs MovableReplicas. Errors: ErrUnknownNode, ErrRetired, or ErrInvalid if fewer than three nodes would stay.
 	SetRetiring struct {
 		Node     record.NodeID
 		Retiring bool
 	}
 
 	// Retire removes a node permanently. Errors: ErrUnknownNode, or ErrInvalid while the node
-	// holds a replica. From feature level 2 on, a learner of the metadata group also leaves that
+	// holds a replica. With MovableReplicas, a learner of the metadata group also leaves that
 	// group's placement, and IfRetiring makes the command fail with ErrStale after a cancellation.
 	Retire struct {
 		Node       record.NodeID
@@ -134,7 +133,7 @@ const (
 	kindSetLevel = 7
 	kindAbandon  = 8
 
-	// Since feature level 2.
+	// These came with MovableReplicas.
 	kindSetLevelAlone    = 9
 	kindDissolve         = 10
 	kindJoinGateway      = 11
@@ -229,13 +228,13 @@ func (c *Start) AppendTo(dst []byte) []byte {
 
 // AppendTo implements Command.
 func (c *Place) AppendTo(dst []byte) []byte {
-	if !c.needsLevel2() {
+	if !c.needsMovableReplicas() {
 		return c.appendMembers(append(dst, kindPlace))
 	}
 	return c.appendAll(append(dst, kindPlaceMove))
 }
 
-func (c *Place) needsLevel2() bool { return c.Leader != 0 || c.Move != Move{} }
+func (c *Place) needsMovableReplicas() bool { return c.Leader != 0 || c.Move != Move{} }
 
 func (c *Place) appendMembers(dst []byte) []byte {
 	dst = codec.AppendUvarint(codec.AppendUvarint(dst, c.Shard), c.After)

@@ -4,15 +4,38 @@ import "fmt"
 
 // A feature level says which commands, pages and peer messages a cluster may use. It is logged
 // in the metadata group and never decreases. A data folder that may contain commands or pages
-// of feature level n is marked with data format n.
+// of feature level n is marked with data format n (ADR 34).
 const (
-	// Level2 is the level of the release at commit 11a9b49f. Level 1 is that of commit 2fcfbc7.
-	Level2 = 2
-	// Level3 is the level of everything added since.
-	Level3 = 3
-	// HighestLevel is the highest level that this program supports.
-	HighestLevel = Level3
+	// OldestLevel is the level of the previous release, and the lowest at which this program serves clients.
+	OldestLevel = 3
+	// HighestLevel is this program's own level.
+	HighestLevel = 4
 )
+
+// Capability is something that a cluster has from a certain feature level on.
+type Capability uint8
+
+// Only apply and the raise to OldestLevel ask for a capability at or below OldestLevel. Those stay, because
+// old logs are replayed. When OldestLevel rises, delete all other uses of the capabilities that it reaches.
+const (
+	// MovableReplicas means that a node need not have every shard, and can be retired.
+	MovableReplicas Capability = iota
+	capabilities
+)
+
+var levels = [capabilities]uint32{
+	MovableReplicas: 2,
+}
+
+// Level returns the feature level that brings the capability.
+func (c Capability) Level() uint32 { return levels[c] }
+
+// Has reports whether the logged feature level has a capability.
+func (s *Snapshot) Has(c Capability) bool { return s.FeatureLevel() >= c.Level() }
+
+// BelowOldestLevel reports whether the level must be raised before clients are served. That is also true
+// while a node has not replayed the command that set the level.
+func (s *Snapshot) BelowOldestLevel() bool { return s.FeatureLevel() < OldestLevel }
 
 // setLevel raises the feature level, or leaves it as it is.
 func (s *State) setLevel(level uint32) error {
@@ -31,10 +54,16 @@ func (s *State) setLevelAlone(level uint32) error {
 	return s.setLevel(level)
 }
 
-// requireLevel2 refuses a command of feature level 2 in a cluster that has not reached it.
-func (s *Snapshot) requireLevel2() error {
-	if s.FeatureLevel() < Level2 {
-		return fmt.Errorf("%w: it needs feature level %d", ErrInvalid, Level2)
+// require refuses a command that needs a capability which the cluster lacks.
+func (s *Snapshot) require(c Capability) error {
+	if !s.Has(c) {
+		return fmt.Errorf("%w: it needs feature level %d", ErrInvalid, c.Level())
 	}
 	return nil
 }
+
+// The numbers that the remaining branches for earlier levels use.
+const (
+	Level2 = 2
+	Level3 = 3
+)

@@ -9,7 +9,6 @@ import (
 // Limits of what the state holds and of what its decoders accept.
 const (
 	// Replicas is the number of voters of a data shard in a cluster of at least that many nodes.
-	// At feature level 1 it also bounds the nodes, not counting replacements in progress.
 	Replicas = 3
 	// maxShards bounds the data shards, as topic.MaxShards does.
 	maxShards = 4096
@@ -28,7 +27,7 @@ const (
 	MaxKeyLen    = 4096
 	// MaxVoters bounds the voters of a shard.
 	MaxVoters = 5
-	// maxReplicas bounds the nodes that a shard is placed on. From feature level 2 on it does not
+	// maxReplicas bounds the nodes that a shard is placed on. With MovableReplicas it does not
 	// apply to the metadata group, of which every node has a replica.
 	maxReplicas = 2 * MaxVoters
 

@@ -185,8 +185,21 @@ func (s *Snapshot) IsGateway(id record.NodeID) bool {
 	return n != nil && n.Gateway && !n.Retired
 }
 
+// origin returns the node with which a chain of replacements began.
+func (s *Snapshot) origin(id record.NodeID) record.NodeID {
+	for n := s.Node(id); n != nil && n.Replaces != 0; n = s.Node(id) {
+		id = n.Replaces
+	}
+	return id
+}
+
+// Leaving reports whether a node is retiring, or another one has joined to take its place.
+func (s *Snapshot) Leaving(n *Node) bool {
+	return n.Retiring || slices.ContainsFunc(s.Nodes(), func(o *Node) bool { return o.ID > n.ID && s.origin(o.ID) == s.origin(n.ID) })
+}
+
 // AllowsGateways reports whether a gateway may join.
-func (s *Snapshot) AllowsGateways() bool { return s.Founded() && s.FeatureLevel() >= Level2 }
+func (s *Snapshot) AllowsGateways() bool { return s.Founded() && s.Has(MovableReplicas) }
 
 // ByKey returns the node that has a public key, nil if there is none.
 func (s *Snapshot) ByKey(key []byte) *Node {

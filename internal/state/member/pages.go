@@ -101,7 +101,7 @@ func (n *Node) appendTo(dst []byte) []byte {
 	dst = codec.AppendVarint(codec.AppendUvarint(dst, n.Incarnation), n.Started)
 	dst = codec.AppendBool(codec.AppendUvarint(dst, n.Replaces), n.Retired)
 	dst = codec.AppendUvarint(codec.AppendUvarint(dst, n.count), n.nonce)
-	if n.Gateway || n.Retiring { // the page of any other node stays readable at feature level 1
+	if n.Gateway || n.Retiring { // the page of any other node keeps its first form
 		dst = codec.AppendBool(codec.AppendBool(dst, n.Gateway), n.Retiring)
 	}
 	return dst
@@ -123,7 +123,7 @@ func (p *Placement) appendTo(dst []byte) []byte {
 		dst = codec.AppendUvarint(codec.AppendUvarint(dst, n), p.again[n])
 	}
 	if p.Leader == 0 && p.Move == (Move{}) && p.Settled == 0 && p.Set == 0 && len(p.leaving) == 0 {
-		return dst // readable at feature level 1
+		return dst // the first form of the page
 	}
 	dst = codec.AppendUvarint(p.Move.appendTo(codec.AppendUvarint(dst, p.Leader)), p.Settled)
 	dst = codec.AppendBool(codec.AppendUvarint(dst, p.Set), p.Initial)

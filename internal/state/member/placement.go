@@ -58,7 +58,7 @@ const (
 	ForDisk                      // the source's disk is too full
 	ForBalance                   // the numbers of replicas become more even
 	ForManual                    // an operator has asked for it
-	ForLoad                      // bytes or load become more even; since feature level 3
+	ForLoad                      // bytes or load become more even
 	reasons
 )
 
@@ -87,7 +87,7 @@ func (p *Placement) Released(n record.NodeID) bool {
 }
 
 // Done reports whether the Raft group is known to have reached this placement. It is always false
-// at feature level 1.
+// without MovableReplicas.
 func (p *Placement) Done() bool { return p.Settled == p.Revision && p.Settled > 0 }
 
 // Copying reports whether the target of a move is still a learner.
@@ -132,7 +132,7 @@ func (s *State) place(cmd *Place) (Result, error) {
 		return Result{}, err
 	}
 	s.root(func(next *Snapshot) { next.revision++ })
-	s.putPlace(cmd.Shard, old.next(s.snapshot.revision, cmd, s.snapshot.FeatureLevel()))
+	s.putPlace(cmd.Shard, old.next(s.snapshot.revision, cmd, s.snapshot.Has(MovableReplicas)))
 	return Result{Revision: s.snapshot.revision}, nil
 }
 
@@ -142,7 +142,7 @@ func (s *State) checkPlace(cmd *Place) error {
 	if slices.ContainsFunc(cmd.Voters, now.IsGateway) || cmd.Shard != record.MetadataShard && slices.ContainsFunc(nodes, now.IsGateway) {
 		return fmt.Errorf("%w: a gateway is only a learner of the metadata group", ErrInvalid)
 	}
-	bounded := cmd.Shard != record.MetadataShard || now.FeatureLevel() < Level2
+	bounded := cmd.Shard != record.MetadataShard || !now.Has(MovableReplicas)
 	if n := len(cmd.Voters); n%2 == 0 || n > MaxVoters || bounded && len(nodes) > maxReplicas {
 		return fmt.Errorf("%w: a shard has 1, 3 or 5 voters, not %d", ErrInvalid, n)
 	}
@@ -157,7 +157,7 @@ func (s *State) checkPlace(cmd *Place) error {
 			return fmt.Errorf("%w: node %d twice", ErrInvalid, id)
 		}
 	}
-	if !cmd.needsLevel2() {
+	if !cmd.needsMovableReplicas() {
 		return nil
 	}
 	if cmd.Leader != 0 && !slices.Contains(cmd.Voters, cmd.Leader) {
@@ -169,7 +169,7 @@ func (s *State) checkPlace(cmd *Place) error {
 			return fmt.Errorf("%w: the move from node %d to node %d does not match the placement", ErrInvalid, m.From, m.To)
 		}
 	}
-	return now.requireLevel2()
+	return now.require(MovableReplicas)
 }
 
 // retiredInPlace reports whether a shard is still placed on a node that a recovery has retired.
@@ -178,9 +178,9 @@ func (s *State) retiredInPlace(shard record.ShardID, id record.NodeID) bool {
 	return p != nil && p.Has(id)
 }
 
-// next returns the placement that results from applying cmd to p at a feature level. A node that
+// next returns the placement that results from applying cmd to p, with or without MovableReplicas. A node that
 // returns while it is still leaving has kept its replica, and so keeps its Raft id.
-func (p *Placement) next(revision uint32, cmd *Place, level uint32) *Placement {
+func (p *Placement) next(revision uint32, cmd *Place, movable bool) *Placement {
 	next := &Placement{
 		Revision: revision, Voters: cmd.Voters, Learners: cmd.Learners, Leader: cmd.Leader, Move: cmd.Move,
 		Settled: p.Settled, Set: p.Set, settledVoters: p.settledVoters, again: map[record.NodeID]uint32{},
@@ -188,7 +188,7 @@ func (p *Placement) next(revision uint32, cmd *Place, level uint32) *Placement {
 	for _, n := range slices.Concat(p.leaving, p.Voters, p.Learners) {
 		switch {
 		case next.Has(n):
-		case level >= Level2:
+		case movable:
 			next.leaving = append(next.leaving, n)
 		default:
 			next.former = append(next.former, n)
@@ -248,7 +248,7 @@ func (s *State) putPlace(id record.ShardID, p *Placement) {
 }
 
 func (s *State) placed(cmd *Placed) error {
-	if err := s.snapshot.requireLevel2(); err != nil {
+	if err := s.snapshot.require(MovableReplicas); err != nil {
 		return err
 	}
 	p := s.snapshot.Placement(cmd.Shard)
@@ -262,7 +262,7 @@ func (s *State) placed(cmd *Placed) error {
 }
 
 func (s *State) addShards(cmd *AddShards) error {
-	if err := s.snapshot.requireLevel2(); err != nil {
+	if err := s.snapshot.require(MovableReplicas); err != nil {
 		return err
 	}
 	shards := s.snapshot.Shards()

@@ -23,7 +23,7 @@ type Facts struct {
 	// Topics has the partitions per shard of the topics that are to be spread over the nodes.
 	Topics []map[record.ShardID]int
 	// LeastLoad is the mean load of a shard, in bytes per second, below which load weighs less. If it is 0,
-	// bytes and load are ignored, as they must be below feature level 3.
+	// bytes and load are ignored.
 	LeastLoad uint64
 }
 
@@ -91,8 +91,8 @@ const (
 	ManySilent Obstacle = "more than a third of the nodes with replicas are silent; start them, or retire those that are lost"
 )
 
-// Plan returns the next steps towards the desired placement, and none once that is reached. From
-// feature level 2 on, its priorities are:
+// Plan returns the next steps towards the desired placement, and none once that is reached. Its
+// priorities are:
 //
 //  1. Replace the replicas of nodes that have a successor, or were silent or full for Facts.RepairAfter.
 //  2. Spread each shard over as many racks as possible.
@@ -103,11 +103,8 @@ const (
 // all shards of its predecessor at once. No move lowers the number of racks that a shard spans,
 // unless the operator's choice of a successor, or the permanent loss of a rack, leaves no other way.
 func (s *Snapshot) Plan(f Facts) Plan {
-	switch {
-	case !s.Founded():
+	if !s.Founded() {
 		return Plan{}
-	case s.FeatureLevel() < Level2:
-		return s.planPositions(&f)
 	}
 	p := newPlanner(s, &f)
 	p.grow()

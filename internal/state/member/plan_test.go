@@ -358,7 +358,7 @@ func (c *cluster) disturb(rng *rand.Rand, rack rune, disks bool) {
 func (c *cluster) checkSettled(roomy, even bool) {
 	var staying []record.NodeID
 	for _, n := range c.now().Nodes() {
-		if !n.Retiring && c.now().successor(n.ID) == n.ID {
+		if !c.now().Leaving(n) {
 			staying = append(staying, n.ID)
 		}
 	}

@@ -14,7 +14,7 @@ import (
 // Recover gives up the majority of a group: Keeper becomes its only voter, and the Lost nodes are
 // retired at once, although other placements may still have them (ADR 56). After is the revision of the
 // placement that it was planned from. For the metadata group, whose keeper appends the command to its
-// own log, After is ignored, and the other nodes stay as learners. It needs feature level 2.
+// own log, After is ignored, and the other nodes stay as learners. It needs MovableReplicas.
 //
 // Errors: ErrStale, ErrUnknownNode, ErrInvalid.
 type Recover struct {
@@ -91,7 +91,7 @@ func (s *State) recover(cmd *Recover) error {
 	revision := s.snapshot.revision
 	unsettled := *old
 	unsettled.Revision = revision // so that the new placement is not Done, even if it has the same nodes
-	p := unsettled.next(revision, place, Level2)
+	p := unsettled.next(revision, place, true)
 	if cmd.Source != FromReplica {
 		p.again[cmd.Keeper] = revision
 	}
@@ -103,7 +103,7 @@ func (s *State) recover(cmd *Recover) error {
 // CheckRecover returns the error with which Apply would refuse a command, or nil.
 func (s *Snapshot) CheckRecover(cmd *Recover) error {
 	old, isData := s.Placement(cmd.Shard), cmd.Shard != record.MetadataShard
-	if err := s.requireLevel2(); err != nil {
+	if err := s.require(MovableReplicas); err != nil {
 		return err
 	}
 	if isData && old.Revision != cmd.After || cmd.Term <= s.Recovery(cmd.Shard).Term {

@@ -8,7 +8,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// This file judges an operator's requests by the planner's rules, at feature level 2.
+// This file judges an operator's requests by the planner's rules.
 
 // CheckRetire returns why the planner could not empty all the given nodes with data, or nil if it could.
 func (s *Snapshot) CheckRetire(f Facts, ids ...record.NodeID) error {

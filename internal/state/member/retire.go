@@ -8,7 +8,7 @@ import (
 )
 
 func (s *State) setRetiring(cmd *SetRetiring) error {
-	if err := s.snapshot.requireLevel2(); err != nil {
+	if err := s.snapshot.require(MovableReplicas); err != nil {
 		return err
 	}
 	old, err := s.living(cmd.Node)
@@ -65,10 +65,10 @@ func (s *Snapshot) Departing(id record.NodeID) bool {
 	return n != nil && (n.Retired || n.Retiring && s.free(id))
 }
 
-// free reports whether no group needs a node. From feature level 2 on, the metadata group does not
+// free reports whether no group needs a node. With MovableReplicas, the metadata group does not
 // need a learner, unless that learner may still vote in the Raft group.
 func (s *Snapshot) free(id record.NodeID) bool {
-	if len(s.places) == 0 || s.FeatureLevel() >= Level2 && len(s.places) == 1 { // the data shards are not placed yet
+	if len(s.places) == 0 || s.Has(MovableReplicas) && len(s.places) == 1 { // the data shards are not placed yet
 		return id != s.founder
 	}
 	for shard, p := range s.places {

@@ -183,7 +183,7 @@ func (s *State) join(now record.LogTime, cmd *Join) (Result, error) {
 		return Result{}, fmt.Errorf("%w: %d, which was to be replaced", ErrUnknownNode, cmd.Replaces)
 	}
 	if cmd.Gateway && !s.snapshot.AllowsGateways() || cmd.Replaces != 0 && s.snapshot.IsGateway(cmd.Replaces) != cmd.Gateway {
-		return Result{}, fmt.Errorf("%w: a gateway needs feature level %d, and replaces or is replaced by only a gateway", ErrInvalid, Level2)
+		return Result{}, fmt.Errorf("%w: a gateway needs feature level %d, and replaces or is replaced by only a gateway", ErrInvalid, MovableReplicas.Level())
 	}
 	if err := cmd.Info.check(); err != nil {
 		return Result{}, err
@@ -242,7 +242,7 @@ func (s *State) abandon(cmd *Abandon) error {
 		if _, err := s.place(&Place{Shard: id, After: old.Revision, Voters: []record.NodeID{cmd.Keeper}}); err != nil {
 			return err // unreachable: this placement is always valid
 		}
-		if s.snapshot.FeatureLevel() >= Level2 { // the lost nodes cannot wait for a Placed
+		if s.snapshot.Has(MovableReplicas) { // the lost nodes cannot wait for a Placed
 			s.putPlace(id, s.snapshot.places[id].reached())
 		}
 	}

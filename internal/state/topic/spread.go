@@ -6,7 +6,6 @@ import (
 	"math"
 
 	"github.com/polylog-mq/polylog/internal/lib/codec"
-	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
@@ -80,11 +79,6 @@ func (c *Catalog) checkSpread(cmd CatalogCommand) error {
 
 // grown returns a topic's partitions with new ones added, up to count. It does not change the old slice.
 func (c *Catalog) grown(old []Placement, count int, s Spread) []Placement {
-	if len(s) == 0 && fault.On(fault.ReplayPlacesAnew) {
-		for _, id := range c.Shards() {
-			s = append(s, ShardNodes{Shard: id})
-		}
-	}
 	if count == len(old) {
 		return old
 	}

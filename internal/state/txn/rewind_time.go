@@ -1,9 +1,6 @@
 package txn
 
-import (
-	"github.com/polylog-mq/polylog/internal/lib/deadline"
-	"github.com/polylog-mq/polylog/internal/record"
-)
+import "github.com/polylog-mq/polylog/internal/record"
 
 // RewindTime follows log time back to now. Timeouts that began later than that begin again.
 func (s *State) RewindTime(now record.LogTime) {
@@ -15,9 +12,4 @@ func (s *State) RewindTime(now record.LogTime) {
 			s.schedule(t)
 		}
 	}
-}
-
-// ExpiryDue reports whether a Tick without hold would forget a transactional id.
-func (s *State) ExpiryDue(now record.LogTime) bool {
-	return deadline.Len(&s.expiries) > 0 && deadline.First(&s.expiries).due <= now
 }

@@ -41,21 +41,13 @@ func (w *witness) round(when string) {
 	}
 }
 
-// finishUpgrade lets the nodes store and send histories, as package membership does from feature level 2.
-func (w *witness) finishUpgrade() {
-	for _, n := range w.nodes {
-		n.Host.AllowHistories(func() bool { return true })
-	}
-}
-
 func (w *witness) checkpoint(n record.NodeID) {
 	w.nodes[n].Host.StartCheckpoint()
 	w.nodes[n].Advance(time.Second)
 }
 
-// A healthy source raises no false alarm, although an upgrade has left its replicas with histories that start at
-// different entries, and they then change their leader, restart and move.
-func TestASourceProvesItsHistoryThroughAnUpgradeAndMoves(t *testing.T) {
+// A healthy source raises no false alarm, although its replicas change their leader, restart and move.
+func TestASourceProvesItsHistoryThroughRestartsAndMoves(t *testing.T) {
 	w := &witness{spread: newSpread(t)}
 	first := w.nodes[1]
 	p := first.Create("t", 1).Partitions[0]
@@ -69,14 +61,13 @@ func TestASourceProvesItsHistoryThroughAnUpgradeAndMoves(t *testing.T) {
 		w.place(other, []record.NodeID{1})
 	}
 	w.place(id, firstThree)
-	for _, n := range firstThree[1:] { // the rolling restart, from checkpoints without a history
+	for _, n := range firstThree[1:] {
 		write()
 		w.checkpoint(n)
 		write()
 		w.crash(n)
 	}
-	w.finishUpgrade()
-	w.round("after the upgrade")
+	w.round("after the restarts")
 
 	for _, step := range []struct {
 		name string
@@ -84,7 +75,7 @@ func TestASourceProvesItsHistoryThroughAnUpgradeAndMoves(t *testing.T) {
 	}{
 		{"a change of the leader", func() { w.lead(id, 3) }},
 		{"a move of a follower", func() { w.checkpoint(3); w.move(id, 1, 4) }},
-		{"a crash of the leader", func() { w.crash(3); w.finishUpgrade(); w.leader(id) }},
+		{"a crash of the leader", func() { w.crash(3); w.leader(id) }},
 		{"a move of the leader", func() { w.lead(id, 4); w.checkpoint(4); w.move(id, 4, 1) }},
 		{"a replica's return", func() { w.checkpoint(1); w.move(id, 2, 4); w.lead(id, 4) }},
 		{"an added shard", func() {

@@ -9,7 +9,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/record/removal"
-	memberstate "github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
@@ -97,17 +96,7 @@ func (c *accountant) begin() {
 		}
 	})
 	c.w.after(c.w.o.Safety/2, func() { c.declare(plainQueue(lateLetters), func() { c.late = true }) })
-	c.w.after(time.Duration(c.w.o.Seed%3)*c.w.o.Safety/8, c.raiseLevel)
 	c.tick()
-}
-
-// raiseLevel makes a single node count, as finishing its upgrade would. A cluster refuses until its operator has.
-func (c *accountant) raiseLevel() {
-	if c.ending || c.w.roster.latest.FeatureLevel() >= memberstate.Level3 {
-		return
-	}
-	c.w.after(5*time.Second, c.raiseLevel)
-	c.w.ask(c.w.servingNode(), 0, func(b *broker.Broker, _ func(func())) { b.RequireLevel(memberstate.Level3, func(error) {}) }, func() {})
 }
 
 func plainQueue(name string) broker.QueueSpec {

@@ -10,7 +10,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/record/removal"
-	memberstate "github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // accountingBugs are the planted bugs that runs with Options.Accounting catch.
@@ -75,7 +74,7 @@ func (w *world) accountsAt(n *node, p *shard.Partition) (a shard.Accounts, ok bo
 // verifyAccounts checks at the end of a run that all replicas of each partition have the same accounts, and that
 // these balance.
 func (w *world) verifyAccounts() {
-	if w.failure != nil || w.roster.latest.FeatureLevel() < memberstate.Level3 {
+	if w.failure != nil {
 		return
 	}
 	type seen struct {

@@ -84,8 +84,8 @@ func (w *world) startWithClockBehind() {
 	w.after(10*time.Second, w.nodes[2].restart)
 }
 
-// runAhead lets all clocks run a year ahead for 18 s. A cluster then rewinds by itself, and a single
-// node at feature level 1 when the operator says so.
+// runAhead lets all clocks run a year ahead for 18 s. The nodes then rewind by themselves, and a reset by the
+// operator changes nothing more.
 func (w *world) runAhead() {
 	w.steady = true
 	w.after(time.Second, func() { w.checkTTL(longTTL, 65*time.Second, false) })

@@ -226,7 +226,7 @@ func (c Coverage) Short(o Options) string {
 		return "no record of a connector was checked"
 	case !o.SQL && !o.Mirror && !o.Connect && c.Acked < int(o.Safety.Minutes()*minAckedPerMinute):
 		return fmt.Sprintf("only %d records were acknowledged", c.Acked)
-	case o.Accounting && !o.Upgrades && c.Removals == 0:
+	case o.Accounting && c.Removals == 0:
 		return "no removal was checked"
 	case o.Tiers && (c.Uploads == 0 || c.Restores == 0):
 		return "nothing was tiered, or no cut was restored"

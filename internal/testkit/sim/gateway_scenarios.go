@@ -2,7 +2,6 @@ package sim
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
@@ -141,16 +140,4 @@ func (w *world) churnGateways() {
 		w.after(at, func() { w.loseGateway(w.gateways[0], i == 1) })
 	}
 	w.expect("three gateways have joined, and a retired one was turned away", func() bool { return w.cover.Gateways == 3 && w.cover.TurnedAway == 1 })
-}
-
-// joinOldCluster offers a gateway to a cluster of level 1, which must refuse it.
-func (w *world) joinOldCluster() {
-	w.writeTo("log")
-	refusal := ""
-	n := w.newApplicant(&joining{refused: func(err error) {
-		refusal, w.applicants = err.Error(), nil
-	}})
-	n.gateway, n.installed = true, 2
-	w.invite(n)
-	w.expect("the gateway is refused for the feature level", func() bool { return strings.Contains(refusal, "feature level 2") })
 }

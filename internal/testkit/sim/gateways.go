@@ -24,17 +24,17 @@ func (w *world) servingNode() *node {
 	}
 }
 
-// addGateways adds Options.Gateways gateways. The first joins before the clients start, if the
-// feature level allows it, and the others during the faults.
+// addGateways adds Options.Gateways gateways. The first joins before the clients start,
+// and the others during the faults.
 func (w *world) addGateways() {
 	for i := range w.o.Gateways {
-		if i == 0 && w.roster.latest.AllowsGateways() {
+		if i == 0 {
 			w.addGateway(0)
 			w.await(w.changeUnfinished)
 			continue
 		}
 		w.after(upTo(w.faults, w.o.Safety/2), func() {
-			w.when(func() bool { return w.healed || w.changing == "" && w.roster.latest.AllowsGateways() }, func() {
+			w.when(func() bool { return w.healed || w.changing == "" }, func() {
 				if !w.healed {
 					w.addGateway(0)
 				}

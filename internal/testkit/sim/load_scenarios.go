@@ -17,7 +17,7 @@ import (
 
 // loadBugs names the scenario that is written to catch each planted bug of placement and balancing.
 var loadBugs = map[fault.Bug]string{
-	fault.ReplayPlacesAnew: "placement-over-upgrade", fault.UnknownLoadIsZero: "steady-load", fault.BalanceWithoutMargin: "steady-load",
+	fault.UnknownLoadIsZero: "steady-load", fault.BalanceWithoutMargin: "steady-load",
 }
 
 // quickLoadRules let the few kilobytes and minutes of a run count as load.
@@ -191,35 +191,5 @@ func (w *world) keepSteadyLoad() {
 					len(s.Busiest) != 1 || s.Busiest[0].Topic != fmt.Sprint("topic-", s.ID-1)
 			})
 		})
-	})
-}
-
-// placeOverUpgrade creates a topic at feature level 2, and one at level 3, while the first shard is crowded. The
-// released rule must place the older topic, also when the new program replays its creation.
-func (w *world) placeOverUpgrade() {
-	w.after(3*time.Second, func() {
-		w.createThen(func(t []*shard.Topic) {
-			crowd := topicOf("crowd", 8)
-			crowd.Beside = t[0]
-			w.createThen(func([]*shard.Topic) { w.upgradeRest() }, crowd, topicOf("old", 3))
-		}, topicOf("first", 1))
-	})
-	w.when(func() bool { return w.cover.Upgrades == 1 }, func() {
-		w.after(2*time.Second, func() { w.createThen(func([]*shard.Topic) {}, topicOf("new", 3)) })
-	})
-	shards := func(n *node, name string) (ids []record.ShardID) {
-		if t := n.broker.Metadata.Topic(name); t != nil {
-			for _, p := range t.Partitions {
-				ids = append(ids, p.Shard())
-			}
-		}
-		return ids
-	}
-	w.after(w.o.Safety-time.Second, func() {
-		for _, n := range w.nodes {
-			if got := fmt.Sprint(shards(n, "old"), shards(n, "new")); got != "[2 3 2] [3 2 1]" {
-				w.fail("node %d has the old and the new topic in shards %s", n.id, got)
-			}
-		}
 	})
 }

@@ -17,10 +17,10 @@ import (
 // memberBugs names the scenario that is written to catch each planted bug of membership.
 var memberBugs = map[fault.Bug]string{
 	fault.FlappingPlan: "grow-and-shrink", fault.VoteBeforeCopy: "replaced-node", fault.ForgetReplaces: "replaced-node",
-	fault.WelcomeRetired: "replaced-node", fault.AdmitFourth: "replaced-at-level-1", fault.FlappingLeader: "reattach",
+	fault.WelcomeRetired: "replaced-node", fault.FlappingLeader: "reattach",
 	fault.EarlyVote: "lagging-newcomer", fault.StalePlacement: "stale-placement", fault.TrustOldFolder: "old-folder",
 	fault.DropBeforePlaced: "lost-target", fault.DropOnReplay: "away-and-back", fault.SameRack: "repair", fault.ReuseRaftID: "away-and-back",
-	fault.LevelWithoutAbsent: "slow-upgrade", fault.LevelBeforeFormat: "slow-upgrade", fault.IgnoreLevel: "slow-upgrade",
+	fault.LevelWithoutAbsent: "slow-upgrade", fault.LevelBeforeFormat: "slow-upgrade",
 	fault.RecoverKeepsNumbers: "recover-shard",
 }
 
@@ -132,10 +132,12 @@ func (w *world) interruptFounding() {
 	w.expect("the founding was interrupted", func() bool { return refused })
 }
 
-func oldPrograms(o *Options) { o.Queues, o.Safety, o.Level = 0, 50*time.Second, 1 }
+func oldPrograms(o *Options) {
+	o.Queues, o.Safety, o.Level = 0, 50*time.Second, memberstate.OldestLevel
+}
 
-// upgradeSlowly upgrades two nodes while the third is down with the old program, and a client asks
-// for a feature of level 2. The third node follows much later.
+// upgradeSlowly upgrades two nodes while the third is down with the old program, and a client
+// registers schemas. The third node follows much later.
 func (w *world) upgradeSlowly() {
 	r := newRegistrar(w)
 	w.actors = append(w.actors, r)
@@ -149,5 +151,5 @@ func (w *world) upgradeSlowly() {
 		w.upgrade(last)
 		last.restart()
 	})
-	w.expect("the level has risen and is used", func() bool { return w.cover.Upgrades == 1 && len(r.kept) > 0 })
+	w.expect("the level has risen", func() bool { return w.cover.Upgrades == 1 && len(r.kept) > 0 })
 }

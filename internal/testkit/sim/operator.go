@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
@@ -228,26 +227,4 @@ func (w *world) turnedAway(n *node, why error) {
 	default:
 		w.fail("the sound folder of node %d is refused: %v", n.id, why)
 	}
-}
-
-// verifyLimit checks that a cluster of three nodes refuses a further one at feature level 1.
-func (w *world) verifyLimit() {
-	if len(w.nodes) < memberstate.Replicas || w.roster.latest.FeatureLevel() > 1 {
-		return
-	}
-	var refusal error
-	n := w.newApplicant(&joining{refused: func(err error) { refusal = err }})
-	n.installed = w.nodes[0].level
-	w.invite(n)
-	w.await(func() string {
-		switch {
-		case n.id != 0:
-			w.fail("node %d is admitted to a full cluster", n.id)
-		case refusal == nil:
-			return "a surplus node gets no answer"
-		case !strings.Contains(refusal.Error(), "until its upgrade is final"):
-			w.fail("a surplus node is refused for another reason: %v", refusal)
-		}
-		return ""
-	})
 }

@@ -134,7 +134,7 @@ func Derive(seed uint64, nodes int) Options {
 		Level:          memberstate.HighestLevel, Pinned: rng.IntN(4) == 0,
 	}
 	if nodes > 1 && seed%5 == 0 {
-		o.Level, o.Upgrades = 1+uint32(seed/5%(memberstate.HighestLevel-1)), true
+		o.Level, o.Upgrades = memberstate.OldestLevel, true
 	}
 	o.UnequalDisks = nodes > 1 && seed%17%3 == 2
 	if nodes > 1 && seed%6 == 4 {

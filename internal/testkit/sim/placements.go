@@ -80,7 +80,7 @@ func (r *roster) unplaced(g record.ShardID, ids []record.NodeID) string {
 	case len(p.Voters) < min(len(ids), memberstate.Replicas) || !slices.Equal(p.Learners, learners) || p.Move.To != 0,
 		slices.ContainsFunc(p.Voters, func(v record.NodeID) bool { return !slices.Contains(ids, v) }):
 		return fmt.Sprintf("group %d is placed on %v and %v", g, p.Voters, p.Learners)
-	case !p.Done() && p.Revision > 0 && r.latest.FeatureLevel() >= memberstate.Level2:
+	case !p.Done() && p.Revision > 0:
 		return fmt.Sprintf("the placement of group %d is not logged as reached", g)
 	case w.racksOf(p.Voters) < min(countRacks(w.nodes), memberstate.Replicas):
 		return fmt.Sprintf("group %d is on %v, and could span more racks", g, p.Voters)
@@ -124,7 +124,7 @@ func (r *roster) unbalanced() string {
 	switch {
 	case w.o.load.Window > 0: // load outweighs the counts
 		return ""
-	case r.latest.FeatureLevel() >= memberstate.Level3 && len(w.leader(record.MetadataShard).broker.WidestTopics()) > 0:
+	case len(w.leader(record.MetadataShard).broker.WidestTopics()) > 0:
 		slack = 3 // spreading a topic outweighs the totals
 	}
 	for _, a := range w.nodes {

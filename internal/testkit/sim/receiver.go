@@ -11,7 +11,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
-	memberstate "github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // receiver polls for messages with timed leases, and settles them by lease id alone: possibly
@@ -64,14 +63,11 @@ func (k *receiver) changeDelayAt(n *node) {
 		answer := func(err error) {
 			reply(func() { k.w.note("%s sets the delay to %d ms: %v", k.name, settings.Delay, err) })
 		}
-		b.RequireLevel(memberstate.Level2, func(err error) {
-			q := b.Queue("", k.queue.name)
-			if err != nil || q == nil {
-				answer(err)
-				return
-			}
+		if q := b.Queue("", k.queue.name); q != nil {
 			b.AlterQueue(nil, q, &metadata.QueueChange{Settings: &settings}, answer)
-		})
+		} else {
+			answer(nil)
+		}
 	}, func() {})
 }
 

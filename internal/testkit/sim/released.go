@@ -14,45 +14,30 @@ import (
 // An old program is today's program with a lower membership.Environment.Level. It would understand
 // newer commands and messages, so this file checks that none is sent while such a program may run.
 
-// vocabulary is what the release of one feature level understands. Anything that it does not list
-// counts as newer, so a new command or message is checked without a change here.
-type vocabulary struct {
+// released is what the previous release understands. Anything that it does not list counts as newer, so a new
+// command or message is checked without a change here.
+var released = struct {
 	// commands has the first bytes of each kind's commands, or nil for a kind without a tag.
 	commands map[shard.Kind][]byte
 	// messages has the first bytes of the messages outside Raft.
 	messages     []byte
 	lastSnapshot replica.SnapshotKind
 	lastQuery    shard.QueryKind
-}
-
-// released has the vocabulary of each level below the highest. An entry never changes.
-var released = [memberstate.HighestLevel]vocabulary{
-	1: {
-		commands: map[shard.Kind][]byte{
-			shard.KindAppend: nil, shard.KindMark: nil, shard.KindMove: nil, shard.KindSchedule: nil, shard.KindSequenced: nil, shard.KindBundle: nil,
-			shard.KindTopic: tagsTo(3, 5, 14), shard.KindGroup: tagsTo(16), shard.KindCatalog: tagsTo(12, 14, 20), shard.KindTxn: tagsTo(4),
-			shard.KindLease: tagsTo(3), shard.KindRedisStream: tagsTo(15), shard.KindItem: tagsTo(1), shard.KindShare: tagsTo(6),
-			shard.KindRoute: tagsTo(10), shard.KindAccess: tagsTo(18), shard.KindParameter: tagsTo(2), shard.KindMember: tagsTo(8),
-			shard.KindSetting: tagsTo(1),
-		},
-		messages:     tagsTo(6, 16, 17, 18, 19, 20, 32),
-		lastSnapshot: replica.Fetching,
+}{
+	commands: map[shard.Kind][]byte{
+		shard.KindAppend: nil, shard.KindMark: nil, shard.KindMove: nil, shard.KindSchedule: nil, shard.KindSequenced: nil, shard.KindBundle: nil,
+		shard.KindCountedMove: nil, shard.KindClaim: nil, shard.KindGuarded: nil,
+		shard.KindTopic: tagsTo(3, 5, 6, 14, 23, 40, 60, 61), shard.KindGroup: tagsTo(21),
+		shard.KindCatalog: tagsTo(12, 14, 20, 21, 22, 23, 24, 40, 41, 42, 50, 51, 52, 53), shard.KindTxn: tagsTo(6),
+		shard.KindLease: tagsTo(4), shard.KindRedisStream: tagsTo(16), shard.KindItem: tagsTo(9), shard.KindShare: tagsTo(8),
+		shard.KindRoute: tagsTo(16), shard.KindAccess: tagsTo(21), shard.KindParameter: tagsTo(3), shard.KindMember: tagsTo(16, 20),
+		shard.KindSetting: tagsTo(1), shard.KindTask: tagsTo(7), shard.KindTier: tagsTo(4), shard.KindMirror: tagsTo(4),
+		shard.KindSubject: tagsTo(6), shard.KindJob: tagsTo(8), shard.KindRelation: tagsTo(1), shard.KindTierLocation: tagsTo(4),
+		shard.KindBackup: tagsTo(6), shard.KindUnroutable: tagsTo(1),
 	},
-	memberstate.Level2: {
-		commands: map[shard.Kind][]byte{
-			shard.KindAppend: nil, shard.KindMark: nil, shard.KindMove: nil, shard.KindSchedule: nil, shard.KindSequenced: nil, shard.KindBundle: nil,
-			shard.KindTopic: tagsTo(3, 5, 6, 14, 23, 40), shard.KindGroup: tagsTo(18),
-			shard.KindCatalog: tagsTo(12, 14, 20, 21, 22, 23, 24, 40, 41, 42), shard.KindTxn: tagsTo(6),
-			shard.KindLease: tagsTo(3), shard.KindRedisStream: tagsTo(15), shard.KindItem: tagsTo(5), shard.KindShare: tagsTo(6),
-			shard.KindRoute: tagsTo(15), shard.KindAccess: tagsTo(20), shard.KindParameter: tagsTo(3), shard.KindMember: tagsTo(16, 20),
-			shard.KindSetting: tagsTo(1), shard.KindTask: tagsTo(6), shard.KindTier: tagsTo(4), shard.KindMirror: tagsTo(4),
-			shard.KindSubject: tagsTo(6), shard.KindJob: tagsTo(8), shard.KindRelation: tagsTo(1), shard.KindTierLocation: tagsTo(4),
-			shard.KindBackup: tagsTo(6), shard.KindGuarded: nil,
-		},
-		messages:     tagsTo(7, 16, 17, 18, 19, 20, 24, 25, 26, 32, 40, 41, 42, 43, 44, 45, 46, 48, 49),
-		lastSnapshot: replica.SendRepair,
-		lastQuery:    shard.QueryItemHistory,
-	},
+	messages:     tagsTo(8, 16, 17, 18, 19, 20, 24, 25, 26, 32, 40, 41, 42, 43, 44, 45, 46, 48, 49, 56, 57, 58, 59),
+	lastSnapshot: replica.SendRetained,
+	lastQuery:    shard.QueryLogStarts + 1,
 }
 
 // tagsTo returns the tags from 1 to last, and the others.
@@ -79,20 +64,25 @@ func (p *process) checkOldLevel(m *replica.Message) {
 		return
 	}
 	w := p.n.w
-	if len(m.History) > 0 && level < memberstate.Level2 {
-		w.fail("node %d sends a history at level %d", p.n.id, level)
-	}
-	if m.Snapshot != nil && m.Snapshot.Kind > released[level].lastSnapshot {
+	if m.Snapshot != nil && m.Snapshot.Kind > released.lastSnapshot {
 		w.fail("node %d sends a snapshot message of kind %d at level %d", p.n.id, m.Snapshot.Kind, level)
 	}
-	const headerSize, version, flags = 10, 1, 1 // see docs/format/replica.md
+	const fixedSize, extendedVersion, extensions, flags = 10, 2, 3, 0x81 // see docs/format/replica.md
 	for _, e := range m.Raft.GetEntries() {
-		switch data := e.GetData(); {
-		case e.GetType() != raftpb.EntryNormal || len(data) < headerSize:
-		case data[0] != version || data[1]&^flags != 0:
+		data := e.GetData()
+		if e.GetType() != raftpb.EntryNormal || len(data) < fixedSize {
+			continue
+		}
+		if data[0] > extendedVersion || data[1]&^flags != 0 {
 			w.fail("node %d logs an entry of version %d with flags %#x at level %d", p.n.id, data[0], data[1], level)
-		case len(data) > headerSize:
-			p.checkOldCommands(level, data[headerSize:])
+		}
+		body := data[fixedSize:]
+		for i := 0; data[0] == extendedVersion && i < extensions; i++ {
+			_, size := binary.Varint(body)
+			body = body[size:]
+		}
+		if len(body) > 0 {
+			p.checkOldCommands(level, body)
 		}
 	}
 }
@@ -105,7 +95,7 @@ func (p *process) checkOldCommands(level uint32, data []byte) {
 		if kind, payload, err = body.Next(); err != nil {
 			break
 		}
-		tags, known := released[level].commands[kind]
+		tags, known := released.commands[kind]
 		switch {
 		case !known || tags != nil && len(payload) > 0 && !slices.Contains(tags, payload[0]):
 			p.n.w.fail("node %d logs a command of kind %d, %x, at level %d", p.n.id, kind, payload[:min(len(payload), 4)], level)
@@ -124,7 +114,7 @@ func (p *process) checkOldMessage(message []byte) {
 	const query, numbersToKind = 24, 4 // see docs/format/queries.md
 	switch level, old := p.oldLevel(); {
 	case !old:
-	case !slices.Contains(released[level].messages, message[0]):
+	case !slices.Contains(released.messages, message[0]):
 		p.n.w.fail("node %d sends a message of kind %d at level %d", p.n.id, message[0], level)
 	case message[0] == query:
 		kind, size := uint64(0), 1
@@ -132,7 +122,7 @@ func (p *process) checkOldMessage(message []byte) {
 			message = message[size:]
 			kind, size = binary.Uvarint(message)
 		}
-		if kind > uint64(released[level].lastQuery) {
+		if kind > uint64(released.lastQuery) {
 			p.n.w.fail("node %d sends a query of kind %d at level %d", p.n.id, kind, level)
 		}
 	}

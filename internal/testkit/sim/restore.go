@@ -15,11 +15,8 @@ import (
 // keep running. Clients start only after the restore, because writes acknowledged before it
 // would be lost.
 
-// restoring returns a function that adjusts the options for the scenarios in this file.
-// Replicas compare their histories from level 2 on.
-func restoring(level uint32) func(*Options) {
-	return func(o *Options) { o.Queues, o.Level, o.KeepLog, o.Safety = 0, level, 256<<10, 50*time.Second }
-}
+// restoring adjusts the options for the scenarios in this file.
+func restoring(o *Options) { o.Queues, o.KeepLog, o.Safety = 0, 256<<10, 50*time.Second }
 
 // restoreMajority returns a script that restores nodes 1 and 2 from disk copies that are older
 // than node 3's state. After the copies are taken, leadership changes the given number of

@@ -11,7 +11,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/record"
-	memberstate "github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/txn"
 )
 
@@ -56,7 +55,6 @@ var scenarios = []scenario{
 	{"trash-on-full-disk", func(o *Options) { o.Queues, o.Safety = 0, 20*time.Second }, (*world).fillDiskWithTrash},
 	{"schema-ids", withoutQueues, (*world).registerSchemas},
 	{"sns", func(o *Options) { o.Queues, o.Shards, o.Safety = 0, 3, 40*time.Second }, (*world).notifyOverPowerCuts},
-	{"sns-too-early", func(o *Options) { oldPrograms(o); o.Safety = 10 * time.Second }, (*world).notifyTooEarly},
 	{"legacy-query", func(o *Options) { o.Queues, o.Jobs, o.Safety = 0, true, 25*time.Second }, (*world).continueLegacyQuery},
 	{scarceMemory, func(o *Options) { o.Queues, o.Shards, o.Jobs, o.Safety = 0, 3, true, 30*time.Second }, (*world).squeezeQueries},
 	{scarceMemorySlowCommits, withSlowCommits, (*world).squeezeUncommittedRows},
@@ -65,9 +63,9 @@ var scenarios = []scenario{
 	{"skewed-backfill", func(o *Options) { o.Queues, o.Shards, o.Jobs, o.Safety = 0, 3, true, 40*time.Second }, (*world).backfillJoin},
 	{"cut-queries", func(o *Options) { o.Queues, o.Nodes, o.Jobs, o.Survival = 0, 1, true, 0 }, (*world).cutQueries},
 	{"lost-majority", withoutQueues, (*world).loseMajority},
-	{"restored-majority", restoring(1), restoreMajority(0)},
-	{"restored-terms", restoring(memberstate.HighestLevel), restoreMajority(4)},
-	{"restored-behind-frozen", restoring(memberstate.HighestLevel), (*world).restoreBehindFrozen},
+	{"restored-majority", restoring, restoreMajority(0)},
+	{"restored-terms", restoring, restoreMajority(4)},
+	{"restored-behind-frozen", restoring, (*world).restoreBehindFrozen},
 	{"bit-rot", smallFiles(30 * time.Second), (*world).rot},
 	{"bit-rot-uncompacted", smallFiles(150 * time.Second), (*world).rotUncompacted},
 	{"busy-leader", busy, func(w *world) { w.after(11*time.Second, w.floodLeader) }},
@@ -77,19 +75,16 @@ var scenarios = []scenario{
 		w.after(12*time.Second, w.shrinkToLeader)
 	}},
 	{"replaced-node", changingMembers, (*world).replaceUnderLoad},
-	{"replaced-at-level-1", func(o *Options) { changingMembers(o); o.Level = 1 }, (*world).replaceUnderLoad},
 	{"old-folder", changingMembers, (*world).restoreOldFolder},
 	{"lagging-newcomer", changingMembers, (*world).lagNewcomer},
 	{"stale-placement", changingMembers, (*world).leadWithStalePlacement},
 	{"interrupted-founding", func(o *Options) { changingMembers(o); o.Nodes = 1 }, (*world).interruptFounding},
 	{"slow-upgrade", oldPrograms, (*world).upgradeSlowly},
-	{"slow-upgrade-from-2", func(o *Options) { oldPrograms(o); o.Level = memberstate.Level2 }, (*world).upgradeSlowly},
 	{"grow-and-shrink", sized(3, 0, 25*time.Second), (*world).growAndShrink},
 	{"repair", sized(6, 4, 15*time.Second), (*world).loseOneOfSix},
 	{"lone-topic", growingToSix, (*world).spreadLoneTopic},
 	{"skewed-load", loaded(6, 16, 80*time.Second), (*world).skewLoad},
 	{"steady-load", loaded(3, 4, 65*time.Second), (*world).keepSteadyLoad},
-	{"placement-over-upgrade", func(o *Options) { loaded(3, 3, 25*time.Second)(o); o.Level = memberstate.Level2 }, (*world).placeOverUpgrade},
 	{"missed-records", withRemoteCoordinator, (*world).overtakeGroup},
 	{"away-and-back", manualMoves, (*world).moveAwayAndBack},
 	{"lost-target", manualMoves, (*world).loseTargetOfMove},
@@ -101,7 +96,6 @@ var scenarios = []scenario{
 	{"gateway-reads", func(o *Options) { withGateway(30 * time.Second)(o); o.Queues = 0 }, (*world).readBehindLeader},
 	{"gateway-status", withGateway(18 * time.Second), (*world).askGatewayToStop},
 	{"gateway-churn", withGateway(50 * time.Second), (*world).churnGateways},
-	{"gateway-too-early", func(o *Options) { oldPrograms(o); o.Safety = 10 * time.Second }, (*world).joinOldCluster},
 	{"mirror-promote", withMirror, moveUnderMirror(mirror.Promote)},
 	{"mirror-added-shards", withMirrorAndGrowth, (*world).growUnderMirror},
 	{"mirror-deposed-copier", withLongMirror, (*world).deposeCopier},

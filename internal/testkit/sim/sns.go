@@ -13,7 +13,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/broker/sqsmessage"
 	"github.com/polylog-mq/polylog/internal/record"
-	memberstate "github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
@@ -144,9 +143,8 @@ func (n *notifier) publish() {
 	}}
 	number := n.published
 	request := func(b *broker.Broker, t *metadata.SNSTopic, done func(error)) {
-		claims := b.FeatureLevel() >= memberstate.Level3
 		b.Queues.Notify(t.Exchange, m, func(result queues.Notified, err error) {
-			if err == nil && claims && number == n.published {
+			if err == nil && number == n.published {
 				n.answered(result)
 			}
 			done(err)
@@ -264,24 +262,6 @@ func (w *world) notifyOverPowerCuts() {
 		if at := w.leader(record.ShardID(turn % (w.o.Shards + 1))); at != nil && n.subscribed && !w.healed {
 			at.crash(at.disk.crash(w.disks.Uint64(), w.o.Survival))
 			w.after(2*time.Second, at.restart)
-		}
-	})
-}
-
-// notifyTooEarly checks that a cluster at feature level 1 creates no SNS topic.
-func (w *world) notifyTooEarly() {
-	refused := false
-	(&notifier{w: w}).insist(func(b *broker.Broker, _ *metadata.SNSTopic, done func(error)) {
-		createSNSTopic(b, nil, func(err error) {
-			if refused = is(err, broker.ErrUpgradeUnfinished); refused {
-				err = nil
-			}
-			done(err)
-		})
-	}, func() {})
-	w.after(w.o.Safety, func() {
-		if !refused {
-			w.fail("an SNS topic was not refused at feature level 1")
 		}
 	})
 }

@@ -143,7 +143,7 @@ func (p *process) open() error {
 	})
 	bo := broker.Options{
 		Node: n.id, Store: p.store, Host: p.host, Clock: p.clock(), Rand: n.w.seeded(), Logger: p.logger,
-		Shards: o.Shards, Joins: p.folder.Shards, Gateway: p.folder.Gateway, Sparse: p.folder.Sparse,
+		Shards: o.Shards, Level: p.level, Joins: p.folder.Shards, Gateway: p.folder.Gateway, Sparse: p.folder.Sparse,
 		Background: func(f func()) { f() }, Observer: dispatches{&n.w.queues},
 	}
 	bo.Trash.Retention = new(trashRetention)

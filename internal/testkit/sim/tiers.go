@@ -15,7 +15,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/clock"
 	"github.com/polylog-mq/polylog/internal/record"
 	backupstate "github.com/polylog-mq/polylog/internal/state/backup"
-	memberstate "github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/tier"
 	"github.com/polylog-mq/polylog/internal/store"
 	"github.com/polylog-mq/polylog/internal/store/bucket"
@@ -39,7 +38,6 @@ const (
 func (o Options) WithTiers() Options {
 	rng := rand.New(rand.NewPCG(o.Seed, 0x71e25))
 	o.Tiers, o.BackupRetention = true, 15*time.Second
-	o.Level = max(o.Level, memberstate.Level2) // topics with object storage need that level
 	o.ObjectBytes = []int{4 << 10, 16 << 10, 64 << 10}[rng.IntN(3)]
 	o.LocalBytes = []int64{0, 4 << 10, 4 << 10}[rng.IntN(3)]
 	o.Crowded = rng.IntN(2) == 0

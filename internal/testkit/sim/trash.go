@@ -11,7 +11,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/record"
-	memberstate "github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 	"github.com/polylog-mq/polylog/internal/state/txn"
 	"github.com/polylog-mq/polylog/internal/store"
@@ -93,7 +92,7 @@ func (c *trashClient) wasShort() bool {
 
 func (c *trashClient) begin() {
 	c.w.every(250*time.Millisecond, func() { c.wasShort() })
-	c.w.when(func() bool { return c.ending || c.w.roster.latest.FeatureLevel() >= memberstate.Level3 }, c.round)
+	c.round()
 }
 
 func (c *trashClient) finish() { c.ending = true }

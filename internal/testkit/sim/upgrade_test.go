@@ -11,7 +11,7 @@ import (
 func TestNodeJoinsWhileAnUpgradeIsFinished(t *testing.T) {
 	for delay := -90 * time.Millisecond; delay <= 60*time.Millisecond; delay += 10 * time.Millisecond {
 		options := func(o *Options) {
-			o.Nodes, o.Start, o.Queues, o.Level, o.Safety = memberstate.Replicas+1, memberstate.Replicas, 0, memberstate.Level2, 14*time.Second
+			o.Nodes, o.Start, o.Queues, o.Level, o.Safety = memberstate.Replicas+1, memberstate.Replicas, 0, memberstate.OldestLevel, 14*time.Second
 		}
 		s := scenario{"joining-upgrade", options, func(w *world) {
 			w.after(2*time.Second, w.upgradeRest)

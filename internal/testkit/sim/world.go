@@ -210,9 +210,7 @@ func (w *world) phases() error {
 		return w.failure
 	}
 	w.note("--- final checks")
-	if w.verify(); w.failure == nil {
-		w.verifyLimit()
-	}
+	w.verify()
 	return w.failure
 }
 

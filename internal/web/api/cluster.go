@@ -12,13 +12,13 @@ import (
 
 func clusterRoutes() []endpoint {
 	return []endpoint{
-		withResult(clusterRoute, "Describe the nodes and the placement of shards", getCluster),
-		withBodyAndResult("POST /v1/cluster/invitations", "Create an invitation with which a node joins", invite),
+		withResult(clusterRoute, "Describe the nodes and the placement of shards", getCluster).alsoBeforeReady(),
+		withBodyAndResult("POST /v1/cluster/invitations", "Create an invitation with which a node joins", invite).alsoBeforeReady(),
 		withResult("POST /v1/cluster/finish-upgrade", "Make an upgrade final", finishUpgrade),
 		withResult("GET /v1/clock", "Describe cluster time, and the nodes and shards that differ from it", getClock),
 		withResult("POST /v1/clock/reset", "Set log time back to cluster time wherever it is ahead", resetClock),
 		plain("POST /v1/cluster/nodes/{id}/drain", "Move all leaderships away from a node", drainNode),
-		plain("POST /v1/cluster/nodes/{id}/retire", "Begin to empty a node, or several (4,5), and then remove them permanently", onNodes((*ops.Operator).RetireNodes)),
+		plain("POST /v1/cluster/nodes/{id}/retire", "Begin to empty a node, or several (4,5), and then remove them permanently", onNodes((*ops.Operator).RetireNodes)).alsoBeforeReady(),
 		plain("DELETE /v1/cluster/nodes/{id}/retire", "Let a retiring node stay, or several (4,5)", onNodes((*ops.Operator).CancelRetirement)),
 		withResult("GET /v1/cluster/nodes/{id}/safe-to-stop", "Check whether a node can stop without an outage", safeToStop),
 		withResult("GET /v1/cluster/racks/{name}/safe-to-stop", "Check whether all nodes of a rack can stop together without an outage", safeToStopRack),

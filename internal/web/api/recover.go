@@ -1,24 +1,23 @@
 package api
 
 import (
+	"context"
 	"net/http"
 
+	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
+	"github.com/polylog-mq/polylog/internal/record"
 )
 
 // recoverRoutes are answered before the node is ready, because a node that starts while a shard has no
 // majority does not become so.
 func recoverRoutes() []endpoint {
-	routes := []endpoint{
-		withResult("GET /v1/cluster/shards/{id}/recovery", "Say what the recovery of a shard without a majority would lose", planRecovery),
-		withBodyAndResult("POST /v1/cluster/shards/{id}/recover", "Continue a shard without the nodes that it has permanently lost", recoverShard),
+	return []endpoint{
+		withResult("GET /v1/cluster/shards/{id}/recovery", "Say what the recovery of a shard without a majority would lose", planRecovery).alsoBeforeReady(),
+		withBodyAndResult("POST /v1/cluster/shards/{id}/recover", "Continue a shard without the nodes that it has permanently lost", recoverShard).alsoBeforeReady(),
 	}
-	for i := range routes {
-		routes[i].beforeReady = true
-	}
-	return routes
 }
 
 func planRecovery(c *call) (apitypes.Recovery, error) {
@@ -37,11 +36,21 @@ func recoverShard(c *call, asked apitypes.Recover) (apitypes.Recovered, error) {
 	return c.ops.RecoverShard(c.Context(), id, asked)
 }
 
-// admit waits until the node serves. A route with beforeReady also admits a trusted client of a node
-// that waits for its cluster; users cannot be checked before the metadata is current.
+// admit waits until the node serves. A route with beforeReady is also open at a node that waits for its cluster.
 func admit(n ops.Node, rt *endpoint, r *http.Request) error {
-	if rt.beforeReady && n.State() == ops.Starting && n.Broker() != nil && n.Trusts(listen.Caller(r)) {
+	if rt.beforeReady && n.State() == ops.Starting && n.Broker() != nil && (n.Trusts(listen.Caller(r)) || knowsUsers(n, r)) {
 		return nil
 	}
 	return n.Await(r.Context())
+}
+
+// knowsUsers reports whether a starting node can check logins, for which its metadata must be current.
+func knowsUsers(n ops.Node, r *http.Request) bool {
+	b := n.Broker()
+	if b == nil || !b.Metadata.Members().Founded() {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), startingTime)
+	defer cancel()
+	return broker.AwaitContext(ctx, func(done func(error)) { b.ReadBarrier(record.MetadataShard, done) }) == nil
 }

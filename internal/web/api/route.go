@@ -122,6 +122,12 @@ func (r endpoint) needs(rights string) endpoint {
 	return r
 }
 
+// alsoBeforeReady opens the route at a node that waits for its cluster; see admit.
+func (r endpoint) alsoBeforeReady() endpoint {
+	r.beforeReady = true
+	return r
+}
+
 // needsOnly is like needs, but opens the route to every user who is logged in.
 func (r endpoint) needsOnly(permission string) endpoint {
 	r.permission, r.anyUser = permission, true

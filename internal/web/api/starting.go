@@ -12,20 +12,20 @@ import (
 )
 
 const (
-	// clusterRoute is the one route of the API that answers while the server starts.
+	// clusterRoute answers at any time while the server starts.
 	clusterRoute = "GET /v1/cluster"
 	// startingTime is how long a request for clusterRoute waits for a normal start to finish.
 	startingTime = 2 * time.Second
 )
 
 // whileStarting answers clusterRoute while the server is waiting for other nodes, and otherwise
-// calls the next handler. Users cannot be checked before the metadata is current, so only
+// calls the next handler. Users cannot be checked before the metadata is current, so until then only
 // trusted clients get the details.
 func whileStarting(n ops.Node, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithTimeout(r.Context(), startingTime)
 		defer cancel()
-		if n.Await(ctx) == nil || n.State() != ops.Starting {
+		if n.Await(ctx) == nil || n.State() != ops.Starting || !n.Trusts(listen.Caller(r)) && knowsUsers(n, r) {
 			next.ServeHTTP(w, r)
 			return
 		}
