@@ -36,7 +36,7 @@ func startManager(t *testing.T, f *Folder) (*Manager, *fakeNode) {
 	t.Helper()
 	n := &fakeNode{addresses: map[record.NodeID]string{}}
 	f.Node, f.env = 1, &Environment{Scheduler: n, NewPeers: func(transport.Options) Peers { return n }}
-	m := New(Options{Folder: f, Data: n, Calls: new(Calls)})
+	m := New(Options{Folder: f, Data: n, Clock: NewClock(clock.System()), Calls: new(Calls)})
 	if err := m.Begin(); err != nil {
 		t.Fatal(err)
 	}
