@@ -5,8 +5,8 @@
 // # The bare server
 //
 // Bare does the minimum that any server must do for these loads. It runs beside the other
-// servers to show the limit of this machine and this generator: if it misses a goal, no server
-// can reach that goal.
+// servers to show the limit of this machine and this generator: no server that syncs can be
+// much faster.
 //
 // It reads every frame, and syncs every published byte before it confirms the message. Like
 // Polylog's WAL, it writes everything that has arrived in one direct write to a previously

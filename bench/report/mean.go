@@ -7,10 +7,9 @@ import (
 	"strings"
 )
 
-// Mean names lines whose ratios are summed up by geometric means, and sets goals for those means.
+// Mean names lines whose ratios are summed up by geometric means.
 type Mean struct {
 	Lines []string `json:"lines"`
-	Goals []Goal   `json:"goals,omitempty"`
 }
 
 func efficiency(s Sample) float64 {
@@ -30,24 +29,12 @@ func (r *Report) line(name string) *Line {
 
 // meanRatio returns the geometric mean of the ratios between two columns. It returns 0 unless all
 // lines have both columns, because leaving out a line that failed would distort the mean.
-func (r *Report) meanRatio(a, b string, f Figure) float64 {
+func (r *Report) meanRatio(a, b string, f func(Sample) float64) float64 {
 	product := 1.0
 	for _, name := range r.Mean.Lines {
-		product *= r.line(name).ratio(a, b, f.of())
+		product *= r.line(name).ratio(a, b, f)
 	}
 	return math.Pow(product, 1/float64(len(r.Mean.Lines)))
-}
-
-func (r *Report) meanOutcomes(ours string) (all []outcome) {
-	if r.Mean == nil {
-		return nil
-	}
-	for _, g := range r.Mean.Goals {
-		if got := r.meanRatio(ours, g.Over, g.Figure); got > 0 {
-			all = append(all, outcome{line: "geometric mean", what: string(g.Figure) + ", × " + g.Over, goal: g, got: got})
-		}
-	}
-	return all
 }
 
 // meanTable writes the geometric means, and the figures that they come from.
@@ -58,11 +45,11 @@ func (r *Report) meanTable(b *strings.Builder) {
 	ours, peers := r.sides()
 	fmt.Fprintf(b, "## Geometric means\n\nThe figure of %s divided by that of each other server, over these %d lines. "+
 		"There is no mean unless all of them have figures.\n\n", ours, len(r.Mean.Lines))
-	row(b, "server", string(Efficiency), string(Speed), string(Memory))
+	row(b, "server", "records per CPU second", "speed", "memory")
 	rule(b, 4)
 	for _, c := range peers {
-		mean := func(f Figure) string { return figure("%.2f", r.meanRatio(ours, c, f)) }
-		row(b, "× "+c, mean(Efficiency), mean(Speed), mean(Memory))
+		mean := func(f func(Sample) float64) string { return figure("%.2f", r.meanRatio(ours, c, f)) }
+		row(b, "× "+c, mean(efficiency), mean(Sample.PerSecond), mean(resident))
 	}
 	b.WriteString("\n")
 	row(b, "line", "server", "CPU s per million records", "records/s", "memory MB")

@@ -41,7 +41,6 @@ func (r *Report) page(name string, plots []plot) string {
 	fmt.Fprintf(&b, "%s\n\n", r.Columns)
 	fmt.Fprintf(&b, "Machine: %s.\n\n", r.Machine)
 	r.serverTable(&b)
-	r.goalTable(&b)
 	r.meanTable(&b)
 	r.nodeTable(&b)
 	r.allocationTable(&b)

@@ -83,7 +83,7 @@ type Report struct {
 	Servers map[string]Server `json:"servers"`
 	Lines   []Line            `json:"lines"`
 	// Bare is the column of the bare server, or "". That server does only the unavoidable work,
-	// and shows which goals are reachable on this machine. It does not count as a peer.
+	// and shows the limit of this machine. It does not count as a peer.
 	Bare string `json:"bare,omitempty"`
 	// Mean, if set, names the lines that the page sums up by geometric means.
 	Mean *Mean `json:"mean,omitempty"`
@@ -93,8 +93,6 @@ type Report struct {
 	Partial []string `json:"partial,omitempty"`
 	// Warmups holds the result of every warm-up step, by line and column.
 	Warmups map[string]map[string][]Step `json:"warmups,omitempty"`
-
-	goals map[string][]Goal // by line
 }
 
 // Step is the result of one warm-up step.

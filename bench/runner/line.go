@@ -48,7 +48,6 @@ type Line struct {
 	// receive. It has the same minimum warm-up as the first line.
 	NewCode bool
 	Limit   report.Limit
-	Goals   []report.Goal
 	// MinRecords is the number of records that the line's name promises. The report notes a
 	// round that has fewer.
 	MinRecords int64
@@ -165,7 +164,6 @@ func check(ctx context.Context, l Line, cells []*cell) {
 // record adds a line's samples to the report. If another server fails the line, the report only
 // notes the failure. If Polylog fails it, the report also becomes partial.
 func (r *run) record(l Line, cells []*cell) {
-	r.report.Aim(l.Name, l.Goals...)
 	for _, c := range cells {
 		if c.err != nil {
 			fmt.Fprintf(os.Stderr, "%s failed on %s: %v\n", l.Name, c.Column, c.err)

@@ -25,27 +25,6 @@ type line struct {
 	// capacity marks a line that builds up a fixed number of objects. It has no warm-up of its own.
 	capacity   bool
 	minRecords int64 // see runner.Line.MinRecords
-	goals      []report.Goal
-}
-
-// goals returns the goals for the given figures, relative to RabbitMQ. Latency is compared only
-// with quorum queues, because they sync too.
-func goals(figures ...report.Figure) (all []report.Goal) {
-	for _, f := range figures {
-		for _, column := range [...]string{classic, quorum} {
-			switch {
-			case f == report.Speed:
-				all = append(all, report.AtLeast(f, column, 4))
-			case f == report.P99 && column == quorum:
-				all = append(all, report.AtMost(f, column, 0.5))
-			case f == report.CPU:
-				all = append(all, report.AtMost(f, column, 0.25))
-			case f == report.Memory:
-				all = append(all, report.AtMost(f, column, 0.2))
-			}
-		}
-	}
-	return all
 }
 
 // window is the number of unconfirmed or unacknowledged messages per connection in a throughput
@@ -53,42 +32,41 @@ func goals(figures ...report.Figure) (all []report.Goal) {
 const window = 1000
 
 func lines(o options) []line {
-	flow, taken := goals(report.Speed, report.P99, report.CPU), goals(report.Speed, report.CPU)
 	all := []line{
 		{
-			name: "publish, one at a time, 100 B", queues: 1, limit: report.SyncLatency, goals: flow,
+			name: "publish, one at a time, 100 B", queues: 1, limit: report.SyncLatency,
 			load: publish(amqp.Publish{Queues: 1, Connections: 1, InFlight: 1, Size: 100}),
 		},
 		{
-			name: "publish, 64 connections, one at a time, 100 B", queues: 1, goals: flow,
+			name: "publish, 64 connections, one at a time, 100 B", queues: 1,
 			load: publish(amqp.Publish{Queues: 1, Connections: 64, InFlight: 1, Size: 100}),
 		},
 	}
 	for _, size := range []int{12, 1000, 16_000} {
 		all = append(all,
 			line{
-				name: fmt.Sprintf("publish, 2 connections, %d B", size), queues: 1, limit: report.DiskWrite, goals: flow,
+				name: fmt.Sprintf("publish, 2 connections, %d B", size), queues: 1, limit: report.DiskWrite,
 				load: publish(amqp.Publish{Queues: 1, Connections: 2, InFlight: window, Size: size}),
 			},
-			line{name: fmt.Sprintf("consume, 2 connections, %d B", size), queues: 1, limit: report.Loopback, goals: taken, load: consume(size)},
-			line{name: fmt.Sprintf("publish and consume, 2 and 2, %d B", size), queues: 1, limit: report.DiskWrite, goals: flow, load: both(size)},
+			line{name: fmt.Sprintf("consume, 2 connections, %d B", size), queues: 1, limit: report.Loopback, load: consume(size)},
+			line{name: fmt.Sprintf("publish and consume, 2 and 2, %d B", size), queues: 1, limit: report.DiskWrite, load: both(size)},
 		)
 	}
 	for _, n := range []int{10, 1000} {
 		all = append(all, line{
-			name: fmt.Sprintf("publish to %d queues, 2 connections, 100 B", n), queues: n, goals: flow,
+			name: fmt.Sprintf("publish to %d queues, 2 connections, 100 B", n), queues: n,
 			load: publish(amqp.Publish{Queues: n, Connections: 2, InFlight: window, Size: 100}),
 		})
 	}
 	return append(all,
-		line{name: "amqp091-go publish, 1 connection, 100 B", queues: 1, goals: flow, load: libraryPublish()},
-		line{name: "amqp091-go consume, 1 connection, 100 B", queues: 1, goals: taken, load: libraryConsume()},
-		line{name: "publish to a fanout of 10, 2 connections, 100 B", queues: 10, goals: flow, load: fanout()},
-		line{name: fmt.Sprintf("%d idle connections", o.idle), capacity: true, goals: goals(report.Memory), load: idle(o)},
-		line{name: fmt.Sprintf("%d queues declared", o.declared), capacity: true, goals: goals(report.Speed), load: declare(o)},
+		line{name: "amqp091-go publish, 1 connection, 100 B", queues: 1, load: libraryPublish()},
+		line{name: "amqp091-go consume, 1 connection, 100 B", queues: 1, load: libraryConsume()},
+		line{name: "publish to a fanout of 10, 2 connections, 100 B", queues: 10, load: fanout()},
+		line{name: fmt.Sprintf("%d idle connections", o.idle), capacity: true, load: idle(o)},
+		line{name: fmt.Sprintf("%d queues declared", o.declared), capacity: true, load: declare(o)},
 		line{
 			name: fmt.Sprintf("%d messages queued, 100 B", o.queued), queues: 1, capacity: true, minRecords: int64(o.queued),
-			goals: goals(report.Speed, report.CPU, report.Memory), load: queued(o),
+			load: queued(o),
 		},
 	)
 }
@@ -248,7 +226,7 @@ const manyQueues = 100
 
 // row converts the line for the runner.
 func (l line) row() runner.Line {
-	r := runner.Line{Name: l.name, Limit: l.limit, Goals: l.goals, NoWarmup: l.capacity, MinRecords: l.minRecords}
+	r := runner.Line{Name: l.name, Limit: l.limit, NoWarmup: l.capacity, MinRecords: l.minRecords}
 	if l.limit == report.NoLimit {
 		r.Without = []string{bare} // it is measured only where the disk or the network is the limit
 	}

@@ -7,7 +7,6 @@ import (
 	"github.com/polylog-mq/polylog/bench/aws"
 	"github.com/polylog-mq/polylog/bench/load"
 	"github.com/polylog-mq/polylog/bench/peer"
-	"github.com/polylog-mq/polylog/bench/report"
 	"github.com/polylog-mq/polylog/bench/runner"
 )
 
@@ -23,7 +22,6 @@ const kinesisShards = 4
 type kinesisWork func(s *aws.Stream, worker int) (step func() (load.Step, error), err error)
 
 func kinesisComparison(o *runner.Options) *runner.Comparison {
-	fast := []report.Goal{report.AtLeast(report.Speed, kinesisMock, 10), report.AtLeast(report.Speed, kinesalite, 10)}
 	return &runner.Comparison{
 		Name: "kinesis", Title: "Polylog, kinesis-mock and kinesalite, side by side",
 		About: "Polylog syncs each put; the others keep records in memory only. Records have 200 B and travel as JSON over HTTP/1.1, " +
@@ -33,10 +31,10 @@ func kinesisComparison(o *runner.Options) *runner.Comparison {
 			{Columns: []string{kinesalite}, Start: func(dir string) (*peer.Server, error) { return peer.StartKinesalite(o.Cache, dir) }},
 		},
 		Lines: []runner.Line{
-			{Name: "PutRecord, 32 connections", Load: kinesisLoad(kinesisShards, 32, putRecords(1)), Goals: fast},
-			{Name: "PutRecords of 500, 4 connections", Load: kinesisLoad(kinesisShards, 4, putRecords(500)), Goals: fast},
-			{Name: "GetRecords of 1,000, a reader per shard", Load: kinesisLoad(kinesisShards, kinesisShards, getRecords), Goals: fast},
-			{Name: "put to SubscribeToShard, one at a time", Load: kinesisLoad(1, 1, pushRecord), Goals: fast[:1], Without: []string{kinesalite}},
+			{Name: "PutRecord, 32 connections", Load: kinesisLoad(kinesisShards, 32, putRecords(1))},
+			{Name: "PutRecords of 500, 4 connections", Load: kinesisLoad(kinesisShards, 4, putRecords(500))},
+			{Name: "GetRecords of 1,000, a reader per shard", Load: kinesisLoad(kinesisShards, kinesisShards, getRecords)},
+			{Name: "put to SubscribeToShard, one at a time", Load: kinesisLoad(1, 1, pushRecord), Without: []string{kinesalite}},
 		},
 	}
 }

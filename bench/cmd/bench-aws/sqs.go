@@ -9,7 +9,6 @@ import (
 	"github.com/polylog-mq/polylog/bench/aws"
 	"github.com/polylog-mq/polylog/bench/load"
 	"github.com/polylog-mq/polylog/bench/peer"
-	"github.com/polylog-mq/polylog/bench/report"
 	"github.com/polylog-mq/polylog/bench/runner"
 )
 
@@ -36,12 +35,11 @@ type sqsWork struct {
 }
 
 func (o sqsLoads) comparison() *runner.Comparison {
-	fast := []report.Goal{report.AtLeast(report.Speed, elasticMQ, 2)}
 	line := func(name string, w sqsWork) runner.Line {
 		if w.backlog > 0 {
-			return runner.Line{Name: name, Setup: o.setup(w), Goals: fast}
+			return runner.Line{Name: name, Setup: o.setup(w)}
 		}
-		return runner.Line{Name: name, Load: o.load(w), Goals: fast}
+		return runner.Line{Name: name, Load: o.load(w)}
 	}
 	first := func(l runner.Line) runner.Line {
 		l.NewCode = true

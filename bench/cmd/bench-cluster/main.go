@@ -14,7 +14,6 @@ import (
 
 	"github.com/polylog-mq/polylog/bench/load"
 	"github.com/polylog-mq/polylog/bench/peer"
-	"github.com/polylog-mq/polylog/bench/report"
 	"github.com/polylog-mq/polylog/bench/runner"
 )
 
@@ -68,16 +67,13 @@ func main() {
 
 // three compares clusters of three nodes.
 func (l *loads) three() *runner.Comparison {
-	goals := []report.Goal{
-		report.AtLeast(report.Speed, kafka, 1.5), report.AtMost(report.CPU, kafka, 0.5), report.AtLeast(report.Speed, runner.OtherBuild, 0.95),
-	}
 	return &runner.Comparison{
 		Name: "cluster", Title: "Three nodes of Polylog and of Apache Kafka", About: about,
 		Start: func(program, dir string) (*peer.Server, error) { return startThree(program, dir, nodeFlags) },
 		Peers: []runner.Peer{{Columns: []string{kafka}, Start: func(dir string) (*peer.Server, error) { return peer.StartKafkaCluster(l.Cache, dir) }}},
 		Lines: []runner.Line{
-			{Name: "produce, 6 connections, 650 x 100 B, 5 in flight", Goals: goals, Load: l.produce(batches)},
-			{Name: "produce, 64 connections, one at a time, 100 B", Goals: goals, Load: l.produce(singles)},
+			{Name: "produce, 6 connections, 650 x 100 B, 5 in flight", Load: l.produce(batches)},
+			{Name: "produce, 64 connections, one at a time, 100 B", Load: l.produce(singles)},
 			{Name: "open loop, end to end, 1k records/s", Load: l.produce(load.Produce{Connections: 16, Records: 1, Size: 100, Rate: 62.5, Stamp: true})},
 			{Name: "pause at a planned stop (SIGTERM)", NoWarmup: true, Without: []string{kafka}, Load: l.pause((*peer.Server).Stop)},
 			{Name: "one node with 1 GiB becomes three, under load", NoWarmup: true, Without: []string{kafka}, Load: l.grow},

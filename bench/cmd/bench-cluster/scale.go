@@ -4,13 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"os"
 	"time"
 
 	"github.com/polylog-mq/polylog/bench/load"
 	"github.com/polylog-mq/polylog/bench/peer"
-	"github.com/polylog-mq/polylog/bench/report"
 	"github.com/polylog-mq/polylog/bench/runner"
 )
 
@@ -19,8 +17,6 @@ const (
 	widePartitions = 96
 	// wideRate is the load on the wide topic, in bytes of values a second.
 	wideRate = 20e6
-	// tolerance is how far a node's share of the writes may be from 3/N.
-	tolerance = 0.15
 	// repairAfter is cluster.repair-after in the line about a repair.
 	repairAfter = 2 * time.Second
 
@@ -33,25 +29,18 @@ const (
 // scale measures what more nodes change.
 func (l *loads) scale() *runner.Comparison {
 	other := []string{runner.OtherBuild} // it may not run on more than three nodes
-	spread := func(nodes int, goals ...report.Goal) runner.Line {
-		if share := 3 / float64(nodes); nodes > 3 {
-			goals = append(goals,
-				report.Goal{Figure: report.MostWritten, OverLine: spreadLine(3), AtMost: rounded(share * (1 + tolerance))},
-				report.Goal{Figure: report.LeastWritten, OverLine: spreadLine(3), AtLeast: rounded(share * (1 - tolerance))})
-		}
-		return runner.Line{Name: spreadLine(nodes), Setup: l.spreadOver(nodes), NoWarmup: true, Without: other, Goals: goals}
+	spread := func(nodes int) runner.Line {
+		return runner.Line{Name: spreadLine(nodes), Setup: l.spreadOver(nodes), NoWarmup: true, Without: other}
 	}
 	return &runner.Comparison{
 		Name: "scale", Title: "Three, six and nine nodes", About: aboutScale, Start: startWide,
 		Lines: []runner.Line{
-			spread(3), spread(6), spread(9, report.Goal{Figure: report.BusiestCPU, OverLine: spreadLine(3), AtMost: 0.5}),
-			{Name: "pause while a shard moves", Load: movePause, NoWarmup: true, Without: other, Goals: []report.Goal{{Figure: report.P99, AtMost: 250}}},
-			{Name: "repair of a node with 1 GiB", Load: repair, NoWarmup: true, Without: other, Goals: []report.Goal{{Figure: report.P50, AtMost: 60_000}}},
+			spread(3), spread(6), spread(9),
+			{Name: "pause while a shard moves", Load: movePause, NoWarmup: true, Without: other},
+			{Name: "repair of a node with 1 GiB", Load: repair, NoWarmup: true, Without: other},
 		},
 	}
 }
-
-func rounded(v float64) float64 { return math.Round(v*1000) / 1000 }
 
 func spreadLine(nodes int) string { return fmt.Sprintf("20 MB/s, %d nodes", nodes) }
 

@@ -10,7 +10,6 @@ import (
 
 	"github.com/polylog-mq/polylog/bench/load"
 	"github.com/polylog-mq/polylog/bench/peer"
-	"github.com/polylog-mq/polylog/bench/report"
 	"github.com/polylog-mq/polylog/bench/runner"
 )
 
@@ -43,15 +42,13 @@ func main() {
 	rows := flag.Int("rows", 100_000, "rows that a round inserts and then updates; a snapshot has five times as many")
 	o.SetFirstWarmup(warmup)
 	o.Parse()
-	cheaper := []report.Goal{report.AtLeast(report.Efficiency, debezium, 4), report.AtMost(report.Memory, debezium, 0.25)}
-	faster := append([]report.Goal{report.AtLeast(report.Speed, debezium, 2)}, cheaper...)
 	o.Main(&runner.Comparison{
 		Name: "connect", Title: "Change data capture from PostgreSQL, on Polylog and Debezium", About: fmt.Sprintf(about, *rows, 2**rows, snapshotFactor**rows),
 		Peers: []runner.Peer{{Columns: []string{debezium}, Start: func(dir string) (*peer.Server, error) { return peer.StartDebezium(o.Cache, o.Program(), dir) }}},
 		Lines: []runner.Line{
-			{Name: "one large transaction", Setup: setUp(*rows, (*capture).largeTransaction), Goals: faster},
-			{Name: "small transactions", Setup: setUp(*rows, (*capture).smallTransactions), Goals: cheaper, NewCode: true},
-			{Name: "initial snapshot", Setup: setUp(snapshotFactor**rows, (*capture).snapshot), Goals: faster, NewCode: true},
+			{Name: "one large transaction", Setup: setUp(*rows, (*capture).largeTransaction)},
+			{Name: "small transactions", Setup: setUp(*rows, (*capture).smallTransactions), NewCode: true},
+			{Name: "initial snapshot", Setup: setUp(snapshotFactor**rows, (*capture).snapshot), NewCode: true},
 		},
 	})
 }

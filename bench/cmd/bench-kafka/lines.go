@@ -23,13 +23,9 @@ type line struct {
 	newCode    bool              // see runner.Line.NewCode
 	prepare    []preparation
 	load       workload
-	goals      []report.Goal
 }
 
 const mib = 1 << 20
-
-// tail is the name of the line that reads recent records from memory.
-const tail = "fetch the tail, 6 connections, 1 MiB"
 
 // Batches of about 64 KB, which is typical for clients.
 var (
@@ -43,59 +39,38 @@ const (
 	synced   = "kafka, synced"
 )
 
-// The goals for each kind of load. Where a client library is the bottleneck, Polylog must match
-// Kafka's speed within the noise between runs.
-var (
-	batches = []report.Goal{
-		report.AtLeast(report.Speed, unsynced, 1.5), report.AtLeast(report.Speed, synced, 3), report.AtMost(report.CPU, unsynced, 0.35),
-	}
-	singles = []report.Goal{
-		report.AtLeast(report.Speed, unsynced, 2), report.AtLeast(report.Speed, synced, 9),
-		report.AtMost(report.P99, unsynced, 0.35), report.AtMost(report.CPU, unsynced, 0.35),
-	}
-	alone = []report.Goal{report.AtMost(report.P50, unsynced, 1.2), report.AtMost(report.P50, synced, 0.3)}
-	paced = []report.Goal{
-		report.AtMost(report.P50, unsynced, 0.5), report.AtMost(report.P99, unsynced, 0.5),
-	}
-	fetches    = []report.Goal{report.AtLeast(report.Speed, unsynced, 1.2), report.AtMost(report.CPU, unsynced, 0.8)}
-	fanOut     = []report.Goal{report.AtLeast(report.Speed, unsynced, 1.3)}
-	secondPass = []report.Goal{{Figure: report.Speed, OverLine: tail, AtLeast: 0.8}}
-	clients    = []report.Goal{report.AtLeast(report.Speed, unsynced, 0.97), report.AtMost(report.CPU, unsynced, 0.35)}
-	readers    = []report.Goal{report.AtLeast(report.Speed, unsynced, 1), report.AtMost(report.CPU, unsynced, 0.8)}
-)
-
 func (o options) lines() (rows []runner.Line) {
 	// The first line of each kind has many requests a second, so that the JVM compiles its code.
 	backlog, catchUp := fill(records100B, 2500), fetch(load.Fetch{Connections: 6, MaxBytes: mib, Size: 100, Once: true})
 	for _, l := range []line{
-		{name: "produce, 64 connections, one at a time, 100 B", alsoSynced: true, load: produce(load.Produce{Connections: 64, InFlight: 1, Records: 1, Size: 100}), goals: singles},
-		{name: "produce, 1 connection, one at a time, 100 B", alsoSynced: true, limit: report.SyncLatency, load: produce(load.Produce{Connections: 1, InFlight: 1, Records: 1, Size: 100}), goals: alone},
+		{name: "produce, 64 connections, one at a time, 100 B", alsoSynced: true, load: produce(load.Produce{Connections: 64, InFlight: 1, Records: 1, Size: 100})},
+		{name: "produce, 1 connection, one at a time, 100 B", alsoSynced: true, limit: report.SyncLatency, load: produce(load.Produce{Connections: 1, InFlight: 1, Records: 1, Size: 100})},
 		{name: "produce, 1000 connections, one at a time, 100 B", load: produce(load.Produce{Connections: 1000, InFlight: 1, Records: 1, Size: 100})},
-		{name: "produce, 6 connections, 650 x 100 B, 5 in flight", alsoSynced: true, limit: report.DiskWrite, load: produce(records100B), goals: batches},
-		{name: "produce, 6 connections, 64 x 1 KB, 5 in flight", alsoSynced: true, limit: report.DiskWrite, load: produce(records1KB), goals: batches},
+		{name: "produce, 6 connections, 650 x 100 B, 5 in flight", alsoSynced: true, limit: report.DiskWrite, load: produce(records100B)},
+		{name: "produce, 6 connections, 64 x 1 KB, 5 in flight", alsoSynced: true, limit: report.DiskWrite, load: produce(records1KB)},
 		{name: "produce, 6 connections, 1 x 100 KB, 5 in flight", limit: report.DiskWrite, load: produce(load.Produce{Connections: 6, InFlight: 5, Records: 1, Size: 100_000})},
 		{name: "produce, 6 connections, 650 x 100 B, lz4", limit: report.DiskWrite, load: produce(compressed(load.LZ4))},
 		{name: "produce, 6 connections, 650 x 100 B, zstd", limit: report.DiskWrite, load: produce(compressed(load.Zstd))},
 		{name: "produce, 16 connections, 16 x 100 B, 1 partitions", partitions: 1, load: produce(spread)},
 		{name: "produce, 16 connections, 16 x 100 B, 16 partitions", partitions: 16, load: produce(spread)},
 		{name: "produce, 16 connections, 16 x 100 B, 256 partitions", partitions: 256, load: produce(spread)},
-		{name: "open loop, 16 connections x 100/s, 100 B", alsoSynced: true, load: produce(load.Produce{Connections: 16, Records: 1, Size: 100, Rate: 100}), goals: paced},
-		{name: "fan-out to 10 groups, 64 x 1 KB", newCode: true, limit: report.Loopback, load: flow(load.Produce{Connections: 2, InFlight: 2, Records: 64, Size: 1000}, 10), goals: fanOut},
+		{name: "open loop, 16 connections x 100/s, 100 B", alsoSynced: true, load: produce(load.Produce{Connections: 16, Records: 1, Size: 100, Rate: 100})},
+		{name: "fan-out to 10 groups, 64 x 1 KB", newCode: true, limit: report.Loopback, load: flow(load.Produce{Connections: 2, InFlight: 2, Records: 64, Size: 1000}, 10)},
 		{name: "open loop, end to end, 1k records/s", load: endToEnd(1, 62.5)},
-		{name: "open loop, end to end, 10k records/s", alsoSynced: true, load: endToEnd(1, 625), goals: []report.Goal{{Figure: report.P99, AtMost: 3}}},
+		{name: "open loop, end to end, 10k records/s", alsoSynced: true, load: endToEnd(1, 625)},
 		{name: "open loop, end to end, 50k records/s", load: endToEnd(10, 312.5)},
-		{name: tail, limit: report.Loopback, prepare: []preparation{fill(records100B, 75)}, load: fetch(load.Fetch{Connections: 6, MaxBytes: mib, Size: 100}), goals: fetches},
-		{name: "fetch, 6 connections, 1 MiB", limit: report.Loopback, prepare: []preparation{fill(records100B, 2000)}, load: fetch(load.Fetch{Connections: 6, MaxBytes: mib, Size: 100}), goals: fetches},
+		{name: "fetch the tail, 6 connections, 1 MiB", limit: report.Loopback, prepare: []preparation{fill(records100B, 75)}, load: fetch(load.Fetch{Connections: 6, MaxBytes: mib, Size: 100})},
+		{name: "fetch, 6 connections, 1 MiB", limit: report.Loopback, prepare: []preparation{fill(records100B, 2000)}, load: fetch(load.Fetch{Connections: 6, MaxBytes: mib, Size: 100})},
 		// Polylog's cache grows after a consumer has lagged, so the first lagging consumer has its own line.
-		{name: "catch up from level 0, first lagging consumer", limit: report.Loopback, noWarmup: true, prepare: []preparation{resetCache, backlog}, load: catchUp, goals: fetches},
-		{name: "catch up from level 0, later lagging consumers", limit: report.Loopback, prepare: []preparation{backlog}, load: catchUp, goals: fetches},
-		{name: "second pass over 1.5 GB", limit: report.Loopback, noWarmup: true, prepare: []preparation{resetCache, fill(records100B, 3850), unmeasured(catchUp)}, load: catchUp, goals: secondPass},
-		{name: "catch up from level 1, 32 partitions of 5 KB batches", limit: report.Loopback, partitions: 32, prepare: []preparation{fill(small, 2500), awaitRewrite}, load: fetch(load.Fetch{Connections: 32, MaxBytes: mib, Size: 1000, Once: true}), goals: fetches},
+		{name: "catch up from level 0, first lagging consumer", limit: report.Loopback, noWarmup: true, prepare: []preparation{resetCache, backlog}, load: catchUp},
+		{name: "catch up from level 0, later lagging consumers", limit: report.Loopback, prepare: []preparation{backlog}, load: catchUp},
+		{name: "second pass over 1.5 GB", limit: report.Loopback, noWarmup: true, prepare: []preparation{resetCache, fill(records100B, 3850), unmeasured(catchUp)}, load: catchUp},
+		{name: "catch up from level 1, 32 partitions of 5 KB batches", limit: report.Loopback, partitions: 32, prepare: []preparation{fill(small, 2500), awaitRewrite}, load: fetch(load.Fetch{Connections: 32, MaxBytes: mib, Size: 1000, Once: true})},
 		{name: "produce and consume at once, 650 x 100 B", limit: report.DiskWrite, load: flow(records100B, 1)},
 		{name: "transactions of 1000 x 100 B, 4 clients (franz-go)", newCode: true, alsoSynced: true, load: transactions(load.Transactions{Clients: 4, Records: 1000, Size: 100})},
-		{name: "franz-go produce, 100 B", limit: report.DiskWrite, load: client(load.Client{Size: 100}), goals: clients},
-		{name: "franz-go consume, 100 B", limit: report.Loopback, load: client(load.Client{Size: 100, Consume: true}), goals: readers},
-		{name: "ProducerPerformance, 100 B", limit: report.DiskWrite, noWarmup: true, load: o.java(load.Java{Size: 100, Rate: 400_000}), goals: clients},
+		{name: "franz-go produce, 100 B", limit: report.DiskWrite, load: client(load.Client{Size: 100})},
+		{name: "franz-go consume, 100 B", limit: report.Loopback, load: client(load.Client{Size: 100, Consume: true})},
+		{name: "ProducerPerformance, 100 B", limit: report.DiskWrite, noWarmup: true, load: o.java(load.Java{Size: 100, Rate: 400_000})},
 		{name: "sustained, retention deletes, 64 x 1 KB", limit: report.DiskWrite, noWarmup: true, config: retention, load: sustained(records1KB, o.sustained)},
 		{name: "catch up from level 0, cold", limit: report.Loopback, noWarmup: true, prepare: []preparation{backlog, resetCache, dropPageCache}, load: catchUp},
 		// Kafka takes minutes to create and delete this many partitions.

@@ -25,7 +25,7 @@ type workload func(ctx context.Context, t topic, count, end func()) (load.Result
 
 // row converts the line for the runner.
 func (l line) row() runner.Line {
-	r := runner.Line{Name: l.name, Limit: l.limit, Goals: l.goals, NoWarmup: l.noWarmup, NewCode: l.newCode, Load: l.run}
+	r := runner.Line{Name: l.name, Limit: l.limit, NoWarmup: l.noWarmup, NewCode: l.newCode, Load: l.run}
 	if !l.alsoSynced {
 		r.Without = []string{synced}
 	}

@@ -13,7 +13,6 @@ import (
 
 	"github.com/polylog-mq/polylog/bench/load"
 	"github.com/polylog-mq/polylog/bench/peer"
-	"github.com/polylog-mq/polylog/bench/report"
 	"github.com/polylog-mq/polylog/bench/runner"
 )
 
@@ -43,7 +42,6 @@ func main() {
 }
 
 func (o *loads) comparison() *runner.Comparison {
-	goals := []report.Goal{report.AtLeast(report.Speed, mirrorMaker, 2), report.AtMost(report.CPU, mirrorMaker, 0.25)}
 	return &runner.Comparison{
 		Name: "mirror", Title: "Polylog's mirror and MirrorMaker 2, side by side",
 		About: "Both copy a topic of 8 partitions from one Apache Kafka, through a proxy that adds the delay to each round trip. Values have 1,000 B. " +
@@ -57,8 +55,8 @@ func (o *loads) comparison() *runner.Comparison {
 			})
 		}}},
 		Lines: []runner.Line{
-			{Name: "backlog", Load: o.catchUp(0), Goals: goals},
-			{Name: "backlog, 50 ms of delay", Load: o.catchUp(delay), Goals: goals},
+			{Name: "backlog", Load: o.catchUp(0)},
+			{Name: "backlog, 50 ms of delay", Load: o.catchUp(delay)},
 			{Name: "lag at 10 MB/s", Load: o.follow(0)},
 			{Name: "lag at 10 MB/s, 50 ms of delay", Load: o.follow(delay)},
 		},

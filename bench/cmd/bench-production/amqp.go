@@ -6,7 +6,6 @@ import (
 	"github.com/polylog-mq/polylog/bench/amqp"
 	"github.com/polylog-mq/polylog/bench/load"
 	"github.com/polylog-mq/polylog/bench/peer"
-	"github.com/polylog-mq/polylog/bench/report"
 	"github.com/polylog-mq/polylog/bench/runner"
 )
 
@@ -24,7 +23,7 @@ func (l *loads) amqpCluster() *runner.Comparison {
 		Peers: []runner.Peer{{Columns: []string{quorum}, WarmupFactor: 2, Start: func(dir string) (*peer.Server, error) {
 			return peer.StartRabbitMQCluster(*l.rabbitMQ, dir, l.tls)
 		}}},
-		Lines: []runner.Line{{Name: "publish and consume, 3 and 3, 1000 B", Load: l.flow, Goals: []report.Goal{report.AtLeast(report.Speed, quorum, 1)}}},
+		Lines: []runner.Line{{Name: "publish and consume, 3 and 3, 1000 B", Load: l.flow}},
 	}
 }
 

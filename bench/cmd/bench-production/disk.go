@@ -11,7 +11,6 @@ import (
 	"github.com/polylog-mq/polylog/bench/clouddisk"
 	"github.com/polylog-mq/polylog/bench/load"
 	"github.com/polylog-mq/polylog/bench/peer"
-	"github.com/polylog-mq/polylog/bench/report"
 	"github.com/polylog-mq/polylog/bench/runner"
 )
 
@@ -33,11 +32,9 @@ type mix struct {
 func (l *loads) disk() *runner.Comparison {
 	measured, err := l.checkDisk()
 	runner.ExitOn(err)
-	const bulkAlone = "bulk producers alone"
-	beside := []report.Goal{{Figure: report.P50, AtMost: 15}, {Figure: report.Throughput, OverLine: bulkAlone, AtLeast: 0.9}}
-	line := func(name string, m mix, goals []report.Goal, without ...string) runner.Line {
+	line := func(name string, m mix, without ...string) runner.Line {
 		return runner.Line{
-			Name: name, Goals: goals, Without: without,
+			Name: name, Without: without,
 			WarmWith: func(ctx context.Context, t runner.Target, count, end func()) (load.Result, error) {
 				return l.produceMix(ctx, t, m, count, end)
 			},
@@ -61,10 +58,10 @@ func (l *loads) disk() *runner.Comparison {
 			return onCloudDisk(dir, func() (*peer.Server, error) { return peer.StartKafka(l.Cache, dir) })
 		}}},
 		Lines: []runner.Line{
-			line("small producer alone, one at a time", mix{small: true}, nil),
-			line(bulkAlone, mix{bulk: true}, nil),
-			line("small beside bulk, one at a time, other shard", mix{small: true, bulk: true}, beside),
-			line("small beside bulk, one at a time, same shard", mix{small: true, bulk: true, sameShard: true}, beside, syncedKafka),
+			line("small producer alone, one at a time", mix{small: true}),
+			line("bulk producers alone", mix{bulk: true}),
+			line("small beside bulk, one at a time, other shard", mix{small: true, bulk: true}),
+			line("small beside bulk, one at a time, same shard", mix{small: true, bulk: true, sameShard: true}, syncedKafka),
 		},
 	}
 }

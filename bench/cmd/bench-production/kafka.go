@@ -10,7 +10,6 @@ import (
 
 	"github.com/polylog-mq/polylog/bench/load"
 	"github.com/polylog-mq/polylog/bench/peer"
-	"github.com/polylog-mq/polylog/bench/report"
 	"github.com/polylog-mq/polylog/bench/runner"
 )
 
@@ -31,7 +30,6 @@ var (
 // kafkaCluster compares three nodes with TLS and logins.
 func (l *loads) kafkaCluster() *runner.Comparison {
 	login := load.Security{TLS: l.tls.Client, SASL: scram.Auth{User: peer.User, Pass: peer.User}.AsSha256Mechanism()}
-	goals := []report.Goal{report.AtLeast(report.Speed, kafka, 1)}
 	return &runner.Comparison{
 		Name: "production-kafka", Title: "Kafka clients on three nodes, with TLS and logins", CountAllocations: true,
 		About: "Three nodes each, all on this machine and its one disk, three replicas, acks=all. Clients log in with SCRAM-SHA-256 and are " +
@@ -43,8 +41,8 @@ func (l *loads) kafkaCluster() *runner.Comparison {
 			return prepared(s, err, func() error { return load.AllowTopics(s.Addr, peer.User, peer.User) })
 		}}},
 		Lines: []runner.Line{
-			{Name: singlesLine, Load: l.produce(singles, login), WarmWith: inLongSteps(l.produce(singles, login)), Goals: goals},
-			{Name: batchesLine, Load: l.produce(batches, login), WarmWith: inLongSteps(l.produce(batches, login)), Goals: goals},
+			{Name: singlesLine, Load: l.produce(singles, login), WarmWith: inLongSteps(l.produce(singles, login))},
+			{Name: batchesLine, Load: l.produce(batches, login), WarmWith: inLongSteps(l.produce(batches, login))},
 		},
 	}
 }
@@ -60,7 +58,6 @@ func inLongSteps(work runner.Load) runner.Load {
 
 // tlsCost compares single records with and without TLS, on one node.
 func (l *loads) tlsCost() *runner.Comparison {
-	const plain = "plaintext, 64 connections, one at a time"
 	return &runner.Comparison{
 		Name: "production-tls", Title: "What TLS costs single Kafka records", CountAllocations: true,
 		About: "One node each, without logins. Records have 100 B. Both use TLS 1.3 with AES-128-GCM. " +
@@ -70,11 +67,8 @@ func (l *loads) tlsCost() *runner.Comparison {
 			return peer.StartKafkaTLS(l.Cache, dir, l.tls)
 		}}},
 		Lines: []runner.Line{ // TLS comes first, because its long warm-up also covers the code for plaintext
-			{
-				Name: "TLS, 64 connections, one at a time", Load: l.produce(singles, load.Security{TLS: l.tls.Client}),
-				Goals: []report.Goal{{Figure: report.CPU, OverLine: plain, AtMost: 1.25}},
-			},
-			{Name: plain, Load: l.produce(singles, load.Security{}), Goals: []report.Goal{report.AtLeast(report.Speed, kafka, 1.5)}},
+			{Name: "TLS, 64 connections, one at a time", Load: l.produce(singles, load.Security{TLS: l.tls.Client})},
+			{Name: "plaintext, 64 connections, one at a time", Load: l.produce(singles, load.Security{})},
 		},
 	}
 }

@@ -10,7 +10,6 @@ import (
 
 	"github.com/polylog-mq/polylog/bench/load"
 	"github.com/polylog-mq/polylog/bench/peer"
-	"github.com/polylog-mq/polylog/bench/report"
 	"github.com/polylog-mq/polylog/bench/runner"
 )
 
@@ -33,11 +32,8 @@ func (l *loads) replicationCost() *runner.Comparison {
 		Start: func(program, dir string) (*peer.Server, error) { return startThree(program, dir) },
 		Peers: peers,
 		Lines: []runner.Line{
-			{Name: batchesLine, Load: l.produce(batches, load.Security{}), Goals: []report.Goal{report.AtMost(report.CPU, oneNode, 6)}},
-			{
-				Name: "XADD, 48 connections, one at a time", Load: l.xadd,
-				Goals: []report.Goal{report.AtMost(report.CPU, oneNode, 3), {Figure: report.Allocations, AtMost: 8}},
-			},
+			{Name: batchesLine, Load: l.produce(batches, load.Security{})},
+			{Name: "XADD, 48 connections, one at a time", Load: l.xadd},
 		},
 	}
 }

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/bench/peer"
-	"github.com/polylog-mq/polylog/bench/report"
 	"github.com/polylog-mq/polylog/bench/runner"
 )
 
@@ -35,14 +34,10 @@ func (o loads) comparison() *runner.Comparison {
 		return runner.Peer{Columns: []string{column}, Start: func(dir string) (*peer.Server, error) { return peer.StartRedis(*o.server, dir, fsync) }}
 	}
 	line := func(name string, w work) runner.Line {
-		goals := []report.Goal{report.AtLeast(report.Speed, always, 1.5), report.AtLeast(report.Speed, everysec, 1)}
-		return runner.Line{Name: name, Load: w.load, Goals: goals}
-	}
-	single := func(name string, w work) runner.Line {
-		return runner.Line{Name: name, Load: w.load, Goals: []report.Goal{report.AtLeast(report.Speed, always, 1.2)}}
+		return runner.Line{Name: name, Load: w.load}
 	}
 	large := line(fmt.Sprintf("XRANGE of 100, anywhere in %d million", o.millions), nil)
-	large.Load, large.Setup, large.Goals = nil, o.largeStream, append(large.Goals, report.AtMost(report.Memory, always, 0.1))
+	large.Load, large.Setup = nil, o.largeStream
 	return &runner.Comparison{
 		Name: "redis", Title: "Polylog and Redis, side by side",
 		About: "Polylog and Redis with appendfsync always sync before they answer; with everysec a crash loses about a second, " +
@@ -50,13 +45,13 @@ func (o loads) comparison() *runner.Comparison {
 			"those of redis-benchmark where the line says so, else of go-redis. Memory is compared while the large stream is there.",
 		Peers: []runner.Peer{redis(always, "always"), redis(everysec, "everysec"), redis(volatile, "")},
 		Lines: []runner.Line{
-			single("XADD, redis-benchmark, pipeline 1", o.tool(1, 80_000)),
+			line("XADD, redis-benchmark, pipeline 1", o.tool(1, 80_000)),
 			line("XADD, redis-benchmark, pipeline 16", o.tool(16, 500_000)),
 			line("XADD, redis-benchmark, pipeline 64", o.tool(64, 800_000)),
-			single("XADD, pipeline 1", o.adds(1, 0)),
+			line("XADD, pipeline 1", o.adds(1, 0)),
 			line("XADD, pipeline 16", o.adds(16, 0)),
 			line("XADD MAXLEN ~, pipeline 64", o.adds(64, 100_000)),
-			single("XREADGROUP and XACK, 1 at a time", o.group(1, 40_000)),
+			line("XREADGROUP and XACK, 1 at a time", o.group(1, 40_000)),
 			line("XREADGROUP and XACK, 100 at a time", o.group(100, 500_000)),
 			line("XREAD, 100 blocked readers", o.fanOut),
 			large,

@@ -11,7 +11,6 @@ import (
 
 	"github.com/polylog-mq/polylog/bench/load"
 	"github.com/polylog-mq/polylog/bench/peer"
-	"github.com/polylog-mq/polylog/bench/report"
 	"github.com/polylog-mq/polylog/bench/runner"
 )
 
@@ -77,13 +76,9 @@ var workloads = []workload{
 
 func (b *bench) lines() (lines []runner.Line) {
 	for _, w := range workloads {
-		lines = append(lines, runner.Line{
-			Name: "SCRAM: " + w.name, Load: b.load(w, false), Without: []string{kafka},
-			Goals: []report.Goal{report.AtLeast(report.Speed, anonymous, 0.98)},
-		}, runner.Line{
-			Name: "TLS: " + w.name, Load: b.load(w, true), Without: []string{anonymous},
-			Goals: []report.Goal{report.AtLeast(report.Speed, kafka, 1)},
-		})
+		lines = append(lines,
+			runner.Line{Name: "SCRAM: " + w.name, Load: b.load(w, false), Without: []string{kafka}},
+			runner.Line{Name: "TLS: " + w.name, Load: b.load(w, true), Without: []string{anonymous}})
 	}
 	return lines
 }

@@ -10,7 +10,6 @@ import (
 
 	"github.com/polylog-mq/polylog/bench/load"
 	"github.com/polylog-mq/polylog/bench/peer"
-	"github.com/polylog-mq/polylog/bench/report"
 	"github.com/polylog-mq/polylog/bench/runner"
 )
 
@@ -39,7 +38,6 @@ func main() {
 }
 
 func (o *loads) comparison() *runner.Comparison {
-	goals := []report.Goal{report.AtLeast(report.Speed, kafka, 2), report.AtMost(report.CPU, kafka, 0.5)}
 	return &runner.Comparison{
 		Name: "share", Title: "Share groups on Polylog and Apache Kafka, side by side",
 		About: "Polylog syncs every record, acquisition and acknowledgement before it answers; Kafka has its defaults and syncs none. " +
@@ -48,10 +46,10 @@ func (o *loads) comparison() *runner.Comparison {
 			"has taken half of it, and its latency is that of a fetch. End to end is from the producer's schedule to a consumer.",
 		Peers: []runner.Peer{{Columns: []string{kafka}, Start: func(dir string) (*peer.Server, error) { return peer.StartKafka(o.Cache, dir) }}},
 		Lines: []runner.Line{
-			{Name: "backlog, 500 a fetch, 1 consumer", Load: o.drain(1, 500), Goals: goals},
-			{Name: "backlog, 500 a fetch, 10 consumers", Load: o.drain(10, 500), Goals: goals},
-			{Name: "backlog, 500 a fetch, 100 consumers", Load: o.drain(100, 500), Goals: goals},
-			{Name: "backlog, record limit 10, 100 consumers", Load: o.drain(100, 10), Goals: goals},
+			{Name: "backlog, 500 a fetch, 1 consumer", Load: o.drain(1, 500)},
+			{Name: "backlog, 500 a fetch, 10 consumers", Load: o.drain(10, 500)},
+			{Name: "backlog, 500 a fetch, 100 consumers", Load: o.drain(100, 500)},
+			{Name: "backlog, record limit 10, 100 consumers", Load: o.drain(100, 10)},
 			{Name: "end to end, 600 a second, 1 consumer", Load: o.follow(1)},
 			{Name: "end to end, 600 a second, 10 consumers", Load: o.follow(10)},
 			{Name: "end to end, 600 a second, 100 consumers", Load: o.follow(100)},

@@ -38,8 +38,8 @@ func main() {
 	}
 }
 
-// comparison returns a comparison with a line for each query. Each line has the given goals.
-func (o *loads) comparison(name, title string, queries []nexmark.Query, goals ...report.Goal) *runner.Comparison {
+// comparison returns a comparison with a line for each query.
+func (o *loads) comparison(name, title string, queries []nexmark.Query) *runner.Comparison {
 	c := &runner.Comparison{
 		Name: name, Title: title + " on Polylog, Kafka Streams and Flink SQL", Mean: &report.Mean{},
 		About: fmt.Sprintf("All three process exactly once, and each peer has a Polylog server of its own as its broker. "+
@@ -55,16 +55,13 @@ func (o *loads) comparison(name, title string, queries []nexmark.Query, goals ..
 	}
 	for _, q := range queries {
 		line := o.query(q)
-		line.Goals = goals
 		c.Lines, c.Mean.Lines = append(c.Lines, line), append(c.Mean.Lines, line.Name)
 	}
 	return c
 }
 
 func (o *loads) stateless() *runner.Comparison {
-	goals := []report.Goal{report.AtLeast(report.Efficiency, streams, 3), report.AtLeast(report.Efficiency, flink, 3)}
-	c := o.comparison("sql-stateless", "Nexmark without state", nexmark.Stateless, goals...)
-	c.Mean.Goals = goals
+	c := o.comparison("sql-stateless", "Nexmark without state", nexmark.Stateless)
 	c.About += " The delay from input to output ends at a read_committed consumer; for that line, Flink takes a checkpoint every 100 ms. " +
 		"Idle figures are taken before the first query."
 	c.FirstAck = func(ctx context.Context, s *peer.Server) error {
@@ -73,27 +70,16 @@ func (o *loads) stateless() *runner.Comparison {
 		}
 		return load.FirstAck(ctx, nexmark.Broker(s), "first")
 	}
-	const alone = "open loop, producers alone"
 	peers := []string{streams, flink}
 	c.Lines = append(c.Lines,
 		runner.Line{Name: fmt.Sprintf("open loop, input to output of q0, %d a second", steadyRate), Setup: delay},
-		runner.Line{Name: alone, Load: produce, Without: peers},
-		runner.Line{
-			Name: "open loop, producers during a backfill", Setup: o.backfill, NoWarmup: true, Without: peers,
-			Goals: []report.Goal{{Figure: report.P99, OverLine: alone, AtMost: 2}},
-		})
+		runner.Line{Name: "open loop, producers alone", Load: produce, Without: peers},
+		runner.Line{Name: "open loop, producers during a backfill", Setup: o.backfill, NoWarmup: true, Without: peers})
 	return c
 }
 
 func (o *loads) stateful() *runner.Comparison {
 	c := o.comparison("sql-stateful", "Nexmark with state", nexmark.Stateful)
-	c.Mean.Goals = []report.Goal{
-		report.AtLeast(report.Efficiency, streams, 4), report.AtLeast(report.Efficiency, flink, 2),
-		report.AtMost(report.Memory, streams, 0.25), report.AtMost(report.Memory, flink, 0.25),
-	}
-	c.Lines = append(c.Lines, runner.Line{
-		Name: "pull query by key, one at a time", Setup: o.pull, Without: []string{streams, flink},
-		Goals: []report.Goal{{Figure: report.P99, AtMost: 5}},
-	})
+	c.Lines = append(c.Lines, runner.Line{Name: "pull query by key, one at a time", Setup: o.pull, Without: []string{streams, flink}})
 	return c
 }

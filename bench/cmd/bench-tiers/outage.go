@@ -15,7 +15,7 @@ func (l *loads) bucketOutage() *runner.Comparison {
 	return &runner.Comparison{
 		Name: "tiers-outage", Title: "Object storage: an outage",
 		About: aboutBucket + "During the outage requests hang. The rounds follow each other within one outage. Any error of a client fails " +
-			"the line, as do uploads that do not catch up afterwards. Only that is the goal, so the machine may have had other work, " +
+			"the line, as do uploads that do not catch up afterwards. Only errors are counted, so the machine may have had other work, " +
 			"which raises the latencies.",
 		Start: l.startDiscarding,
 		Lines: []runner.Line{

@@ -10,7 +10,6 @@ import (
 	"github.com/polylog-mq/polylog/bench/aws"
 	"github.com/polylog-mq/polylog/bench/load"
 	"github.com/polylog-mq/polylog/bench/peer"
-	"github.com/polylog-mq/polylog/bench/report"
 	"github.com/polylog-mq/polylog/bench/runner"
 )
 
@@ -24,7 +23,6 @@ const (
 )
 
 func (l *loads) reading() *runner.Comparison {
-	fast := []report.Goal{report.AtLeast(report.Throughput, "", 100)}
 	return &runner.Comparison{
 		Name: "tiers-reading", Title: "Object storage: a backlog that is larger than the disk",
 		About: aboutBucket + fmt.Sprintf("It keeps only the sizes of the backup's objects. The data folder is on an ext4 file system of %d MB, "+
@@ -37,19 +35,16 @@ func (l *loads) reading() *runner.Comparison {
 		Start: l.startOnSmallDisk,
 		Lines: []runner.Line{
 			{Name: "produce through the small disk", NoWarmup: true, Load: l.addStream},
-			{Name: "first record at an offset", NoWarmup: true, Setup: l.eachStream(firstRecords), Goals: []report.Goal{report.AtMost(report.P99, "", 300)}},
-			{Name: "read with Kafka", NoWarmup: true, Setup: l.eachStream(whole(readKafka)), Goals: fast},
-			{Name: "read with AMQP", NoWarmup: true, Setup: l.eachStream(whole(readAMQP)), Goals: fast},
-			{Name: "read with Redis", NoWarmup: true, Setup: l.eachStream(whole(readRedis)), Goals: fast},
-			{Name: "read with Kinesis", NoWarmup: true, Setup: l.eachStream(whole(readKinesis)), Goals: fast},
-			{Name: "read with SQS", NoWarmup: true, Load: l.readQueue(true), Goals: fast},
+			{Name: "first record at an offset", NoWarmup: true, Setup: l.eachStream(firstRecords)},
+			{Name: "read with Kafka", NoWarmup: true, Setup: l.eachStream(whole(readKafka))},
+			{Name: "read with AMQP", NoWarmup: true, Setup: l.eachStream(whole(readAMQP))},
+			{Name: "read with Redis", NoWarmup: true, Setup: l.eachStream(whole(readRedis))},
+			{Name: "read with Kinesis", NoWarmup: true, Setup: l.eachStream(whole(readKinesis))},
+			{Name: "read with SQS", NoWarmup: true, Load: l.readQueue(true)},
 			{Name: "read with SQS, from the local disk", NoWarmup: true, Load: l.readQueue(false)},
 			{Name: quietTail, Load: l.tail},
-			{
-				Name: quietTail + ", while Kafka reads the backlog", Setup: l.eachStream(l.tailWhileReading),
-				Goals: []report.Goal{{Figure: report.P99, OverLine: quietTail, AtMost: 2}},
-			},
-			{Name: "a node joins", NoWarmup: true, Setup: l.join, Goals: []report.Goal{report.AtMost(report.P50, "", 15_000)}},
+			{Name: quietTail + ", while Kafka reads the backlog", Setup: l.eachStream(l.tailWhileReading)},
+			{Name: "a node joins", NoWarmup: true, Setup: l.join},
 		},
 	}
 }

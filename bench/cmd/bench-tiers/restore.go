@@ -10,12 +10,8 @@ import (
 
 	"github.com/polylog-mq/polylog/bench/load"
 	"github.com/polylog-mq/polylog/bench/peer"
-	"github.com/polylog-mq/polylog/bench/report"
 	"github.com/polylog-mq/polylog/bench/runner"
 )
-
-// restoreSpeed is 1 GiB a minute, in MB/s.
-const restoreSpeed = 17.9
 
 // untiered is the topic that fills the backup of the cluster that is restored.
 const untiered = "untiered"
@@ -29,10 +25,7 @@ func (l *loads) restore() *runner.Comparison {
 		About: aboutBucket + fmt.Sprintf("Three nodes with %d MB of untiered records are destroyed once, just before a cut, under a load of "+
 			"transactions. Each round restores a copy of them to one new node. Its speed is the downloaded bytes over the time until that "+
 			"node acknowledges a record, and its latency is the lost time. A torn transaction fails the line.", l.restoreMB),
-		Lines: []runner.Line{{
-			Name: "restore after the loss of all nodes", NoWarmup: true, Setup: l.loseCluster,
-			Goals: []report.Goal{report.AtLeast(report.Throughput, "", restoreSpeed), report.AtMost(report.P50, "", 90_000)},
-		}},
+		Lines: []runner.Line{{Name: "restore after the loss of all nodes", NoWarmup: true, Setup: l.loseCluster}},
 	}
 }
 

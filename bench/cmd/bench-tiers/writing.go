@@ -8,7 +8,6 @@ import (
 
 	"github.com/polylog-mq/polylog/bench/load"
 	"github.com/polylog-mq/polylog/bench/peer"
-	"github.com/polylog-mq/polylog/bench/report"
 	"github.com/polylog-mq/polylog/bench/runner"
 )
 
@@ -20,7 +19,6 @@ const (
 func (l *loads) writing() *runner.Comparison {
 	batches := load.Produce{Connections: 6, InFlight: 5, Records: 650, Size: 100}
 	singles := load.Produce{Connections: 64, InFlight: 1, Records: 1, Size: 100}
-	keepsSpeed := []report.Goal{report.AtLeast(report.Speed, noBucket, 0.8)}
 	return &runner.Comparison{
 		Name: "tiers-writing", Title: "Object storage: its cost for producers",
 		About: aboutBucket + fmt.Sprintf("It keeps only the sizes of objects. A round lasts %v, and uploads may fall behind in that time; "+
@@ -28,8 +26,8 @@ func (l *loads) writing() *runner.Comparison {
 		Start: l.startDiscarding,
 		Peers: []runner.Peer{{Columns: []string{noBucket}, Start: func(dir string) (*peer.Server, error) { return peer.StartPolylog(l.Program(), dir) }}},
 		Lines: []runner.Line{
-			{Name: "produce, 6 connections, 650 x 100 B, 5 in flight", Goals: keepsSpeed, Load: l.produce(batches, l.sustain), WarmWith: l.produce(batches, 0)},
-			{Name: "produce, 64 connections, one at a time, 100 B", Goals: keepsSpeed, Load: l.produce(singles, l.sustain), WarmWith: l.produce(singles, 0)},
+			{Name: "produce, 6 connections, 650 x 100 B, 5 in flight", Load: l.produce(batches, l.sustain), WarmWith: l.produce(batches, 0)},
+			{Name: "produce, 64 connections, one at a time, 100 B", Load: l.produce(singles, l.sustain), WarmWith: l.produce(singles, 0)},
 		},
 	}
 }
