@@ -21,7 +21,7 @@
 //
 // An operation that changes state through another node takes the request's shard.Client as its
 // first argument. If the operation is held up and that client disconnects, the operation is
-// dropped, so that it cannot undo the client's later requests (ADR 38).
+// dropped, so that it cannot undo the client's later requests (ADR 25).
 //
 // # What an answer means
 //

@@ -5,7 +5,7 @@ import (
 	"sync"
 )
 
-// backlog keeps the WAL's queue short (ADR 84). The WAL writes in order, so a small entry waits for all
+// backlog keeps the WAL's queue short (ADR 15). The WAL writes in order, so a small entry waits for all
 // the bytes before it. Large entries are therefore proposed only while the WAL has less than two
 // flushes to do: one in progress, and one that keeps the disk busy after it. Until then their proposals
 // stay in the groups' queues, where small ones can overtake them. The waiting groups take turns, an

@@ -13,7 +13,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// This file reuses the memory of large replicated entries (ADR 85). A leader encodes such an entry
+// This file reuses the memory of large replicated entries (ADR 3). A leader encodes such an entry
 // into a Buffer, and a follower receives it into one. Raft, the WAL and the transport all use those
 // bytes. The group holds a reference until it has applied the entry, and each message holds one until
 // it is sent. Wherever that is in doubt, a reference is not released, and the garbage collector frees

@@ -8,7 +8,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// This file decides what time a leader stamps on its entries, and what may expire (ADR 68).
+// This file decides what time a leader stamps on its entries, and what may expire (ADR 4).
 
 const (
 	// ShortTTL is the longest TTL, in ms, that still expires in the minutes after a large step.

@@ -22,7 +22,7 @@ const (
 
 // LogClock is the leader's source of log time (ADR 4). It advances with the monotonic clock,
 // slewed towards wall time by at most a tenth. It jumps (steps) forward at Start and when wall
-// time is more than slewRange ahead, and goes back only by Rewind (ADR 68).
+// time is more than slewRange ahead, and goes back only by Rewind (ADR 4).
 // It reads no clock itself: callers pass wall and monotonic time.
 // The zero value has not started.
 type LogClock struct {

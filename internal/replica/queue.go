@@ -1,6 +1,6 @@
 package replica
 
-// proposalQueue holds a leader's proposals until they are put into an entry (ADR 84).
+// proposalQueue holds a leader's proposals until they are put into an entry (ADR 15).
 //
 // It is first in, first out, with one exception. Once a few KB are waiting, a Laned proposal is
 // deferred, and so are later ones of its lane. The other proposals may overtake the deferred ones, so

@@ -18,7 +18,7 @@ const (
 	checkpointRuns = 512 << 10
 
 	// maxLent bounds the bytes of evicted cache chunks that results may pin. Above it, reads
-	// copy the records instead. A slow reader of a few bytes pins a whole chunk (ADR 17).
+	// copy the records instead. A slow reader of a few bytes pins a whole chunk (ADR 16).
 	maxLent = 32 << 20
 	// Long-lived results (Result.Lasting) pin at most maxKeptChunks chunks, and only for
 	// batches of at least keptBytes.

@@ -11,7 +11,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/store/wal"
 )
 
-// mappings serves sealed files from the page cache, to readers that set Result.Mapped (ADR 83). A
+// mappings serves sealed files from the page cache, to readers that set Result.Mapped (ADR 16). A
 // read that it declines, or that fails here, goes through the pieces, which also report damage.
 //
 // A block holds the runs of many partitions, so loading it pays only if readers use much of it. That

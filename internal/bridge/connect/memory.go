@@ -7,7 +7,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/budget"
 )
 
-// sinkMemory is a sink task's part of the jobs' budget (ADR 71): the records of its latest Poll, and the
+// sinkMemory is a sink task's part of the jobs' budget (ADR 37): the records of its latest Poll, and the
 // connector's own buffers. It takes only spare memory and never waits, since a task can work with small
 // polls and without buffers. It uses the pool for responses, for which no step waits, so it cannot
 // hold up the commit that would free it. The zero value, for a node without a budget, grants everything.

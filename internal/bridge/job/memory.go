@@ -10,7 +10,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/fault"
 )
 
-// The buffers of all tasks at a node share one pool (ADR 71). What a task does depends on how full it is:
+// The buffers of all tasks at a node share one pool (ADR 37). What a task does depends on how full it is:
 //
 //	below half   it keeps its buffers until it has been idle for idleBufferTime
 //	above half   it frees them as soon as it is idle, but not while it is busy

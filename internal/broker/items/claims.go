@@ -13,7 +13,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
-// This file keeps a stream and a value from being created under one Redis key at the same time (ADR 65).
+// This file keeps a stream and a value from being created under one Redis key at the same time (ADR 29).
 
 // WithClaim runs create, which creates the topic named as the key, while no item can get that key. Below feature
 // level 2 it only runs create. Both functions run on any goroutine, and must not block. Errors: those of create and

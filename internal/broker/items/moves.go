@@ -8,7 +8,7 @@ import (
 )
 
 // A move is a Redis transaction that removes a message in one commit, without a hold, and adds one in a later commit.
-// An item marks it meanwhile, so that health can report a crash in between (ADR 80).
+// An item marks it meanwhile, so that health can report a crash in between (ADR 29).
 
 // movesTable is spread over the shards. Its values are the Redis keys from which messages were removed.
 const movesTable = "redis moves"

@@ -14,7 +14,7 @@ import (
 )
 
 // Two nodes without a connection do not isolate their Redis transactions from each other's clients. Items record when
-// both have used keys meanwhile (ADR 87; docs/format/key-locks.md).
+// both have used keys meanwhile (ADR 29; docs/format/key-locks.md).
 
 // Both tables are spread over the shards.
 const (

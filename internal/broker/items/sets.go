@@ -13,7 +13,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/item"
 )
 
-// This file has the sorted sets (ADR 64). They are spread over the shards by name, as Redis strings are.
+// This file has the sorted sets (ADR 29). They are spread over the shards by name, as Redis strings are.
 
 // setsLevel is the feature level of sorted sets.
 const setsLevel = 2

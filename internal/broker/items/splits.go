@@ -13,7 +13,7 @@ import (
 
 // A split transaction is a Redis transaction whose writes take several commits. An item marks it meanwhile, so that
 // health can report a crash in between. All that begin at a node within splitPeriod share one mark, so that the marks
-// cost two commits a period, however many transactions there are (ADR 80).
+// cost two commits a period, however many transactions there are (ADR 29).
 
 // splitsTable is spread over the shards. Its values are node ids, in decimal.
 const splitsTable = "redis splits"

@@ -1,4 +1,4 @@
-// Package keylocks isolates Redis transactions with locks on keys, on all nodes of a cluster (ADR 87).
+// Package keylocks isolates Redis transactions with locks on keys, on all nodes of a cluster (ADR 29).
 // The locks exist only in memory.
 //
 // Each node has its own table. A single command takes a shared lock in its node's table, which costs no

@@ -12,7 +12,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
-// This file says where the messages of an SNS subscription go if it names its queue (ADR 79). The creator of a
+// This file says where the messages of an SNS subscription go if it names its queue (ADR 62). The creator of a
 // queue of that name has not asked for them, so the subscription's author must be allowed to write to it.
 
 // keepsSubscriptions reports whether the SNS subscriptions of a topic outlive it. Those of temporary queues do not.

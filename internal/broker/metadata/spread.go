@@ -5,7 +5,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
-// spread makes a command that adds partitions keep them apart from the topic's others (ADR 81). It leaves
+// spread makes a command that adds partitions keep them apart from the topic's others (ADR 55). It leaves
 // a new topic alone if its shards are given, or if it has one partition, which goes to the emptiest shard
 // under either rule. Only the group's loop calls it.
 func (m *machine) spread(cmd topic.CatalogCommand) {

@@ -7,7 +7,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// A node must be able to crash without an unnoticed loss of the messages that it has confirmed (ADR 80). So it confirms
+// A node must be able to crash without an unnoticed loss of the messages that it has confirmed (ADR 63). So it confirms
 // a message only when each other node has either received it, or been told of its loss, or has a mark. A mark is a
 // replicated note that one node has published while it had no connection to another. After a crash, a node without a
 // new mark has missed nothing, and keeps its subscribers.

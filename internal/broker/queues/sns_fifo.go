@@ -17,7 +17,7 @@ import (
 )
 
 // A FIFO topic has no log in which to recognize a repeat. A message therefore first claims its deduplication key in
-// the shard that the topic's name hashes to, and takes its id and sequence number from that claim (ADR 79).
+// the shard that the topic's name hashes to, and takes its id and sequence number from that claim (ADR 62).
 
 // sequencer numbers the messages of FIFO topics below feature level 3. It is locked while a message is submitted,
 // so that the messages published through one node have the same order in all queues.

@@ -8,7 +8,7 @@ import (
 
 // A call that a stalled connection has held up may have been abandoned by its client. The leader
 // therefore returns the calls that could undo later ones, and their sender repeats the calls
-// whose client still waits (ADR 38).
+// whose client still waits (ADR 25).
 
 // errStalled answers a call that followed a stall and was not carried out.
 var errStalled = errors.New("the request was held up in a stalled connection")

@@ -15,7 +15,7 @@ import (
 // This file decides how long a client's request may wait for the leader of a group. A request
 // waits through an election, since no other request can succeed during one. A request does not
 // wait through a network partition, because the client may have given up and continued at
-// another node (ADR 38).
+// another node (ADR 25).
 
 // ErrUnavailable reports that this node cannot reach a majority of its cluster, or of one shard's
 // replicas. An error that wraps it says which, and also wraps replica.ErrNotLeader if nothing happened, and replica.ErrUnknown

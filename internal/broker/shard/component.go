@@ -25,7 +25,7 @@ type Component interface {
 	ReadResult(r *codec.Reader) any
 	// Tick is called after the commands of every entry; e.Hold forbids expiry.
 	Tick(e *replica.Entry)
-	// RewindTime is called before the commands of an entry that sets log time back (ADR 68). Timers
+	// RewindTime is called before the commands of an entry that sets log time back (ADR 4). Timers
 	// must still fire, and no past event may stay dated after e.Now.
 	RewindTime(e *replica.Entry)
 	NextDeadline() (record.LogTime, bool)

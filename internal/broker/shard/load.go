@@ -10,7 +10,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// This file supplies what the planner balances by (ADR 81). Work is counted for each entry and each read,
+// This file supplies what the planner balances by (ADR 55). Work is counted for each entry and each read,
 // never for each message.
 
 // workCounters count the entries that a shard has applied as the leader, since the last TakeWork.

@@ -12,7 +12,7 @@ import (
 // ClockTolerance is how far clocks may differ and still agree.
 const ClockTolerance = 5 * time.Second
 
-// Clock tells cluster time (ADR 68): the machine's wall time while that agrees with a majority of the
+// Clock tells cluster time (ADR 4): the machine's wall time while that agrees with a majority of the
 // metadata voters, and otherwise the majority's. A Manager keeps it up to date; without one it is
 // the machine's clock. It is safe for concurrent use.
 type Clock struct {

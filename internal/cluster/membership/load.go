@@ -15,7 +15,7 @@ import (
 
 // A shard's leader keeps a moving average of the shard's load and reports it. Every
 // node remembers the last report, and a new leader continues from there, so the average survives elections
-// (ADR 81).
+// (ADR 55).
 
 // LoadRules are the scales of balancing by load. Only the simulator needs others than the defaults.
 type LoadRules struct {

@@ -11,7 +11,7 @@ import (
 )
 
 // secureConn is an established TLS connection that can also be read and written without blocking,
-// so that pollers and flushers serve it like a plain one (ADR 86).
+// so that pollers and flushers serve it like a plain one (ADR 15).
 //
 // crypto/tls cannot resume a partial write, and its reads may write, too: an alert, or the answer to a
 // key update. So it writes only to memory, and never holds its lock while the socket is full. The

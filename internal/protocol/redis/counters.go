@@ -10,7 +10,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/item"
 )
 
-// This file implements INCR and its relatives. A counter is a string, and its shard computes the sum (ADR 80).
+// This file implements INCR and its relatives. A counter is a string, and its shard computes the sum (ADR 29).
 
 func incr(s *session, args [][]byte) { s.increment(args[1], item.Addition{By: "1"}) }
 func decr(s *session, args [][]byte) { s.increment(args[1], item.Addition{By: "-1"}) }

@@ -10,7 +10,7 @@ import (
 )
 
 // A stream is created in the metadata group, and a string or sorted set in a data shard. This file lets only one of
-// them take a free key: by a claim in a cluster, and by a lock on a single node (ADR 65).
+// them take a free key: by a claim in a cluster, and by a lock on a single node (ADR 29).
 
 // creationLock returns the lock for a key, and prepares the session to block on it.
 func (s *session) creationLock(key []byte) *sync.RWMutex {

@@ -9,7 +9,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
-// A transaction can take several commits. Locks keep other clients from acting in between (ADR 87):
+// A transaction can take several commits. Locks keep other clients from acting in between (ADR 29):
 //
 //   - A command outside a transaction takes shared locks on its strings and sorted sets, or on the stream whose entries
 //     it changes. A stream stays locked until the session has settled, because those writes are pipelined.

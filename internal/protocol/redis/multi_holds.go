@@ -13,7 +13,7 @@ import (
 )
 
 // A transaction that removes a message from one key and then adds it to another takes several commits. A failure
-// between them may repeat the message, but must not lose it (ADR 80):
+// between them may repeat the message, but must not lose it (ADR 29):
 //
 //   - Members that leave a sorted set go into a hold, from which they return unless the transaction completes.
 //   - Acknowledgements and deletions of stream entries commit after the additions that follow them.

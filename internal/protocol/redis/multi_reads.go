@@ -11,7 +11,7 @@ import (
 )
 
 // Locks do not stop the producers of other protocols, nor the clients of a node without a connection. So a transaction
-// also remembers what it has read, and does not remove what was written since (ADR 87):
+// also remembers what it has read, and does not remove what was written since (ADR 29):
 //
 //   - Its first read of a stream fixes the stream's end. Later reads and trims stop there, as if the entries that others
 //     add had come after the transaction.

@@ -11,7 +11,7 @@ import (
 )
 
 // A transaction whose writes take several commits is split. It holds a mark from before its first commit until after its
-// last, so that health reports a crash in between (ADR 80).
+// last, so that health reports a crash in between (ADR 29).
 
 // lastWrite returns the index of a transaction's last write, or -1.
 func lastWrite(queue []queued) int {

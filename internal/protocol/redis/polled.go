@@ -8,7 +8,7 @@ import (
 )
 
 // This file lets the poller run small commands, and a flusher write their replies, while the
-// connection's goroutine sleeps (ADR 47; see listen.Runner).
+// connection's goroutine sleeps (ADR 15; see listen.Runner).
 //
 // Neither of them may block, so they run conn.pipeline as a coroutine. The commands are the same
 // code in both modes. Where a command would block, the coroutine suspends itself and says what

@@ -13,7 +13,7 @@ import (
 )
 
 // This file runs the commands for sorted sets. Each is parsed into one item.Operation, which the set's shard
-// evaluates (ADR 64).
+// evaluates (ADR 29).
 
 // setCall is a parsed command: its operation and the writer of its reply, or the error reply that refuses it.
 type setCall struct {

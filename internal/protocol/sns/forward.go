@@ -15,7 +15,7 @@ import (
 )
 
 // Messages have the same order in all queues only if one node publishes them. The other nodes therefore forward a FIFO
-// topic's messages to that node, after they have checked the caller's permission (ADR 79).
+// topic's messages to that node, after they have checked the caller's permission (ADR 62).
 
 // Cluster reaches the other nodes; see membership.Calls.
 type Cluster interface {

@@ -13,7 +13,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/sql/plan"
 )
 
-// Chain connects a task, or a client's query, to the writers of the query's sources (ADR 70). It is not safe
+// Chain connects a task, or a client's query, to the writers of the query's sources (ADR 46). It is not safe
 // for concurrent use.
 type Chain struct {
 	kind   *Kind

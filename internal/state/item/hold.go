@@ -13,7 +13,7 @@ import (
 )
 
 // A hold keeps the members that a client has removed from a sorted set, until the client confirms that it has stored
-// them elsewhere. If the client stays silent, they return to the set (ADR 80).
+// them elsewhere. If the client stays silent, they return to the set (ADR 29).
 //
 // A hold is stored as a sorted set with the same name, in the table "holds/ID/TABLE". Its value is the expiry time of
 // the original set.

@@ -6,7 +6,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/fault"
 )
 
-// This file defines the cost that balancing lowers (ADR 81). It is a sum, over the nodes, of these squares:
+// This file defines the cost that balancing lowers (ADR 55). It is a sum, over the nodes, of these squares:
 //
 //	counts        replicas in each set of shards; all replicas; the replicas of each of Facts.Topics
 //	measurements  bytes; load

@@ -39,7 +39,7 @@ const (
 	relieveAbove = 80
 	balanceBelow = 70
 	urgentBelow  = 90
-	// The factors of the cost (ADR 81). A node's total count weighs totalsFactor, so that it mostly breaks
+	// The factors of the cost (ADR 55). A node's total count weighs totalsFactor, so that it mostly breaks
 	// ties. A shard of mean load weighs as much as loadScale replicas, and one of mean size as one; a mean size
 	// below leastBytes is raised to that. A command counts as commandBytes written.
 	totalsFactor = 1.0 / 16

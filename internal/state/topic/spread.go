@@ -10,7 +10,7 @@ import (
 )
 
 // Spread lists the shards that may receive a command's new partitions, with their nodes as the proposer
-// knew them (ADR 81). A command with a Spread keeps each topic's partitions apart, and needs feature
+// knew them (ADR 55). A command with a Spread keeps each topic's partitions apart, and needs feature
 // level 3. Without one, the partitions go to the emptiest shards.
 type Spread []ShardNodes
 

@@ -1,5 +1,5 @@
 // Package cache keeps recently written ranges of data files in memory, in reference-counted
-// chunks (ADR 17).
+// chunks (ADR 16).
 //
 // The WAL assembles its frames in the open chunk (Begin) and writes from it, so caching them
 // costs no copy. A rewrite of cached files caches its output too (Copy). The oldest records are

@@ -1,5 +1,5 @@
 // Package mapped maps an immutable file into memory, and remembers which of its record batches have
-// been verified (ADR 83).
+// been verified (ADR 16).
 //
 // A verification holds only for the bytes that were verified. The kernel may evict a page and read
 // it again, from a disk that has been damaged meanwhile, and another program may write to the file.

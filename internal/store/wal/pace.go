@@ -6,7 +6,7 @@ import (
 )
 
 // pace bounds the time of a flush, because a small batch waits for the write in progress and then
-// for its own (ADR 84). It turns that time into bytes, by measuring the flushes. Shorter flushes cost
+// for its own (ADR 15). It turns that time into bytes, by measuring the flushes. Shorter flushes cost
 // bandwidth, so the bound holds only while there are small batches.
 type pace struct {
 	bytes atomic.Int64 // see Log.StepBytes
