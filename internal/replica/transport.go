@@ -108,8 +108,8 @@ const (
 	SendRetained
 )
 
-// SnapshotMessage carries a snapshot to a member that is too far behind for the log (ADR 4, "A
-// snapshot is pulled"). The receiver pulls: every message with pages or data answers a request
+// SnapshotMessage carries a snapshot to a member that is too far behind for the log (ADR 4, "Snapshots
+// are pulled"). The receiver pulls: every message with pages or data answers a request
 // and echoes its position (After, From), so that lost, late or duplicate messages do no harm.
 type SnapshotMessage struct {
 	Kind  SnapshotKind
