@@ -31,7 +31,7 @@ func TestGuide(t *testing.T) {
 		t.Fatalf("%v\n%s", err, out)
 	}
 
-	sink := regexp.MustCompile("(?s)```\n(connector.class=io.debezium.connector.jdbc.*?)\n```").FindStringSubmatch(w.file("../../docs/reference/postgres.md"))
+	sink := regexp.MustCompile("(?s)```\n(connector.class=io.debezium.connector.jdbc.*?)\n```").FindStringSubmatch(w.file("../../docs/reference/postgres-sink.md"))
 	login := settings{"connection.url": w.sink("", nil)["connection.url"], "connection.username": pgtest.User, "connection.password": pgtest.Password}
 	w.connector(slices.Concat([]string{"create", "copy"}, strings.Fields(sink[1]), pairs(login))...)
 	w.awaitRows("copy", "SELECT id, city FROM shop_public_customers", "1|Oslo")
