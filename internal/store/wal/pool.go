@@ -194,7 +194,7 @@ func (p *pool) allocate(s *spare) error {
 	if err != nil {
 		return err
 	}
-	s.written, err = takeBlocks(h, s.size)
+	s.written, err = takeBlocks(p.fs, h, s.size)
 	if err = errors.Join(err, h.Close()); err != nil {
 		return err
 	}
@@ -206,15 +206,28 @@ func (p *pool) allocate(s *spare) error {
 
 // takeBlocks allocates a file's blocks and sets its length, so that later truncation is
 // detectable. It returns how many bytes it had to fill.
-func takeBlocks(h vfs.File, size int64) (written int64, err error) {
+func takeBlocks(fs vfs.FS, h vfs.File, size int64) (written int64, err error) {
 	able, err := reserveBlocks(h, size)
 	if err == nil && !able {
 		written, err = size, writeNoise(h, size)
 	}
 	if err == nil {
-		_, err = h.WriteAt(make([]byte, pageSize), size-pageSize)
+		err = setLength(fs, h, size)
 	}
 	return written, err
+}
+
+// setLength extends a file that has just been opened to size bytes. It overwrites the last page.
+func setLength(fs vfs.FS, h vfs.File, size int64) error {
+	if _, inMemory := fs.(*vfs.MemFS); inMemory {
+		// MemFS extends a file byte by byte in WriteAt, but in one step in Write.
+		if info, err := h.Stat(); err == nil && info.Size() == 0 {
+			_, err = h.Write(make([]byte, size))
+			return err
+		}
+	}
+	_, err := h.WriteAt(make([]byte, pageSize), size-pageSize)
+	return err
 }
 
 // reserveBlocks preallocates a file's blocks without writing them. It returns false if the file
@@ -315,7 +328,7 @@ func (p *pool) beginFill() (bool, error) {
 	}
 	// Set the full length, which shows that all blocks are allocated, even after a restart.
 	if p.file.written < p.size {
-		if _, err := h.WriteAt(make([]byte, pageSize), p.size-pageSize); err != nil {
+		if err := setLength(p.fs, h, p.size); err != nil {
 			return false, p.abandon(err)
 		}
 	}
