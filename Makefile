@@ -82,6 +82,11 @@ race: ## the packages with goroutines, under the race detector; needs a C compil
 	GOGC=400 CGO_ENABLED=1 CGO_CFLAGS=-O0 $(GO) test -race -short -vet=off $(UNRACED) $(RACED)
 	GOGC=400 CGO_ENABLED=1 CGO_CFLAGS=-O0 $(GO) test -race -short -vet=off ./internal/cluster/transport
 
+# Fills the build cache for `race`. Go does not cache linked tests, so nothing is linked.
+race-compile:
+	CGO_ENABLED=1 CGO_CFLAGS=-O0 $(GO) list -race -export -test $(UNRACED) $(RACED) >/dev/null
+	CGO_ENABLED=1 CGO_CFLAGS=-O0 $(GO) list -race -export -test ./internal/cluster/transport >/dev/null
+
 sim: ## clusters under faults in virtual time; SEED=n replays one, SIMARGS="-for 5m" says how much
 	$(GO) run ./internal/testkit/sim/cmd/polylog-sim $(if $(SEED),-seed $(SEED) -trace,$(SIMARGS))
 
