@@ -18,6 +18,7 @@ import (
 )
 
 func TestOrders(t *testing.T) {
+	t.Parallel()
 	out := example(t, "orders").node("orders.js")
 	for _, want := range []string{
 		"order 1: charged 20", "order 3: charged 12", "order 2 was dead-lettered: delivery_limit",
@@ -30,12 +31,14 @@ func TestOrders(t *testing.T) {
 }
 
 func TestSmoothing(t *testing.T) {
+	t.Parallel()
 	if out := example(t, "smoothing").python("smoothing.py"); !strings.HasSuffix(out, "all 100 invoices are printed\n") {
 		t.Error(out)
 	}
 }
 
 func TestFanout(t *testing.T) {
+	t.Parallel()
 	e := example(t, "fanout")
 	out := e.run("go", "run", ".")
 	if want := "billing has read 1000 purchases\nemail has read 1000 purchases\nfraud has read 1000 purchases\nreports has read 1000 purchases\n"; out != want {
@@ -44,6 +47,7 @@ func TestFanout(t *testing.T) {
 }
 
 func TestActivity(t *testing.T) {
+	t.Parallel()
 	if out := example(t, "activity").node("activity.js"); sorted(out) != sorted("/shoes 3\n/ 2\n/hats 1\n") {
 		t.Error(out)
 	}
@@ -62,6 +66,7 @@ func TestChanges(t *testing.T) {
 }
 
 func TestSchemas(t *testing.T) {
+	t.Parallel()
 	out := example(t, "schemas").python("schemas.py")
 	if !strings.HasPrefix(out, "refused: ") || !strings.Contains(out, "customer") || !strings.HasSuffix(out, "\n20 EUR\n35 NOK\n") {
 		t.Error(out)
@@ -69,6 +74,7 @@ func TestSchemas(t *testing.T) {
 }
 
 func TestSurge(t *testing.T) {
+	t.Parallel()
 	if _, err := exec.LookPath("python3"); err != nil {
 		t.Skip("python3 is not installed here")
 	}
@@ -79,6 +85,7 @@ func TestSurge(t *testing.T) {
 }
 
 func TestJobs(t *testing.T) {
+	t.Parallel()
 	e := example(t, "jobs")
 	python := e.installPython()
 	worker := e.command(python, "-m", "celery", "-A", "tasks", "worker", "--loglevel", "warning", "--concurrency", "1")

@@ -11,6 +11,7 @@ import (
 // TestKinesisAtAnyNode: writers send each request to a different node, while the stream is
 // resharded through each node in turn. Every node must then return each key's records in order.
 func TestKinesisAtAnyNode(t *testing.T) {
+	t.Parallel()
 	var clients []*kinesis.Client
 	for _, s := range three(t) {
 		clients = append(clients, streams.Client(s))

@@ -73,6 +73,7 @@ func (h *schemaHistory) find(node, id int, name string) bool {
 // TestSchemaIDsSurviveKills registers schemas at all nodes, while first the metadata leader and
 // then all nodes are killed.
 func TestSchemaIDsSurviveKills(t *testing.T) {
+	t.Parallel()
 	servers := three(t, "--data-shards", "2")
 	h := &schemaHistory{t: t}
 	for id := range uint64(3) {

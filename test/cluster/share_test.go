@@ -11,6 +11,7 @@ var shareKills = flag.Int("share-kills", 1, "how often a node is killed under a 
 
 // TestShareGroupOutlivesNodes kills one node after the other under a share group.
 func TestShareGroupOutlivesNodes(t *testing.T) {
+	t.Parallel()
 	servers := three(t)
 	defer func() {
 		if t.Failed() {

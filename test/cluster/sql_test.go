@@ -208,6 +208,7 @@ func upgradeBeforeSQL(t *testing.T, servers map[uint64]*harness.Server) {
 }
 
 func TestClientsQueriesAreSeenAndTerminatedAtAnyNode(t *testing.T) {
+	t.Parallel()
 	servers := three(t, fewShards...)
 	execute(t, servers[1], "CREATE STREAM s (n INT) WITH (KAFKA_TOPIC='numbers', VALUE_FORMAT='JSON', PARTITIONS=1);")
 	const push = "SELECT n FROM s EMIT CHANGES;"
