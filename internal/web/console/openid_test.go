@@ -150,29 +150,38 @@ func TestOpenIDLogin(t *testing.T) {
 }
 
 func TestOpenIDRefusals(t *testing.T) {
-	w, p := startWithProvider(t)
-	refused := func(callback url.Values, text string) {
-		t.Helper()
-		w.refused(http.MethodGet, "oidc-callback?"+callback.Encode(), nil, http.StatusUnauthorized, text)
-		w.see("node", "Log in with single sign-on")
+	// Each refusal has its own server, because a server doubles its delay with every failed login.
+	refused := func(text string, callback func(*world, *provider) url.Values) {
+		t.Run(text, func(t *testing.T) {
+			w, p := startWithProvider(t)
+			w.refused(http.MethodGet, "oidc-callback?"+callback(w, p).Encode(), nil, http.StatusUnauthorized, text)
+			w.see("node", "Log in with single sign-on")
+		})
 	}
 	for _, claims := range []map[string]any{
 		{}, {"groups": []string{"all", "other"}}, {"email": "ann@example.com"}, {"email": "app", "email_verified": true},
 	} {
-		refused(p.authorize(w, p.key, claims), "no access")
+		refused("no access", func(w *world, p *provider) url.Values { return p.authorize(w, p.key, claims) })
 	}
 	const failed = "could not be completed"
 	for claim, value := range map[string]any{"aud": "another", "iss": "https://another.example", "exp": 1, "nonce": "another"} {
-		refused(p.authorize(w, p.key, map[string]any{"groups": "dev", claim: value}), failed)
+		refused(failed, func(w *world, p *provider) url.Values {
+			return p.authorize(w, p.key, map[string]any{"groups": "dev", claim: value})
+		})
 	}
 	member := map[string]any{"groups": "dev"}
-	refused(p.authorize(w, newKey(t), member), failed)
+	refused(failed, func(w *world, p *provider) url.Values { return p.authorize(w, newKey(w.t), member) })
 	for _, parameter := range []string{"state", "code"} { // taken from another browser's login
-		other, own := p.authorize(w, p.key, member), p.authorize(w, p.key, member)
-		own[parameter] = other[parameter]
-		refused(own, failed)
+		refused(failed, func(w *world, p *provider) url.Values {
+			other, own := p.authorize(w, p.key, member), p.authorize(w, p.key, member)
+			own[parameter] = other[parameter]
+			return own
+		})
 	}
-	refused(url.Values{"error": {"access_denied"}}, "refused the login")
+	refused("refused the login", func(w *world, p *provider) url.Values {
+		p.authorize(w, p.key, member)
+		return url.Values{"error": {"access_denied"}}
+	})
 }
 
 func TestOpenIDProviderIsDown(t *testing.T) {
