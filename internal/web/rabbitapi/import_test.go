@@ -1,6 +1,7 @@
 package rabbitapi_test
 
 import (
+	"encoding/base64"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -9,6 +10,7 @@ import (
 	"unicode/utf16"
 
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
 // imported posts definitions, and returns the report.
@@ -171,9 +173,14 @@ func TestImportedQueueType(t *testing.T) {
 func TestManyDefinitions(t *testing.T) {
 	m := start(t)
 	const many = 1000
+	hash := base64.StdEncoding.EncodeToString(access.SHA256.HashPassword([4]byte{1, 2, 3, 4}, "p"))
 	var users, permissions, queues, bindings []string
 	for i := range many {
-		users = append(users, fmt.Sprintf(`{"name":"u%d","password":"p","tags":""}`, i))
+		secret := fmt.Sprintf(`"password_hash":%q`, hash)
+		if i%20 == 0 { // only some, because SCRAM's keys take milliseconds to derive from a password
+			secret = `"password":"p"`
+		}
+		users = append(users, fmt.Sprintf(`{"name":"u%d",%s,"tags":""}`, i, secret))
 		permissions = append(permissions, fmt.Sprintf(`{"user":"u%d","vhost":"/","configure":"","write":"","read":".*"}`, i))
 		queues = append(queues, fmt.Sprintf(`{"name":"q%d","vhost":"/"}`, i))
 		bindings = append(bindings, fmt.Sprintf(`{"source":"amq.topic","vhost":"/","destination":"q%d","routing_key":"k"}`, i))
