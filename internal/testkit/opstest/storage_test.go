@@ -175,14 +175,16 @@ func tierOneRecord(n *node, folder string) {
 // compactAfterTrim follows the guide's steps for switching a tiered topic to compaction.
 func compactAfterTrim(n *node) {
 	n.cli("topic", "create", "keyed", "-p", "1", "-c", "local.retention.bytes=0")
-	n.api("POST", "/v1/topics/keyed/records", `[{"key":"k","value":"v"}]`)
-	n.eventually("the record is tiered", func() bool {
+	for range 2 { // a mebibyte is uploaded at once; less would wait for ten seconds
+		n.api("POST", "/v1/topics/keyed/records", `[{"key":"k","value":"`+strings.Repeat("v", 600<<10)+`"}]`)
+	}
+	n.eventually("the records are tiered", func() bool {
 		return decoded[apitypes.Topic](n, n.api("GET", "/v1/topics/keyed", "")).Partitions[0].Tiered != nil
 	})
 	compact := []string{"topic", "alter", "keyed", "-c", "cleanup.policy=compact"}
 	n.contains(n.fails(5, compact...), "INVALID_CONFIG", "has records in object storage")
 	n.contains(n.fails(0, "topic", "alter", "keyed", "-c", "remote.storage.enable=false"), "local.retention.bytes has no effect")
-	n.cli("topic", "trim", "keyed", "--partition", "0", "--before", "1")
+	n.cli("topic", "trim", "keyed", "--partition", "0", "--before", "2")
 	n.contains(n.fails(0, compact...), "topic keyed changed")
 }
 
