@@ -24,12 +24,9 @@ COVERSEEDS ?= 100
 SIMARGS  ?= -seeds 25 -safety 5m
 
 # Packages with goroutines of their own, or called from several.
-RACED := $(addprefix ./internal/,lib/budget store/... replica cluster/membership cluster/backup broker/... protocol/amqp protocol/aws/... protocol/sqs protocol/kinesis protocol/dynamodb protocol/redis protocol/amqp/client protocol/kafka protocol/listen bridge/... server)
-# The in-memory file system is not instrumented for races, because that would take longer
-# than all other tests. The linker may then use that package's uninstrumented sync.Map
-# everywhere, which hides TLS's synchronization from the detector. So connections between
-# nodes are tested with full instrumentation.
-UNRACED := -gcflags=github.com/cockroachdb/pebble/v2/vfs=-race=0
+RACED := $(addprefix ./internal/,lib/budget store/... replica cluster/membership cluster/backup cluster/transport broker/... protocol/amqp protocol/aws/... protocol/sqs protocol/kinesis protocol/dynamodb protocol/redis protocol/amqp/client protocol/kafka protocol/listen bridge/... server)
+# The race detector needs cgo. The tag keeps Pebble on the zstd in Go that the product uses.
+RACEFLAGS := -race -tags pebblegozstd
 
 # All targets use the same flags, so that they share the build cache. The linker drops debug
 # information from the binary and from tests, so the compiler need not write it. Compiler and
@@ -79,13 +76,11 @@ help: ## this list
 ##@ Also run by CI
 
 race: ## the packages with goroutines, under the race detector; needs a C compiler
-	GOGC=400 CGO_ENABLED=1 CGO_CFLAGS=-O0 $(GO) test -race -short -vet=off $(UNRACED) $(RACED)
-	GOGC=400 CGO_ENABLED=1 CGO_CFLAGS=-O0 $(GO) test -race -short -vet=off ./internal/cluster/transport
+	GOGC=400 CGO_ENABLED=1 $(GO) test $(RACEFLAGS) -short -vet=off $(RACED)
 
 # Fills the build cache for `race`. Go does not cache linked tests, so nothing is linked.
 race-compile:
-	CGO_ENABLED=1 CGO_CFLAGS=-O0 $(GO) list -race -export -test $(UNRACED) $(RACED) >/dev/null
-	CGO_ENABLED=1 CGO_CFLAGS=-O0 $(GO) list -race -export -test ./internal/cluster/transport >/dev/null
+	CGO_ENABLED=1 $(GO) list $(RACEFLAGS) -export -test $(RACED) >/dev/null
 
 sim: ## clusters under faults in virtual time; SEED=n replays one, SIMARGS="-for 5m" says how much
 	$(GO) run ./internal/testkit/sim/cmd/polylog-sim $(if $(SEED),-seed $(SEED) -trace,$(SIMARGS))

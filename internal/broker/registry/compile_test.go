@@ -40,10 +40,6 @@ func TestCandidatesReserveMemory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		memory := budget.New(128<<20, slog.New(slog.DiscardHandler))
 		tenant, req := New(nil, nil, memory).Tenant(""), Request{Text: `"int"` + strings.Repeat(" ", 100_000)}
-		// This first call fills encoding/json's cache, whose sync.Map `make race` does not instrument.
-		if err := tenant.withCandidate(t.Context(), &subject.Registry{}, subject.Name{Subject: "s"}, req, false, func(*candidate) error { return nil }); err != nil {
-			t.Fatal(err)
-		}
 		entered, finish := make(chan struct{}, maxParsers), make(chan struct{})
 		for range maxParsers {
 			go func() {
