@@ -39,8 +39,7 @@ func (a *App) clockReset() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "reset", Short: "Set log time back to the clock, so that retention and expiry resume", Args: arguments(0, 0),
 		Long: "Set log time back to the clock in all shards in which a wrong clock has left it ahead.\n\n" +
-			"Make sure that cluster time is right: if it is behind, messages will expire early once it is corrected.\n" +
-			"A cluster's upgrade must be final. A single node cannot go back to an older version afterwards.",
+			"Make sure that cluster time is right: if it is behind, messages will expire early once it is corrected.",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var s apitypes.Clock
 			if err := c.ask(cmd.Context(), "GET", "/v1/clock", nil, &s); err != nil {
@@ -53,7 +52,7 @@ func (a *App) clockReset() *cobra.Command {
 			if err := showClock(a.Out, &s); err != nil {
 				return err
 			}
-			const question = "A reset makes a single node's upgrade final. Is cluster time right, and should log time be set back to it?"
+			const question = "Is cluster time right, and should log time be set back to it?"
 			if !confirmed && (!terminal(a.In) || !a.agrees(cmd.Context(), question)) {
 				return errors.New("nothing was changed; if cluster time is right, confirm with --yes")
 			}

@@ -14,7 +14,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/record/removal"
 	"github.com/polylog-mq/polylog/internal/state/access"
-	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // AwaitAccounts returns the accounts of partitions, in their order; see broker.Broker.Accounts.
@@ -125,16 +124,12 @@ func stuckDeadLetters(ctx context.Context, q *queues.Queue) string {
 	return "the oldest dead letter stays in the queue: " + r.Reason.Error()
 }
 
-// ineffectiveStrategy returns a warning if a policy names a dead-letter strategy that does not take effect.
-func (o *Operator) ineffectiveStrategy(p *metadata.Policy) []string {
+// invalidStrategy returns a warning if a policy names an unknown dead-letter strategy.
+func invalidStrategy(p *metadata.Policy) []string {
 	const key = "dead-letter-strategy"
 	_, named := p.Definition.Lookup(key)
-	switch strategy := p.Definition.Text(key); {
-	case !named || strategy == "at-most-once":
-	case strategy != "at-least-once":
-		return []string{fmt.Sprintf("the policy '%s' has no valid %s: use at-least-once or at-most-once", p.Name, key)}
-	case o.broker.FeatureLevel() < member.Level3:
-		return []string{fmt.Sprintf("the %s of the policy '%s' has no effect until you run 'polylog cluster finish-upgrade'", key, p.Name)}
+	if strategy := p.Definition.Text(key); !named || strategy == "at-most-once" || strategy == "at-least-once" {
+		return nil
 	}
-	return nil
+	return []string{fmt.Sprintf("the policy '%s' has no valid %s: use at-least-once or at-most-once", p.Name, key)}
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/cluster/membership"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/replica"
-	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // Clock describes cluster time, and the nodes and shards that differ from it.
@@ -41,7 +40,7 @@ func checkClock(_ context.Context, c *checkup) (status, message string) {
 func describeClock(node Node) apitypes.Clock {
 	s := node.Members().ClockStatus()
 	c := apitypes.Clock{Time: s.Now.UTC(), Nodes: clockErrors(s.Offsets), Shards: clockErrors(s.Ahead)}
-	c.Status, c.Message = judgeClock(&s, node.Broker().FeatureLevel())
+	c.Status, c.Message = judgeClock(&s)
 	return c
 }
 
@@ -53,8 +52,8 @@ func clockErrors[ID ~uint32 | ~uint64](ahead map[ID]time.Duration) []apitypes.Cl
 	return all
 }
 
-// judgeClock is the health check, given the cluster's feature level.
-func judgeClock(s *membership.ClockStatus, level uint32) (status, message string) {
+// judgeClock is the health check.
+func judgeClock(s *membership.ClockStatus) (status, message string) {
 	now := s.Now.UTC().Format(time.RFC3339)
 	var found []string
 	status = warning
@@ -69,9 +68,6 @@ func judgeClock(s *membership.ClockStatus, level uint32) (status, message string
 	}
 	if s.HoldLeft > 0 && status != critical { // otherwise nothing expires anyway
 		found = append(found, describeHold(s, now))
-		if level < member.Level3 {
-			found = append(found, "until 'polylog cluster finish-upgrade', short TTLs may wait too")
-		}
 	}
 	var nodes []finding
 	for _, e := range clockErrors(s.Offsets) {

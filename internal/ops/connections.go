@@ -8,12 +8,10 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
-	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 	"github.com/polylog-mq/polylog/internal/record"
-	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
-// The services that nodes call on each other, from feature level 2 on.
+// The services that nodes call on each other.
 const (
 	serviceConnections     = "ops.connections"      // answered with []apitypes.Connection as JSON
 	serviceCloseConnection = "ops.close-connection" // takes a closeRequest as JSON; answered if the connection existed
@@ -62,37 +60,12 @@ func localConnections(ctx context.Context, n Node) (all []apitypes.Connection) {
 func (o *Operator) remoteConnections(ctx context.Context) (all []apitypes.Connection) {
 	ctx, cancel := context.WithTimeout(ctx, 2*connectionReportTime)
 	defer cancel()
-	if o.broker.FeatureLevel() < member.Level2 {
-		return o.remoteAMQPConnections(ctx)
-	}
 	for _, text := range o.node.Calls().AskAll(ctx, serviceConnections, nil) {
 		var theirs []apitypes.Connection
 		if err := json.Unmarshal(text, &theirs); err != nil {
 			o.node.Logger().Warn("reading the connections of another node", "error", err)
 		}
 		all = append(all, theirs...)
-	}
-	return all
-}
-
-// remoteAMQPConnections is remoteConnections during an upgrade: nodes of feature level 1 report
-// only their AMQP connections.
-func (o *Operator) remoteAMQPConnections(ctx context.Context) (all []apitypes.Connection) {
-	s, others := o.node.AMQP(), map[string]record.NodeID{}
-	for _, n := range o.broker.Nodes() {
-		if n.ID != o.broker.NodeID() {
-			others[amqp.NameOfNode(n.ID)] = n.ID
-		}
-	}
-	if s == nil || len(others) == 0 {
-		return nil
-	}
-	for _, info := range s.ClusterConnections(ctx) {
-		if id, ok := others[info.Node]; ok {
-			c := DescribeAMQPConnection(&info)
-			c.Node = uint64(id)
-			all = append(all, c)
-		}
 	}
 	return all
 }
@@ -133,8 +106,8 @@ func (o *Operator) CloseConnection(ctx context.Context, name string, node uint64
 	setAuditTarget(ctx, "connection '%s' at node %d", name, c.Node)
 	r := closeRequest{c.Protocol, name, reason}
 	var closed bool
-	if c.Node == uint64(o.broker.NodeID()) || o.broker.FeatureLevel() < member.Level2 {
-		closed = r.perform(o.node) // the AMQP server passes an unknown name on to the other nodes
+	if c.Node == uint64(o.broker.NodeID()) {
+		closed = r.perform(o.node)
 	} else {
 		text, _ := json.Marshal(r) // strings always encode
 		closed = len(o.node.Calls().Ask(ctx, record.NodeID(c.Node), serviceCloseConnection, text)) > 0

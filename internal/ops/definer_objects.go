@@ -3,7 +3,6 @@ package ops
 import (
 	"context"
 	"errors"
-	"fmt"
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
@@ -30,18 +29,9 @@ func (d *Definer) CreateTopic(ctx context.Context, t metadata.NewTopic) error {
 	if d.draft != nil {
 		return d.draft.createTopic(ctx, t)
 	}
-	if t.AnyKafkaName {
-		if err := d.prepareKafkaName(ctx, t.Tenant, t.Name); err != nil {
-			return err
-		}
-	}
 	return awaitTopicResult(ctx, func(done func([]metadata.TopicResult)) {
 		d.broker.Metadata.CreateTopics(d.client, []metadata.NewTopic{t}, false, done)
 	})
-}
-
-func (d *Definer) prepareKafkaName(ctx context.Context, vhost, name string) error {
-	return broker.AwaitContext(ctx, func(done func(error)) { d.broker.Metadata.PrepareKafkaName(vhost, name, done) })
 }
 
 // ConfigureTopic sets Kafka's topic settings on a topic, queue or stream that the Definer has created.
@@ -105,8 +95,6 @@ func (d *Definer) DeclareQueue(ctx context.Context, s *broker.QueueSpec) (_ *que
 func (d *Definer) DefineSQSQueue(ctx context.Context, x sqs.Definition, adds bool) error {
 	if d.draft != nil {
 		x.Draft = d.draft.sqs
-	} else if err := d.prepareKafkaName(ctx, x.Tenant, x.Name); err != nil {
-		return fmt.Errorf("its Kafka name is taken: %w", err)
 	}
 	if adds {
 		return x.Apply(d.client, d.broker)

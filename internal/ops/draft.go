@@ -68,7 +68,7 @@ type policyName struct {
 }
 
 // ValidateOnly returns a Definer that changes nothing. Its methods return the errors that d's would return after the
-// same earlier calls, except those about resource limits, the feature level, and routes to an SNS topic with a denial.
+// same earlier calls, except those about resource limits and routes to an SNS topic with a denial.
 // It is not safe for concurrent use, and its methods that only delete must not be called.
 func (d *Definer) ValidateOnly(ctx context.Context) (*Definer, error) {
 	f := &draft{

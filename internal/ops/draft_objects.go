@@ -47,11 +47,7 @@ func (f *draft) createTopic(ctx context.Context, t metadata.NewTopic) error {
 	if f.TopicOf(t.Tenant, t.Name) != nil {
 		return fmt.Errorf("%w: %q", broker.ErrTopicExists, t.Name)
 	}
-	validated := t
-	if t.AnyKafkaName { // the creation would raise the feature level if the Kafka name is taken
-		validated.Tenant = noVhost
-	}
-	if err := cmp.Or(f.checkVhost(t.Tenant), f.validateTopic(ctx, validated)); err != nil {
+	if err := cmp.Or(f.checkVhost(t.Tenant), f.validateTopic(ctx, t)); err != nil {
 		return err
 	}
 	if t.Partitions == -1 {

@@ -9,28 +9,19 @@ import (
 	"github.com/polylog-mq/polylog/internal/bridge/federation"
 	"github.com/polylog-mq/polylog/internal/bridge/shovel"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
-	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
-// linksOf returns the links of one component in all vhosts. If known is false, only the controller can
-// report them, because the upgrade is not finished.
-func (c *checkup) linksOf(component string) (links []LinkStatus, known bool, err error) {
-	b := c.node.Broker()
-	if !slices.ContainsFunc(b.Metadata.Parameters(), func(p metadata.Parameter) bool { return p.Component == component }) {
-		return nil, true, nil
-	}
-	if b.FeatureLevel() < member.Level3 && b.Metadata.Controller() != b.NodeID() {
-		return nil, false, nil
+// linksOf returns the links of one component in all vhosts.
+func (c *checkup) linksOf(component string) ([]LinkStatus, error) {
+	if !slices.ContainsFunc(c.node.Broker().Metadata.Parameters(), func(p metadata.Parameter) bool { return p.Component == component }) {
+		return nil, nil
 	}
 	all, err := c.links()
-	return slices.DeleteFunc(slices.Clone(all), func(l LinkStatus) bool { return l.Component != component }), true, err
+	return slices.DeleteFunc(slices.Clone(all), func(l LinkStatus) bool { return l.Component != component }), err
 }
 
 // describeLinks returns the message of a check without findings.
-func describeLinks(links []LinkStatus, known bool) string {
-	if !known {
-		return "until the upgrade is finished, only the metadata's leader knows which have stopped"
-	}
+func describeLinks(links []LinkStatus) string {
 	paused := 0
 	for i := range links {
 		if links[i].Paused {
@@ -42,7 +33,7 @@ func describeLinks(links []LinkStatus, known bool) string {
 
 // checkShovels warns of the shovels that move no messages, unless they are paused.
 func checkShovels(_ context.Context, c *checkup) report {
-	links, known, err := c.linksOf(shovel.Component)
+	links, err := c.linksOf(shovel.Component)
 	if err != nil {
 		return reportWarning("checking shovels: %v", err)
 	}
@@ -52,12 +43,12 @@ func checkShovels(_ context.Context, c *checkup) report {
 			found = append(found, finding{harm: stoppedFlow, text: fmt.Sprintf("%q in vhost %q has stopped (%s)", l.Name, l.Vhost, l.Problem())})
 		}
 	}
-	return reportFindings(found, describeLinks(links, known))
+	return reportFindings(found, describeLinks(links))
 }
 
 // checkFederation warns of the links that may not run, have failed, are blocked or have a warning.
 func checkFederation(ctx context.Context, c *checkup) report {
-	links, known, err := c.linksOf(federation.Upstream)
+	links, err := c.linksOf(federation.Upstream)
 	refused := federation.Refused(ctx, c.node.Broker())
 	if err = cmp.Or(err, ctx.Err()); err != nil && len(refused) == 0 {
 		return reportWarning("checking federation links: %v", err)
@@ -79,5 +70,5 @@ func checkFederation(ctx context.Context, c *checkup) report {
 			found = append(found, finding{harm: lagging, text: fmt.Sprintf("%q in vhost %q is federated from %q, but %s", l.Federated, l.Vhost, l.Name, l.Warning)})
 		}
 	}
-	return reportFindings(found, describeLinks(links, known))
+	return reportFindings(found, describeLinks(links))
 }

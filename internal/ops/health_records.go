@@ -8,10 +8,9 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/record"
-	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
-// serviceReplicas takes no argument, and answers with a replicaReport as JSON. It needs feature level 3.
+// serviceReplicas takes no argument, and answers with a replicaReport as JSON.
 const serviceReplicas = "ops.replicas"
 
 // maxReportedPartitions bounds replicaReport.Missing.
@@ -47,7 +46,7 @@ func askReplicas(ctx context.Context, n Node, id record.NodeID) (r replicaReport
 	}
 	ctx, cancel := context.WithTimeout(ctx, refreshTimeout)
 	defer cancel()
-	if b.FeatureLevel() < member.Level3 || json.Unmarshal(n.Calls().Ask(ctx, id, serviceReplicas, nil), &r) != nil {
+	if json.Unmarshal(n.Calls().Ask(ctx, id, serviceReplicas, nil), &r) != nil {
 		return replicaReport{}
 	}
 	return r

@@ -8,7 +8,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/bridge/federation"
 	"github.com/polylog-mq/polylog/internal/bridge/link"
 	"github.com/polylog-mq/polylog/internal/bridge/shovel"
-	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // serviceLinks takes a vhost's name or allVhosts, and answers with its []LinkStatus as JSON.
@@ -85,12 +84,11 @@ func (o *Operator) Links(ctx context.Context) ([]LinkStatus, error) {
 
 func askLinks(ctx context.Context, n Node, vhost string) (all []LinkStatus, _ error) {
 	b := n.Broker()
-	switch controller := b.Metadata.Controller(); {
-	case controller == b.NodeID():
+	controller := b.Metadata.Controller()
+	if controller == b.NodeID() {
 		return localLinks(n, vhost), nil
-	case b.FeatureLevel() < member.Level3:
-		return nil, Errorf(Unavailable, "until the upgrade is finished, only node %d shows the state of links", controller)
-	case json.Unmarshal(n.Calls().Ask(ctx, controller, serviceLinks, []byte(vhost)), &all) != nil:
+	}
+	if json.Unmarshal(n.Calls().Ask(ctx, controller, serviceLinks, []byte(vhost)), &all) != nil {
 		return nil, Errorf(Unavailable, "the node that runs the links does not answer")
 	}
 	return all, nil

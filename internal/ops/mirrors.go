@@ -16,7 +16,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	jobstate "github.com/polylog-mq/polylog/internal/state/job"
-	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
@@ -35,7 +34,7 @@ func (o *Operator) CreateMirror(ctx context.Context, name string, m *apitypes.Ne
 		return nil, Errorf(Invalid, "a mirror's name has 1 to 100 letters, digits, dots, hyphens and underscores, and starts with a letter or digit")
 	}
 	spec := mirrorSpec(m)
-	hasReference := spec.MarkReferences()
+	spec.MarkReferences()
 	if err := spec.Check(); err != nil {
 		return nil, Errorf(Invalid, "%w", err)
 	}
@@ -47,11 +46,6 @@ func (o *Operator) CreateMirror(ctx context.Context, name string, m *apitypes.Ne
 	plan, err := o.node.Mirrors().Plan(ctx, spec, old)
 	if err != nil {
 		return nil, Errorf(Invalid, "the mirror '%s' cannot copy from its source: %w", name, err)
-	}
-	if (spec.FillGroups || hasReference || spec.Source.HasTemporaryKeys()) && !m.DryRun {
-		if err := broker.AwaitContext(ctx, func(done func(error)) { o.broker.RequireLevel(member.Level3, done) }); err != nil {
-			return nil, err
-		}
 	}
 	spec.Source.Cluster = plan.Cluster
 	switch owner := metadata.OwnerOf(o.Who); {

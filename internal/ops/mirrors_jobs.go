@@ -20,7 +20,6 @@ import (
 )
 
 // inactiveJobComponent is the component of the parameters that hold InactiveJobs. No list of parameters shows them.
-// Earlier releases would, so they need feature level 3.
 const inactiveJobComponent = "mirrored-jobs"
 
 // namedJobs is the number of inactive jobs that a message names.
@@ -85,7 +84,7 @@ func (j *InactiveJob) parameterKey() metadata.ParameterKey {
 	return metadata.ParameterKey{Component: inactiveJobComponent, Tenant: j.Vhost, Name: hex.EncodeToString(key[:])}
 }
 
-// Store durably creates or replaces the document. The cluster must have feature level 3.
+// Store durably creates or replaces the document.
 func (j *InactiveJob) Store(n Node, done func(error)) {
 	value, _ := json.Marshal(j) // it has only text, numbers and flags
 	n.Broker().Metadata.PutParameter(shard.NoClient, &metadata.Parameter{Key: j.parameterKey(), Value: value}, func(_ bool, err error) { done(err) })

@@ -10,11 +10,10 @@ import (
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/access"
-	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
-// The services through which nodes reach each other's operations, from feature level 2 on. The
-// asking node checks the permissions.
+// The services through which nodes reach each other's operations. The asking node checks
+// the permissions.
 const (
 	serviceOperations     = "ops.operations"      // takes a tenant; answers a list of apitypes.Operation as JSON
 	serviceOperationState = "ops.operation-state" // takes a stateRequest as JSON; answers a bool as JSON
@@ -84,14 +83,12 @@ func (o *Operator) Operations(ctx context.Context) []apitypes.Operation {
 	ctx, cancel := context.WithTimeout(ctx, operationReportTime)
 	defer cancel()
 	list := o.node.Operations().describe(ctx, o.Tenant)
-	if o.broker.FeatureLevel() >= member.Level2 {
-		for _, text := range o.node.Calls().AskAll(ctx, serviceOperations, []byte(o.Tenant)) {
-			var theirs []apitypes.Operation
-			if err := json.Unmarshal(text, &theirs); err != nil {
-				o.node.Logger().Warn("reading the operations of another node", "error", err)
-			}
-			list = append(list, theirs...)
+	for _, text := range o.node.Calls().AskAll(ctx, serviceOperations, []byte(o.Tenant)) {
+		var theirs []apitypes.Operation
+		if err := json.Unmarshal(text, &theirs); err != nil {
+			o.node.Logger().Warn("reading the operations of another node", "error", err)
 		}
+		list = append(list, theirs...)
 	}
 	list = slices.DeleteFunc(list, func(op apitypes.Operation) bool { return o.Authorize(access.Consume, access.Topic, op.Queue) != nil })
 	slices.SortFunc(list, func(a, b apitypes.Operation) int { return b.Started.Compare(a.Started) })

@@ -17,7 +17,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record/schema"
-	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/parameter"
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
@@ -136,11 +135,6 @@ func (o *Operator) DeleteParameter(ctx context.Context, component, name string) 
 func (d *Definer) PutParameter(ctx context.Context, p *Parameter) (created bool, err error) {
 	if _, err := p.Check(); err != nil {
 		return false, err
-	}
-	if p.RefersToSecret() && d.draft == nil {
-		if err := broker.AwaitContext(ctx, func(done func(error)) { d.broker.RequireLevel(member.Level3, done) }); err != nil {
-			return false, err
-		}
 	}
 	if p.Component != parameter.TenantLimits {
 		return d.putValue(ctx, &metadata.Parameter{

@@ -9,7 +9,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/state/access"
-	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // Policies lists the policies, or the operator policies. Like the other operations on policies, it
@@ -51,11 +50,7 @@ func (o *Operator) PutPolicy(ctx context.Context, name string, operator bool, p 
 	}
 	client := shard.ClientOf(ctx)
 	if u := o.broker.Metadata.User(o.Who.Name); u == nil || !u.HasTag(access.AdministratorTag) {
-		client = o.userClient(ctx)
-		// An author raises a single node's feature level, so below level 2 only the policies that need one get it.
-		if o.broker.FeatureLevel() >= member.Level2 || policy.Federates() || o.broker.Metadata.UserHasDenial(o.Who.Name) {
-			policy.Author = o.Who.Name
-		}
+		client, policy.Author = o.userClient(ctx), o.Who.Name
 	}
 	return NewDefiner(o.broker, client).PutPolicy(ctx, policy)
 }

@@ -96,7 +96,7 @@ func (o *Operator) gatherReview(ctx context.Context) *review {
 	r.nodes = gatherSetups(ctx, o.node)
 	barrier.Wait()
 	r.status = o.node.Members().Status()
-	r.missing = r.missingNodes(o.broker.FeatureLevel())
+	r.missing = r.missingNodes()
 	return r
 }
 

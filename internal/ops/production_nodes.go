@@ -12,10 +12,9 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/record"
-	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
-// serviceSetup is answered with a nodeSetup as JSON, from feature level 3 on.
+// serviceSetup is answered with a nodeSetup as JSON.
 const serviceSetup = "ops.setup"
 
 const (
@@ -90,9 +89,6 @@ func plaintextSettings(listeners []Listener) (settings []string) {
 // gatherSetups returns the setups of this node and of the others that answer, by id.
 func gatherSetups(ctx context.Context, n Node) []nodeSetup {
 	all := []nodeSetup{localSetup(n)}
-	if n.Broker().FeatureLevel() < member.Level3 {
-		return all
-	}
 	for _, text := range n.Calls().AskAll(ctx, serviceSetup, nil) {
 		var s nodeSetup
 		if json.Unmarshal(text, &s) == nil { // otherwise the node is reported as missing
@@ -107,8 +103,8 @@ func (r *review) answered(id record.NodeID) bool {
 	return slices.ContainsFunc(r.nodes, func(s nodeSetup) bool { return s.Node == uint64(id) })
 }
 
-// missingNodes returns a finding if some members are not in r.nodes, given the cluster's feature level.
-func (r *review) missingNodes(level uint32) []apitypes.ReviewFinding {
+// missingNodes returns a finding if some members are not in r.nodes.
+func (r *review) missingNodes() []apitypes.ReviewFinding {
 	var ids []uint64
 	for i := range r.status.Nodes {
 		if id := r.status.Nodes[i].ID; !r.answered(id) {
@@ -118,11 +114,10 @@ func (r *review) missingNodes(level uint32) []apitypes.ReviewFinding {
 	if len(ids) == 0 {
 		return nil
 	}
-	why, advice := "no answer", "run the check again when 'polylog cluster status' shows all nodes alive"
-	if level < member.Level3 {
-		why, advice = "the upgrade is not final", "run the check at each node, or after 'polylog cluster finish-upgrade'"
-	}
-	return []apitypes.ReviewFinding{{Status: apitypes.ReviewUnknown, Problem: nameNodes(ids) + " not checked: " + why, Advice: advice, Nodes: ids}}
+	return []apitypes.ReviewFinding{{
+		Status: apitypes.ReviewUnknown, Problem: nameNodes(ids) + " not checked: no answer", Nodes: ids,
+		Advice: "run the check again when 'polylog cluster status' shows all nodes alive",
+	}}
 }
 
 // nodeRule is a requirement on each node.

@@ -64,22 +64,20 @@ func TestProductionRulesOnNodes(t *testing.T) {
 }
 
 func TestProductionPassesNothingUnseen(t *testing.T) {
-	for level, why := range map[uint32]string{member.Level2: "the upgrade is not final", member.Level3: "no answer"} {
-		r := soundReview(3)
-		r.nodes = r.nodes[:1]
-		r.missing = r.missingNodes(level)
-		var want []string
-		for _, name := range []string{"logins", "loopback", "tls", "backup", "clocks", "memory", "files"} {
-			want = append(want, name+" unknown nodes 2, 3 not checked: "+why)
-		}
-		if got := nodeFindings(t, r); !slices.Equal(got, want) {
-			t.Errorf("got %q, want %q", got, want)
-		}
-		if got := reviewReplicas(t.Context(), r); len(got) != 1 || got[0].Status != apitypes.ReviewUnknown {
-			t.Errorf("the replicas of nodes that count as alive, but were not checked: %+v", got)
-		}
-	}
 	r := soundReview(3)
+	r.nodes = r.nodes[:1]
+	r.missing = r.missingNodes()
+	var want []string
+	for _, name := range []string{"logins", "loopback", "tls", "backup", "clocks", "memory", "files"} {
+		want = append(want, name+" unknown nodes 2, 3 not checked: no answer")
+	}
+	if got := nodeFindings(t, r); !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	if got := reviewReplicas(t.Context(), r); len(got) != 1 || got[0].Status != apitypes.ReviewUnknown {
+		t.Errorf("the replicas of nodes that count as alive, but were not checked: %+v", got)
+	}
+	r = soundReview(3)
 	r.stale = true
 	if got := nodeFindings(t, r); len(got) != len(productionChecks) {
 		t.Errorf("with stale metadata only these are unknown: %q", got)

@@ -143,7 +143,7 @@ func (o *Operator) describeQueue(ctx context.Context, q *queues.Queue) (apitypes
 	for _, p := range policies {
 		if p != nil {
 			out.Policies = append(out.Policies, p.Name)
-			out.Warnings = append(out.Warnings, o.ineffectiveStrategy(p)...)
+			out.Warnings = append(out.Warnings, invalidStrategy(p)...)
 		}
 	}
 	return out, err

@@ -110,7 +110,7 @@ type ClusterShard struct {
 	// Unavailable is set if the answering node reaches no majority of the voters.
 	Unavailable bool       `json:"unavailable,omitempty" yaml:"unavailable,omitempty"`
 	Advice      string     `json:"advice,omitempty" yaml:"advice,omitempty" doc:"What to do about a shard that has lost its majority."`
-	Load        *ShardLoad `json:"load,omitempty" yaml:"load,omitempty" doc:"Omitted for the metadata, on a single node, below feature level 3, and until it is measured."`
+	Load        *ShardLoad `json:"load,omitempty" yaml:"load,omitempty" doc:"Omitted for the metadata, on a single node, and until it is measured."`
 }
 
 // Standalone reports whether the node has never been part of a cluster. It then measures no shard's size or load.

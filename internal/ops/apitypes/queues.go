@@ -75,7 +75,7 @@ type Queue struct {
 
 	AtLeastOnce      bool     `json:"atLeastOnce,omitempty" yaml:"atLeastOnce,omitempty" doc:"A dead letter without a target waits in the queue, and counts as dying. Lists of queues omit it."`
 	DeadLettersStuck string   `json:"deadLettersStuck,omitempty" yaml:"deadLettersStuck,omitempty" doc:"Why the dying messages cannot leave, if a target is missing or refuses them. Lists of queues omit it."`
-	Account          *Account `json:"account,omitempty" yaml:"account,omitempty" doc:"Where the messages went. Lists omit it, as does a server below feature level 3 or without an answer from a shard."`
+	Account          *Account `json:"account,omitempty" yaml:"account,omitempty" doc:"Where the messages went. Lists omit it, as does a server without an answer from a shard."`
 }
 
 // Count is the number of messages that an operation affected.

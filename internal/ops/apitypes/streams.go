@@ -41,7 +41,7 @@ type Stream struct {
 	LastID  string  `json:"lastId,omitempty" yaml:"lastId,omitempty"`
 	Groups  []Group `json:"groups,omitempty" yaml:"groups,omitempty"`
 
-	Account  *Account `json:"account,omitempty" yaml:"account,omitempty" doc:"Where the messages went. Lists omit it, as does a server below feature level 3 or without an answer from a shard."`
+	Account  *Account `json:"account,omitempty" yaml:"account,omitempty" doc:"Where the messages went. Lists omit it, as does a server without an answer from a shard."`
 	Warnings []string `json:"warnings,omitempty" yaml:"warnings,omitempty" doc:"A count that is too high, and settings that have no effect. A list of streams omits the latter."`
 }
 

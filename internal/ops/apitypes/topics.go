@@ -16,7 +16,7 @@ type Topic struct {
 	// Warnings explains the settings that have no effect.
 	Warnings []string `json:"warnings,omitempty" yaml:"warnings,omitempty"`
 
-	Account *Account `json:"account,omitempty" yaml:"account,omitempty" doc:"Where the messages went. Lists omit it, as does a server below feature level 3 or without an answer from a shard."`
+	Account *Account `json:"account,omitempty" yaml:"account,omitempty" doc:"Where the messages went. Lists omit it, as does a server without an answer from a shard."`
 	AsQueue *Backlog `json:"asQueue,omitempty" yaml:"asQueue,omitempty" doc:"Set if AMQP or SQS clients have consumed the topic as a queue. Lists omit it, as does a server without an answer from a shard."`
 	Expiry  *Expiry  `json:"expiry,omitempty" yaml:"expiry,omitempty" doc:"Set if a Redis client has given the topic a TTL. Lists omit it, as does a server without an answer from a shard."`
 }

@@ -186,7 +186,7 @@ func loadBothSides(n ops.Node, document []byte) (source *sharedDocument, local [
 	}
 	owned, local = mirror.LoadOwned(b, source.Cluster), localShared(newExport(n, ""))
 	disownReplacedUsers(local, n.Mirrors().Following(source.Cluster), owned)
-	source.skipped = source.settleJobs(b, local, owned)
+	source.skipped = source.settleJobs(local, owned)
 	return source, local, owned, nil
 }
 

@@ -9,13 +9,11 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/bridge/connect/rest"
 	"github.com/polylog-mq/polylog/internal/bridge/mirror"
-	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/sql"
 	"github.com/polylog-mq/polylog/internal/state/access"
-	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/parameter"
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
@@ -84,7 +82,7 @@ func (e *exporting) statementJob(vhost string, x *sql.Described) ops.InactiveJob
 
 // settleJobs limits the source's jobs to those that can be stored here, and returns what is therefore not copied.
 // If the source has not listed its jobs, the present copies stay.
-func (d *sharedDocument) settleJobs(b *broker.Broker, local []sharedDefinition, owned map[mirror.Key]bool) (skipped []mirror.Skipped) {
+func (d *sharedDocument) settleJobs(local []sharedDefinition, owned map[mirror.Key]bool) (skipped []mirror.Skipped) {
 	const all = "SQL and connectors"
 	isJob := func(x sharedDefinition) bool { return x.part == partJobs }
 	if d.JobsProblem == nil || *d.JobsProblem != "" {
@@ -98,10 +96,6 @@ func (d *sharedDocument) settleJobs(b *broker.Broker, local []sharedDefinition, 
 			return []mirror.Skipped{{Topic: all, Reason: "the source runs an earlier release, which cannot list them: upgrade it, or create them here after the switch"}}
 		}
 		return []mirror.Skipped{{Topic: all, Reason: "the source cannot list them: " + *d.JobsProblem}}
-	}
-	if b.FeatureLevel() < member.Level3 && slices.ContainsFunc(d.entries, isJob) {
-		d.entries = slices.DeleteFunc(d.entries, isJob)
-		return []mirror.Skipped{{Topic: all, Reason: "they need feature level 3: run 'polylog cluster finish-upgrade' here"}}
 	}
 	seen := map[mirror.Key]bool{}
 	d.entries = slices.DeleteFunc(d.entries, func(x sharedDefinition) bool {

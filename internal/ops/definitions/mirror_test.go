@@ -106,7 +106,7 @@ func TestJobsStayUnlessTheSourceListsThem(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		skipped := d.settleJobs(nil, local, owned)
+		skipped := d.settleJobs(local, owned)
 		if imported, removed, _ := compareShared(nil, d.shared(), local, owned); len(imported)+len(removed) > 0 || len(skipped) != 1 || !strings.Contains(skipped[0].Reason, reason) {
 			t.Errorf("%s: %d jobs are copied and %d removed; skipped: %v", document, len(imported), len(removed), skipped)
 		}

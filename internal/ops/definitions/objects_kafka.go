@@ -125,9 +125,6 @@ func (im *importing) reportDisplaced() {
 			continue
 		}
 		why := fmt.Errorf("it is '%s', because another object has '%s'", name, topic.Spelling(t.Name))
-		if name == "" {
-			why = fmt.Errorf("it has none, because another object has '%s'; to give it one, finish the cluster's upgrade, delete it and import again", topic.Spelling(t.Name))
-		}
 		im.note(called("Kafka name of", t.Name, id.vhost), importWarning{why})
 	}
 }

@@ -27,8 +27,8 @@ func (u *User) hasDenial() bool {
 	return !u.Administrator && u.Broker.Metadata.UserHasDenial(u.Who.Name)
 }
 
-// AuthorOf returns the author to store with a parameter that the user sets. An author raises a single node's feature
-// level, so a shovel gets one only where it matters.
+// AuthorOf returns the author to store with a parameter that the user sets. A shovel's author decides only who may
+// read and change it, so it is stored only for a user with a denial.
 func (u *User) AuthorOf(component string) string {
 	if u.Administrator || component == shovel.Component && !u.hasDenial() {
 		return ""

@@ -53,25 +53,22 @@ func startOn(t *testing.T, fs vfs.FS, level uint32, log *sharedLog) *node {
 	return &node{t: t, Server: s}
 }
 
-// Below feature level 3 the counts stay in memory, so that the previous release can open the folder.
 func TestUnroutableAfterRestart(t *testing.T) {
 	t.Parallel()
-	for level, want := range map[uint32]string{2: "", 3: "1 dropped lost"} {
-		var fs vfs.FS
-		for range 5 { // a stop waits less than a second for the count, which a busy machine can exceed
-			log := &sharedLog{}
-			fs = vfs.NewMem()
-			n := startOn(t, fs, level, log)
-			n.publishAMQP("amq.topic", "lost", false)
-			n.contains(n.unroutable("amq.topic"), "1 dropped lost")
-			if n.Stop(); !log.has("closing the broker", "deadline exceeded") {
-				break
-			}
+	var fs vfs.FS
+	for range 5 { // a stop waits less than a second for the count, which a busy machine can exceed
+		log := &sharedLog{}
+		fs = vfs.NewMem()
+		n := startOn(t, fs, 0, log)
+		n.publishAMQP("amq.topic", "lost", false)
+		n.contains(n.unroutable("amq.topic"), "1 dropped lost")
+		if n.Stop(); !log.has("closing the broker", "deadline exceeded") {
+			break
 		}
-		n := startOn(t, fs, level, &sharedLog{})
-		if got := n.unroutable("amq.topic"); got != want || n.Broker().FeatureLevel() != level {
-			t.Errorf("at level %d: %q at level %d", level, got, n.Broker().FeatureLevel())
-		}
+	}
+	n := startOn(t, fs, 0, &sharedLog{})
+	if got := n.unroutable("amq.topic"); got != "1 dropped lost" {
+		t.Errorf("after the restart: %q", got)
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/server"
 	"github.com/polylog-mq/polylog/internal/server/config"
+	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/testkit/testlog"
 )
 
@@ -187,9 +188,10 @@ func TestProductionCheckWithoutReplicas(t *testing.T) {
 
 func TestProductionNeedsAFinalUpgrade(t *testing.T) {
 	t.Parallel()
-	n := startOn(t, vfs.NewMem(), 2, &sharedLog{})
+	n := startOn(t, vfs.NewMem(), member.HighestLevel-1, &sharedLog{})
 	const accepted = "logins,loopback,replicas,racks,backup,clocks," + ofTheMachine
-	n.contains(n.fails(1, "check", "production", "--skip", accepted), "the feature level is 2 of 3", "finish-upgrade")
+	levels := fmt.Sprintf("the feature level is %d of %d", member.HighestLevel-1, member.HighestLevel)
+	n.contains(n.fails(1, "check", "production", "--skip", accepted), levels, "finish-upgrade")
 	n.cli("cluster", "finish-upgrade")
 	n.cli("check", "production", "--skip", accepted)
 }

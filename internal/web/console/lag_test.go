@@ -73,7 +73,7 @@ func TestSkipMovesOnePartition(t *testing.T) {
 		t.Fatal(err)
 	}
 	seek, err := p.request(q)
-	if p.describe(g, true); err != nil || seek.Shift != 1 || !slices.Equal(seek.Partitions, []int32{1}) || !strings.Contains(p.Shell, "--topic t --partition 1 --shift=1") {
+	if p.describe(g); err != nil || seek.Shift != 1 || !slices.Equal(seek.Partitions, []int32{1}) || !strings.Contains(p.Shell, "--topic t --partition 1 --shift=1") {
 		t.Errorf("%+v, %+v, %v", p, seek, err)
 	}
 }

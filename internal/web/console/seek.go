@@ -9,7 +9,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
-	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // seekPlan previews the effect of resetting a group's offsets.
@@ -55,7 +54,7 @@ func (q *request) plan(g *groupTrack, dryRun bool) (*seekPlan, error) {
 			p.One = &move{m.Topic, m.Partition, m.Start, m.End, from, m.To}
 		}
 	}
-	p.describe(g, q.b.FeatureLevel() >= member.Level3)
+	p.describe(g)
 	return p, nil
 }
 
@@ -117,7 +116,7 @@ func parseTime(text string) (time.Time, error) {
 }
 
 // describe says what the plan does, and how to do the same from a shell.
-func (p *seekPlan) describe(g *groupTrack, keepsArchive bool) {
+func (p *seekPlan) describe(g *groupTrack) {
 	var effects []string
 	if p.Skipped > 0 {
 		effects = append(effects, count(p.Skipped, "record")+" will never be consumed by this group.")
@@ -130,9 +129,6 @@ func (p *seekPlan) describe(g *groupTrack, keepsArchive bool) {
 		p.Effect = "No record is skipped or repeated."
 	} else if effects == nil {
 		p.Effect = "Nothing changes: the group is already at that position."
-	}
-	if g.Archived > 0 && effects != nil && !keepsArchive {
-		p.Effect += " Archived records of the affected partitions can no longer be redriven."
 	}
 	shell := "polylog group seek " + quoted(g.Name)
 	if g.Kind == ops.Redis {

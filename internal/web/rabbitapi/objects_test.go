@@ -2,15 +2,9 @@ package rabbitapi_test
 
 import (
 	"encoding/json"
-	"errors"
 	"reflect"
 	"strings"
-	"sync/atomic"
 	"testing"
-
-	"github.com/cockroachdb/pebble/v2/vfs"
-
-	"github.com/polylog-mq/polylog/internal/server"
 )
 
 // everyKind has objects of every kind, as an export writes them. The queue "declared" and the
@@ -190,39 +184,13 @@ func TestDefinitionsKeepKafkaNames(t *testing.T) {
 	}
 }
 
-// oldFormat is a file system that refuses an upgrade of the data format while oldFormat.pinned
-// is set. The node then behaves like a member of a cluster whose upgrade is not final.
-type oldFormat struct {
-	vfs.FS
-	pinned atomic.Bool
-}
-
-func (f *oldFormat) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
-	if f.pinned.Load() && strings.Contains(name, "FORMAT") {
-		return nil, errors.New("the format is pinned")
-	}
-	return f.FS.Create(name, category)
-}
-
 func TestImportLeavesNoObjectWithoutItsKafkaName(t *testing.T) {
-	fs := &oldFormat{FS: vfs.NewMem()}
-	m := startOn(t, server.Options{FS: fs, InitialLevel: 1})
-	fs.pinned.Store(true)
+	m := start(t)
 	const definitions = `{
 		"queues":[{"name":"a:b","vhost":"/","arguments":{"x-queue-type":"stream"}},{"name":"a+b","vhost":"/","arguments":{"x-queue-type":"stream"}},
 			{"name":"c:fifo","vhost":"/","arguments":{"x-queue-type":"stream"}}],
 		"sqs_queues":[{"name":"c.fifo","attributes":{"FifoQueue":"true"}}],
 		"redis_streams":[{"name":"d:e"},{"name":"d+e"}]}`
-	refused := m.imported("/api/definitions", definitions).LeftOut
-	if len(refused) != 3 {
-		t.Errorf("before the upgrade is final: %+v", refused)
-	}
-	for _, x := range refused {
-		if !x.Failed || !strings.Contains(x.Why, "finish-upgrade") {
-			t.Errorf("before the upgrade is final: %+v", x)
-		}
-	}
-	fs.pinned.Store(false)
 	m.imported("/api/definitions", definitions)
 	b := m.node.Broker()
 	for _, name := range []string{"a:b", "a+b", "c:fifo", "c.fifo", "d:e", "d+e"} {

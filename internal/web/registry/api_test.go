@@ -175,23 +175,6 @@ func TestDeletedTenantLosesItsSchemas(t *testing.T) {
 	}
 }
 
-// TestOnlyAChangeRaisesTheFormat checks that requests that change nothing do not raise the data
-// format, so the server can still be downgraded.
-func TestOnlyAChangeRaisesTheFormat(t *testing.T) {
-	s := start(t, vfs.NewMem(), testlog.New(t)) // a single node, also with brokertest.AtGateway
-	for _, request := range []string{"GET /subjects", "POST /subjects/a", "POST /compatibility/subjects/a/versions", "DELETE /subjects/a", "DELETE /config"} {
-		method, path, _ := strings.Cut(request, " ")
-		s.send("registry", "", method, path, record(1))
-	}
-	if format := s.Store().Format(); format != 1 {
-		t.Errorf("format %d before any change", format)
-	}
-	s.must("registry", "POST", "/subjects/a/versions", record(1))
-	if format, level := s.Store().Format(), s.Broker().FeatureLevel(); format != 2 || level != 2 {
-		t.Errorf("format %d and level %d after a change", format, level)
-	}
-}
-
 // TestConcurrentRegistrations races schemas that are each compatible with the first version, but
 // not with each other. Only one may win.
 func TestConcurrentRegistrations(t *testing.T) {

@@ -33,7 +33,7 @@ func start(t testing.TB, fs vfs.FS, log *slog.Logger, changes ...func(*config.Co
 	for _, change := range changes {
 		change(&c)
 	}
-	s, err := server.Start(t.Context(), server.Options{Config: c, Logger: log, Version: "test", FS: fs, Embedded: true, InitialLevel: 1})
+	s, err := server.Start(t.Context(), server.Options{Config: c, Logger: log, Version: "test", FS: fs, Embedded: true})
 	if err != nil {
 		t.Fatal(err)
 	}
