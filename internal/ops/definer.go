@@ -2,12 +2,12 @@ package ops
 
 import (
 	"context"
-	"errors"
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/ops/draft"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/dynamic"
@@ -21,7 +21,7 @@ import (
 type Definer struct {
 	broker *broker.Broker
 	client shard.Client
-	draft  *draft // not nil if the Definer only validates
+	draft  *draft.Draft // not nil if the Definer only validates
 }
 
 // NewDefiner returns a Definer that proposes changes for a client. A mirror, which alone may change its
@@ -38,13 +38,24 @@ func (o *Operator) Definer(ctx context.Context) (*Definer, error) {
 	return NewDefiner(o.broker, shard.ClientOf(ctx)), nil
 }
 
-// Node returns the node at which the Operator works.
-func (o *Operator) Node() Node { return o.node }
+// ValidateOnly returns a Definer that changes nothing. Its methods return the errors that d's would return after the
+// same earlier calls, except those about resource limits and routes to an SNS topic with a denial.
+// It is not safe for concurrent use, and its methods that only delete must not be called.
+func (d *Definer) ValidateOnly(ctx context.Context) (*Definer, error) {
+	f, err := draft.New(ctx, d.broker, d.client)
+	if err != nil {
+		return nil, err
+	}
+	return &Definer{broker: d.broker, client: d.client, draft: f}, nil
+}
+
+// TakeEffect returns the strongest effect of the calls of a validate-only Definer since the last TakeEffect.
+func (d *Definer) TakeEffect() draft.Effect { return d.draft.TakeEffect() }
 
 // PutUser creates a user, or changes a user's password and tags.
 func (d *Definer) PutUser(ctx context.Context, s *metadata.UserSpec) (created bool, err error) {
 	if d.draft != nil {
-		return d.draft.putUser(s)
+		return d.draft.PutUser(s)
 	}
 	return broker.AwaitValueContext(ctx, func(done func(bool, error)) { d.broker.Metadata.PutUser(d.client, s, done) })
 }
@@ -56,7 +67,7 @@ func (d *Definer) PutVhost(ctx context.Context, name string, info metadata.Tenan
 		return false, err
 	}
 	if d.draft != nil {
-		return d.draft.putVhost(name, info)
+		return d.draft.PutVhost(name, info)
 	}
 	created, err = broker.AwaitValueContext(ctx, func(done func(bool, error)) { d.broker.Metadata.CreateTenant(d.client, name, info, done) })
 	if err != nil || !created || d.broker.Metadata.User(creator) == nil {
@@ -68,7 +79,7 @@ func (d *Definer) PutVhost(ctx context.Context, name string, info metadata.Tenan
 // SetPermission replaces a user's permission in the vhost p.Tenant.
 func (d *Definer) SetPermission(ctx context.Context, user string, p apitypes.Permission) error {
 	if d.draft != nil {
-		return d.draft.setPermission(user, p)
+		return d.draft.SetPermission(user, p)
 	}
 	return broker.AwaitContext(ctx, func(done func(error)) {
 		d.broker.Metadata.SetPermission(d.client, user, p.Tenant, p.Configure, p.Write, p.Read, done)
@@ -78,7 +89,7 @@ func (d *Definer) SetPermission(ctx context.Context, user string, p apitypes.Per
 // SetTopicPermission limits the routing keys that a user may use at a topic exchange.
 func (d *Definer) SetTopicPermission(ctx context.Context, user, vhost, exchange, write, read string) error {
 	if d.draft != nil {
-		return d.draft.setTopicPermission(user, vhost, exchange, write, read)
+		return d.draft.SetTopicPermission(user, vhost, exchange, write, read)
 	}
 	return broker.AwaitContext(ctx, func(done func(error)) {
 		d.broker.Metadata.SetTopicPermission(d.client, user, vhost, exchange, write, read, done)
@@ -98,7 +109,7 @@ func (d *Definer) AlterSettings(ctx context.Context, cmd *dynamic.Alter) error {
 // HasVhost reports whether a vhost exists, or would be created by a validate-only Definer.
 func (d *Definer) HasVhost(name string) bool {
 	if d.draft != nil {
-		return d.draft.checkVhost(name) == nil
+		return d.draft.CheckVhost(name) == nil
 	}
 	return d.broker.Metadata.Tenant(name)
 }
@@ -106,7 +117,7 @@ func (d *Definer) HasVhost(name string) bool {
 // ProtectVhost turns a vhost's deletion protection on or off.
 func (d *Definer) ProtectVhost(ctx context.Context, name string, protected bool) error {
 	if d.draft != nil {
-		return d.draft.protectVhost(name, protected)
+		return d.draft.ProtectVhost(name, protected)
 	}
 	return broker.AwaitContext(ctx, func(done func(error)) { d.broker.Metadata.ProtectTenant(d.client, name, protected, done) })
 }
@@ -114,7 +125,7 @@ func (d *Definer) ProtectVhost(ctx context.Context, name string, protected bool)
 // PutRule adds an ACL, even one that has no effect.
 func (d *Definer) PutRule(ctx context.Context, r access.Rule) error {
 	if d.draft != nil {
-		return d.draft.putRule(r)
+		return d.draft.PutRule(r)
 	}
 	return broker.AwaitContext(ctx, func(done func(error)) { d.broker.Metadata.PutRules(d.client, []access.Rule{r}, done) })
 }
@@ -124,7 +135,7 @@ func (d *Definer) PutPolicy(ctx context.Context, p *metadata.Policy) (created bo
 	p = new(*p)
 	p.Definition = route.Table(StoredPolicy(wire.Table(p.Definition), p.Operator))
 	if d.draft != nil {
-		created, err = d.draft.putPolicy(p)
+		created, err = d.draft.PutPolicy(p)
 	} else {
 		created, err = broker.AwaitValueContext(ctx, func(done func(bool, error)) { d.broker.Metadata.PutPolicy(d.client, p, done) })
 	}
@@ -134,7 +145,7 @@ func (d *Definer) PutPolicy(ctx context.Context, p *metadata.Policy) (created bo
 // DeclareExchange creates an exchange, or compares the declaration with the existing one.
 func (d *Definer) DeclareExchange(ctx context.Context, s *metadata.ExchangeSpec) (created bool, err error) {
 	if d.draft != nil {
-		return d.draft.declareExchange(s)
+		return d.draft.DeclareExchange(s)
 	}
 	return broker.AwaitValueContext(ctx, func(done func(bool, error)) { d.broker.Metadata.DeclareExchange(d.client, s, done) })
 }
@@ -142,7 +153,7 @@ func (d *Definer) DeclareExchange(ctx context.Context, s *metadata.ExchangeSpec)
 // CreateSNSTopic creates an SNS topic, or compares it with the existing one.
 func (d *Definer) CreateSNSTopic(ctx context.Context, s *metadata.SNSTopicSpec) (created bool, err error) {
 	if d.draft != nil {
-		return d.draft.createSNSTopic(s)
+		return d.draft.CreateSNSTopic(s)
 	}
 	return broker.AwaitValueContext(ctx, func(done func(bool, error)) { d.broker.Metadata.CreateSNSTopic(d.client, s, done) })
 }
@@ -150,13 +161,10 @@ func (d *Definer) CreateSNSTopic(ctx context.Context, s *metadata.SNSTopicSpec) 
 // ImportBinding adds a binding that is described completely; see metadata.Metadata.ImportBinding.
 func (d *Definer) ImportBinding(ctx context.Context, b *metadata.Binding) error {
 	if d.draft != nil {
-		return d.draft.importBinding(ctx, b)
+		return d.draft.ImportBinding(ctx, b)
 	}
 	return broker.AwaitContext(ctx, func(done func(error)) { d.broker.Metadata.ImportBinding(d.client, b, done) })
 }
-
-// ErrNoSNSTopic is the error of Definer.Subscribe for a missing topic.
-var ErrNoSNSTopic = errors.New("there is no SNS topic")
 
 // Subscribe subscribes a queue to an SNS topic, or compares the attributes with those of the existing subscription.
 func (d *Definer) Subscribe(ctx context.Context, vhost, topic, queue string, attributes map[string]string) error {
@@ -168,9 +176,9 @@ func (d *Definer) Subscribe(ctx context.Context, vhost, topic, queue string, att
 	}
 	switch {
 	case d.draft != nil:
-		return d.draft.subscribe(vhost, topic, queue, attributes)
+		return d.draft.Subscribe(vhost, topic, queue, attributes)
 	case t == nil:
-		return ErrNoSNSTopic
+		return draft.ErrNoSNSTopic
 	}
 	return broker.AwaitContext(ctx, func(done func(error)) {
 		d.broker.Metadata.Subscribe(d.client, t, queue, attributes, func(_ *metadata.Subscription, err error) { done(err) })

@@ -27,7 +27,7 @@ func (d *Definer) TopicOf(vhost, name string) *shard.Topic {
 // CreateTopic creates a topic. It fails with broker.ErrTopicExists if the name is taken.
 func (d *Definer) CreateTopic(ctx context.Context, t metadata.NewTopic) error {
 	if d.draft != nil {
-		return d.draft.createTopic(ctx, t)
+		return d.draft.CreateTopic(ctx, t)
 	}
 	return awaitTopicResult(ctx, func(done func([]metadata.TopicResult)) {
 		d.broker.Metadata.CreateTopics(d.client, []metadata.NewTopic{t}, false, done)
@@ -37,7 +37,7 @@ func (d *Definer) CreateTopic(ctx context.Context, t metadata.NewTopic) error {
 // ConfigureTopic sets Kafka's topic settings on a topic, queue or stream that the Definer has created.
 func (d *Definer) ConfigureTopic(ctx context.Context, t *shard.Topic, config []metadata.Config) error {
 	if d.draft != nil {
-		return d.draft.configureTopic(ctx, t, config)
+		return d.draft.ConfigureTopic(ctx, t, config)
 	}
 	alter := metadata.AlterTopic{UUID: t.UUID}
 	for _, c := range config {
@@ -54,7 +54,7 @@ func (d *Definer) ConfigureTopic(ctx context.Context, t *shard.Topic, config []m
 func (d *Definer) QueueSpec(vhost, name string, q route.Queue) (*broker.QueueSpec, error) {
 	q.Durable = q.Durable || q.Type("") == "quorum"
 	if d.draft != nil { // it may know another default queue type than the server
-		q.Arguments = d.draft.routes.Snapshot().QueueArguments(shard.TenantKey(vhost), &q)
+		q.Arguments = d.draft.QueueArguments(vhost, &q)
 	}
 	spec, err := queueSpecOf(d.broker, vhost, name, &q)
 	if err == nil {
@@ -94,7 +94,7 @@ func (d *Definer) DeclareQueue(ctx context.Context, s *broker.QueueSpec) (_ *que
 // it gives the attributes to an object that the Definer has created. See sqs.Definition.
 func (d *Definer) DefineSQSQueue(ctx context.Context, x sqs.Definition, adds bool) error {
 	if d.draft != nil {
-		x.Draft = d.draft.sqs
+		x.Draft = d.draft.SQS()
 	}
 	if adds {
 		return x.Apply(d.client, d.broker)
@@ -105,7 +105,7 @@ func (d *Definer) DefineSQSQueue(ctx context.Context, x sqs.Definition, adds boo
 // SetRedrivePolicy is sqs.Definition.SetRedrivePolicy.
 func (d *Definer) SetRedrivePolicy(x sqs.Definition, imported func(name string) bool) error {
 	if d.draft != nil {
-		x.Draft = d.draft.sqs
+		x.Draft = d.draft.SQS()
 	}
 	return x.SetRedrivePolicy(d.client, d.broker, imported)
 }
@@ -114,7 +114,7 @@ func (d *Definer) SetRedrivePolicy(x sqs.Definition, imported func(name string) 
 func (d *Definer) DefineKinesisStream(ctx context.Context, x *kinesis.Definition, adds bool) error {
 	switch {
 	case d.draft != nil:
-		return d.draft.defineKinesisStream(ctx, x, adds)
+		return d.draft.DefineKinesisStream(ctx, x, adds)
 	case adds:
 		return x.Apply(d.client, d.broker)
 	}
@@ -152,7 +152,7 @@ func (d *Definer) SetRedisWindow(ctx context.Context, p *shard.Partition, w redi
 // changeRedisStream proposes a command, in which it sets the partition.
 func (d *Definer) changeRedisStream(ctx context.Context, p *shard.Partition, cmd redisstream.Command) error {
 	if d.draft != nil {
-		return d.draft.changeRedisStream(ctx, p, cmd)
+		return d.draft.ChangeRedisStream(ctx, p, cmd)
 	}
 	cmd.Of().Partition = p.ID()
 	return broker.AwaitContext(ctx, func(done func(error)) {

@@ -29,3 +29,6 @@ func NewOperator(n Node, who access.Principal, tenant string) (*Operator, error)
 	}
 	return o, nil
 }
+
+// Node returns the node at which the Operator works.
+func (o *Operator) Node() Node { return o.node }

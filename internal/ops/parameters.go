@@ -205,7 +205,7 @@ func (d *Definer) putValue(ctx context.Context, p *metadata.Parameter) (created 
 		return false, err
 	}
 	if d.draft != nil {
-		return d.draft.putValue(p)
+		return d.draft.PutValue(p, len(LimitsOf(d.broker, p.Component, p.Tenant)) > 0)
 	}
 	return broker.AwaitValueContext(ctx, func(done func(bool, error)) { d.broker.Metadata.PutParameter(d.client, p, done) })
 }
@@ -215,7 +215,7 @@ func (d *Definer) deleteValue(ctx context.Context, k metadata.ParameterKey) erro
 		return err
 	}
 	if d.draft != nil {
-		return d.draft.deleteValue(k)
+		return d.draft.DeleteValue(k)
 	}
 	return broker.AwaitContext(ctx, func(done func(error)) { d.broker.Metadata.DeleteParameter(d.client, k, done) })
 }

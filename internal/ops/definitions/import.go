@@ -23,6 +23,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/textfile"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/ops/draft"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
 	"github.com/polylog-mq/polylog/internal/security/audit"
 	"github.com/polylog-mq/polylog/internal/sql"
@@ -332,7 +333,7 @@ func (im *importing) importPostponed(ctx context.Context) {
 		}
 		if effect, err := im.apply(ctx, d); err != nil {
 			im.note(d.what, err)
-		} else if effect == ops.Changed { // a missing object is in the plan already
+		} else if effect == draft.Changed { // a missing object is in the plan already
 			im.note(d.what, importWarning{errChanges})
 		}
 	}
@@ -385,7 +386,7 @@ func (im *importing) importCounted(ctx context.Context, d definition) {
 
 // apply imports a definition, and records it in the audit log. The log gets only the status of a
 // failure, because the error's text may quote a secret from the file. The effect is known only in a dry run.
-func (im *importing) apply(ctx context.Context, d definition) (ops.Effect, error) {
+func (im *importing) apply(ctx context.Context, d definition) (draft.Effect, error) {
 	err := d.make(ctx)
 	if im.plan != nil {
 		return im.to.TakeEffect(), err
@@ -396,7 +397,7 @@ func (im *importing) apply(ctx context.Context, d definition) (ops.Effect, error
 		e.Error = fmt.Sprint(status, " ", http.StatusText(status))
 	}
 	im.audit.Changed(e)
-	return ops.Unchanged, err
+	return draft.Unchanged, err
 }
 
 // readFields counts a definition's unknown fields. In a strict list, an unknown field is an error.

@@ -11,6 +11,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/ops/draft"
 )
 
 // This file imports SNS topics and subscriptions in SNS's own terms, for files that people write. An
@@ -48,7 +49,7 @@ func (x *subscriptionInfo) definition(im *importing) definition {
 	x.Vhost = im.vhostOf(x.Vhost)
 	return definition{called(fmt.Sprintf("subscription of queue '%s' to SNS topic", x.Queue), x.Topic, x.Vhost), func(ctx context.Context) error {
 		err := im.to.Subscribe(ctx, x.Vhost, x.Topic, x.Queue, x.Attributes)
-		if errors.Is(err, ops.ErrNoSNSTopic) {
+		if errors.Is(err, draft.ErrNoSNSTopic) {
 			return fmt.Errorf("%w '%s'; list it under 'sns_topics'", err, x.Topic)
 		}
 		return kept(err)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/ops/draft"
 )
 
 // errChanges is the plan's remark on an object that the import would change.
@@ -38,11 +39,11 @@ func Plan(ctx context.Context, o *ops.Operator, f File, opts Options) (*apitypes
 }
 
 // addToPlan adds a definition that would be imported, and has the given effect, to the plan.
-func (im *importing) addToPlan(what string, effect ops.Effect) {
+func (im *importing) addToPlan(what string, effect draft.Effect) {
 	switch c := im.plan; {
-	case effect == ops.Changed:
+	case effect == draft.Changed:
 		im.note(what, importWarning{errChanges})
-	case effect == ops.Unchanged:
+	case effect == draft.Unchanged:
 		c.Same++
 	case len(c.Missing) < maxLeftOut:
 		c.Missing = append(c.Missing, what)

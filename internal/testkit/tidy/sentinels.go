@@ -84,6 +84,7 @@ var answered = []struct {
 		{"internal/broker", "ErrLeaseLost ErrLeaseOver ErrNotScheduled ErrSettled ErrTooLong", "leases by time and scheduled messages have no method in AMQP"},
 	}},
 	{"internal/ops", []exception{
+		{"internal/broker", "ErrFIFOQueue", "it wraps ErrInvalidArgument"},
 		{"internal/broker", "ErrAbandoned", "the default status 503 is correct"},
 		{"internal/broker/shard", "ErrSchemaUnconfirmed", "it only marks an ErrInvalidRecord, for AMQP's poller"},
 		{"internal/broker/shard", "ErrBody", "an entry of the log that cannot be read is an internal error"},

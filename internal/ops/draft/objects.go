@@ -1,4 +1,4 @@
-package ops
+package draft
 
 import (
 	"cmp"
@@ -11,6 +11,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/protocol/kinesis"
+	"github.com/polylog-mq/polylog/internal/protocol/sqs"
 	"github.com/polylog-mq/polylog/internal/state/redisstream"
 	"github.com/polylog-mq/polylog/internal/state/route"
 	"github.com/polylog-mq/polylog/internal/state/topic"
@@ -20,15 +21,15 @@ import (
 const noVhost = "\x00"
 
 // TopicOf returns a topic, queue or stream that exists or would be created, or nil.
-func (f *draft) TopicOf(vhost, name string) *shard.Topic {
+func (f *Draft) TopicOf(vhost, name string) *shard.Topic {
 	return cmp.Or(f.topics[nameIn(vhost, name)], f.broker.Metadata.TopicOf(vhost, name))
 }
 
 // Altered notes that the settings of a topic, queue or stream would change.
-func (f *draft) Altered(vhost, name string) { f.record(f.topics[nameIn(vhost, name)] == nil, false) }
+func (f *Draft) Altered(vhost, name string) { f.record(f.topics[nameIn(vhost, name)] == nil, false) }
 
 // add notes an object that would be created.
-func (f *draft) add(t *shard.Topic, partitions int32) {
+func (f *Draft) add(t *shard.Topic, partitions int32) {
 	t.Partitions, t.Settings = make([]*shard.Partition, partitions), new(topic.Settings)
 	if t.Definition != nil {
 		t.Settings.Lease = string(t.Definition.Settings)
@@ -37,17 +38,18 @@ func (f *draft) add(t *shard.Topic, partitions int32) {
 	f.record(false, false)
 }
 
-func (f *draft) validateTopic(ctx context.Context, t metadata.NewTopic) error {
-	return awaitTopicResult(ctx, func(done func([]metadata.TopicResult)) {
-		f.broker.Metadata.CreateTopics(f.client, []metadata.NewTopic{t}, true, done)
+func (f *Draft) validateTopic(ctx context.Context, t metadata.NewTopic) error {
+	return broker.AwaitContext(ctx, func(done func(error)) {
+		f.broker.Metadata.CreateTopics(f.client, []metadata.NewTopic{t}, true, func(r []metadata.TopicResult) { done(r[0].Err) })
 	})
 }
 
-func (f *draft) createTopic(ctx context.Context, t metadata.NewTopic) error {
+// CreateTopic validates a new topic. It fails with broker.ErrTopicExists if the name is taken.
+func (f *Draft) CreateTopic(ctx context.Context, t metadata.NewTopic) error {
 	if f.TopicOf(t.Tenant, t.Name) != nil {
 		return fmt.Errorf("%w: %q", broker.ErrTopicExists, t.Name)
 	}
-	if err := cmp.Or(f.checkVhost(t.Tenant), f.validateTopic(ctx, t)); err != nil {
+	if err := cmp.Or(f.CheckVhost(t.Tenant), f.validateTopic(ctx, t)); err != nil {
 		return err
 	}
 	if t.Partitions == -1 {
@@ -57,8 +59,8 @@ func (f *draft) createTopic(ctx context.Context, t metadata.NewTopic) error {
 	return nil
 }
 
-// configureTopic validates new settings of an object that would be created.
-func (f *draft) configureTopic(ctx context.Context, t *shard.Topic, config []metadata.Config) error {
+// ConfigureTopic validates new settings of an object that would be created.
+func (f *Draft) ConfigureTopic(ctx context.Context, t *shard.Topic, config []metadata.Config) error {
 	validated := metadata.NewTopic{Tenant: noVhost, Name: "draft", Partitions: 1, Replication: -1, Config: slices.Clone(config)}
 	for _, c := range t.Config {
 		if !slices.ContainsFunc(config, func(set metadata.Config) bool { return set.Name == c.Name }) {
@@ -78,10 +80,18 @@ func (f *draft) configureTopic(ctx context.Context, t *shard.Topic, config []met
 	return f.validateTopic(ctx, validated)
 }
 
+// SQS returns the part of the draft that validates SQS queues.
+func (f *Draft) SQS() *sqs.Draft { return f.sqs }
+
+// QueueArguments returns a declaration's arguments with the default queue type that its vhost would have.
+func (f *Draft) QueueArguments(vhost string, q *route.Queue) route.Table {
+	return f.routes.Snapshot().QueueArguments(shard.TenantKey(vhost), q)
+}
+
 // DeclareQueue validates the declaration of a queue or stream that is not exclusive.
-func (f *draft) DeclareQueue(s *broker.QueueSpec) error {
+func (f *Draft) DeclareQueue(s *broker.QueueSpec) error {
 	q := &route.Queue{Durable: s.Durable, AutoDelete: s.AutoDelete, Arguments: s.Arguments}
-	if err := cmp.Or(q.Check(), s.Settings.Check(), f.checkVhost(s.Tenant)); err != nil {
+	if err := cmp.Or(q.Check(), s.Settings.Check(), f.CheckVhost(s.Tenant)); err != nil {
 		return err
 	}
 	if t := f.TopicOf(s.Tenant, s.Name); t != nil {
@@ -98,7 +108,8 @@ func (f *draft) DeclareQueue(s *broker.QueueSpec) error {
 	return nil
 }
 
-func (f *draft) defineKinesisStream(ctx context.Context, x *kinesis.Definition, adds bool) error {
+// DefineKinesisStream validates a new Kinesis stream or, if adds is set, attributes for an object of the draft.
+func (f *Draft) DefineKinesisStream(ctx context.Context, x *kinesis.Definition, adds bool) error {
 	existing := f.TopicOf(x.Tenant, x.Name)
 	if adds {
 		f.Altered(x.Tenant, x.Name)
@@ -109,11 +120,11 @@ func (f *draft) defineKinesisStream(ctx context.Context, x *kinesis.Definition, 
 	if t == nil {
 		return err
 	}
-	return f.createTopic(ctx, *t)
+	return f.CreateTopic(ctx, *t)
 }
 
-// changeRedisStream validates a command for a partition, which is nil if it would be created.
-func (f *draft) changeRedisStream(ctx context.Context, p *shard.Partition, cmd redisstream.Command) (err error) {
+// ChangeRedisStream validates a command for a partition, which is nil if it would be created.
+func (f *Draft) ChangeRedisStream(ctx context.Context, p *shard.Partition, cmd redisstream.Command) (err error) {
 	if p != nil && f.redis == nil {
 		if f.redis, err = broker.AwaitValueContext(ctx, f.broker.RedisGroups.SurveyStreams); err != nil {
 			return err

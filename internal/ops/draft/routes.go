@@ -1,8 +1,9 @@
-package ops
+package draft
 
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"iter"
 	"strings"
@@ -16,7 +17,7 @@ import (
 )
 
 // TopicID implements route.Topics.
-func (f *draft) TopicID(tenant, name string) record.TopicID {
+func (f *Draft) TopicID(tenant, name string) record.TopicID {
 	id := objectName{tenant, name}
 	if f.topicIDs[id] == 0 && f.TopicOf(tenant, name) != nil {
 		f.topicIDs[id] = record.TopicID(len(f.topicIDs) + 1)
@@ -25,7 +26,7 @@ func (f *draft) TopicID(tenant, name string) record.TopicID {
 }
 
 // exchange returns an exchange that exists or would be created, or nil. It copies one of the server.
-func (f *draft) exchange(vhost, name string) *metadata.Exchange {
+func (f *Draft) exchange(vhost, name string) *metadata.Exchange {
 	tenant := shard.TenantKey(vhost)
 	if x := f.routes.Snapshot().Exchange(tenant, name); x != nil || name == "" {
 		return x
@@ -40,7 +41,8 @@ func (f *draft) exchange(vhost, name string) *metadata.Exchange {
 	return r.Exchange
 }
 
-func (f *draft) declareExchange(s *metadata.ExchangeSpec) (created bool, err error) {
+// DeclareExchange validates the declaration of an exchange.
+func (f *Draft) DeclareExchange(s *metadata.ExchangeSpec) (created bool, err error) {
 	var difference error
 	if len(s.Arguments.SNSAttributes()) > 0 {
 		var exists bool
@@ -52,7 +54,8 @@ func (f *draft) declareExchange(s *metadata.ExchangeSpec) (created bool, err err
 	return created, cmp.Or(err, difference)
 }
 
-func (f *draft) createSNSTopic(s *metadata.SNSTopicSpec) (created bool, err error) {
+// CreateSNSTopic validates a new SNS topic, or compares it with the existing one.
+func (f *Draft) CreateSNSTopic(s *metadata.SNSTopicSpec) (created bool, err error) {
 	exists, difference := f.broker.Metadata.CompareSNSTopic(s)
 	if !exists && difference != nil {
 		return false, difference
@@ -63,7 +66,7 @@ func (f *draft) createSNSTopic(s *metadata.SNSTopicSpec) (created bool, err erro
 	return created, cmp.Or(err, difference)
 }
 
-func (f *draft) applyExchange(s *metadata.ExchangeSpec) (created bool, err error) {
+func (f *Draft) applyExchange(s *metadata.ExchangeSpec) (created bool, err error) {
 	f.exchange(s.Tenant, s.Name)
 	r, err := f.routes.Apply(&route.DeclareExchange{
 		Tenant: shard.TenantKey(s.Tenant), Name: s.Name, Type: s.Type, Durable: s.Durable, AutoDelete: s.AutoDelete, Internal: s.Internal, Arguments: s.Arguments,
@@ -73,7 +76,7 @@ func (f *draft) applyExchange(s *metadata.ExchangeSpec) (created bool, err error
 }
 
 // ends returns the ends of a binding, after copying the exchanges among them.
-func (f *draft) ends(b *metadata.Binding) route.Ends {
+func (f *Draft) ends(b *metadata.Binding) route.Ends {
 	if f.exchange(b.Tenant, b.Source); b.ToExchange {
 		f.exchange(b.Tenant, b.Destination)
 	}
@@ -83,7 +86,7 @@ func (f *draft) ends(b *metadata.Binding) route.Ends {
 }
 
 // copyBindings copies the bindings of one of the server's exchanges, once.
-func (f *draft) copyBindings(ctx context.Context, vhost, source string) error {
+func (f *Draft) copyBindings(ctx context.Context, vhost, source string) error {
 	if f.copied[nameIn(vhost, source)] {
 		return nil
 	}
@@ -104,7 +107,8 @@ func (f *draft) copyBindings(ctx context.Context, vhost, source string) error {
 	return nil
 }
 
-func (f *draft) importBinding(ctx context.Context, b *metadata.Binding) error {
+// ImportBinding validates a binding that is described completely; see metadata.Metadata.ImportBinding.
+func (f *Draft) ImportBinding(ctx context.Context, b *metadata.Binding) error {
 	m := f.broker.Metadata
 	source, to := f.exchange(b.Tenant, b.Source), f.TopicOf(b.Tenant, b.Destination)
 	if b.ToExchange {
@@ -163,7 +167,11 @@ func checkTarget(source *metadata.Exchange, to *shard.Topic, attributes bool) er
 	return nil
 }
 
-func (f *draft) subscribe(vhost, topic, queue string, attributes map[string]string) error {
+// ErrNoSNSTopic is the error of a subscription to a missing topic.
+var ErrNoSNSTopic = errors.New("there is no SNS topic")
+
+// Subscribe validates the subscription of a queue to an SNS topic.
+func (f *Draft) Subscribe(vhost, topic, queue string, attributes map[string]string) error {
 	source, to := f.exchange(vhost, topic), f.TopicOf(vhost, queue)
 	if source == nil || !isSNSTopic(source) {
 		return ErrNoSNSTopic

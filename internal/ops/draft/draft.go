@@ -1,4 +1,4 @@
-package ops
+package draft
 
 import (
 	"bytes"
@@ -31,10 +31,10 @@ const (
 	Created                 // the object is missing
 )
 
-// draft is the validate-only form of a Definer's operations. It applies each command to private state machines, into
+// Draft is the validate-only form of the methods of ops.Definer. It applies each command to private state machines, into
 // which it first copies the server's objects that the command names. A definition is therefore validated by the
-// code that would apply it, and sees the earlier ones.
-type draft struct {
+// code that would apply it, and sees the earlier ones. It is not safe for concurrent use.
+type Draft struct {
 	broker *broker.Broker
 	client shard.Client
 
@@ -67,30 +67,28 @@ type policyName struct {
 	operator bool
 }
 
-// ValidateOnly returns a Definer that changes nothing. Its methods return the errors that d's would return after the
-// same earlier calls, except those about resource limits and routes to an SNS topic with a denial.
-// It is not safe for concurrent use, and its methods that only delete must not be called.
-func (d *Definer) ValidateOnly(ctx context.Context) (*Definer, error) {
-	f := &draft{
-		broker: d.broker, client: d.client, routes: route.New(), users: access.New(), parameters: parameter.New(),
+// New returns an empty draft of the changes that a client would make.
+func New(ctx context.Context, b *broker.Broker, client shard.Client) (*Draft, error) {
+	f := &Draft{
+		broker: b, client: client, routes: route.New(), users: access.New(), parameters: parameter.New(),
 		topics: map[objectName]*shard.Topic{}, topicIDs: map[objectName]record.TopicID{}, copied: map[objectName]bool{}, policies: map[policyName]bool{},
 	}
-	f.sqs = sqs.NewDraft(d.broker, f)
+	f.sqs = sqs.NewDraft(b, f)
 	if _, err := f.users.Apply(&access.DeleteUser{Name: access.GuestName}); err != nil { // the server may have deleted it
 		return nil, err
 	}
-	return &Definer{broker: d.broker, client: d.client, draft: f}, f.copyVhosts(ctx)
+	return f, f.copyVhosts(ctx)
 }
 
-// TakeEffect returns the strongest effect of the calls of a validate-only Definer since the last TakeEffect.
-func (d *Definer) TakeEffect() Effect {
-	e := d.draft.effect
-	d.draft.effect = Unchanged
+// TakeEffect returns the strongest effect of the definitions since the last TakeEffect.
+func (f *Draft) TakeEffect() Effect {
+	e := f.effect
+	f.effect = Unchanged
 	return e
 }
 
 // record notes the effect of a definition, given whether the server has its object, and has it as defined.
-func (f *draft) record(exists, same bool) {
+func (f *Draft) record(exists, same bool) {
 	switch {
 	case !exists:
 		f.effect = Created
@@ -100,7 +98,7 @@ func (f *draft) record(exists, same bool) {
 }
 
 // copyVhosts copies the server's vhosts, and notes the names of their policies.
-func (f *draft) copyVhosts(ctx context.Context) error {
+func (f *Draft) copyVhosts(ctx context.Context) error {
 	all, err := broker.AwaitValueContext(ctx, func(done func([]route.PutTenant, error)) {
 		f.broker.Metadata.DescribeTenants(func(names []string, infos []metadata.TenantInfo) {
 			list := make([]route.PutTenant, len(names))
@@ -132,8 +130,8 @@ func (f *draft) copyVhosts(ctx context.Context) error {
 	return nil
 }
 
-// checkVhost returns broker.ErrUnknownTenant unless a vhost exists or would be created.
-func (f *draft) checkVhost(name string) error {
+// CheckVhost returns broker.ErrUnknownTenant unless a vhost exists or would be created.
+func (f *Draft) CheckVhost(name string) error {
 	if f.routes.Tenant(shard.TenantKey(name)) == nil {
 		return fmt.Errorf("%w: '%s'", broker.ErrUnknownTenant, name)
 	}
@@ -141,7 +139,7 @@ func (f *draft) checkVhost(name string) error {
 }
 
 // hasUser reports whether a user exists or would be created. It copies the name of a user of the server.
-func (f *draft) hasUser(name string) bool {
+func (f *Draft) hasUser(name string) bool {
 	if f.users.Snapshot().User(name) == nil && f.broker.Metadata.User(name) != nil {
 		_, err := f.users.Apply(&access.PutUser{Name: name, Hashing: access.SHA256})
 		return err == nil
@@ -149,7 +147,7 @@ func (f *draft) hasUser(name string) bool {
 	return f.users.Snapshot().User(name) != nil
 }
 
-func (f *draft) applyAccess(cmd access.Command) error {
+func (f *Draft) applyAccess(cmd access.Command) error {
 	if err := f.broker.Metadata.CopyRefusal(f.client, cmd); err != nil {
 		return err
 	}
@@ -157,7 +155,8 @@ func (f *draft) applyAccess(cmd access.Command) error {
 	return err
 }
 
-func (f *draft) putUser(s *metadata.UserSpec) (created bool, err error) {
+// PutUser validates the creation of a user, or a change of its password and tags.
+func (f *Draft) PutUser(s *metadata.UserSpec) (created bool, err error) {
 	cmd := &access.PutUser{Name: s.Name, Hashing: cmp.Or(s.Hashing, access.SHA256), Tags: s.Tags}
 	if s.Password == "" && !s.KeepPassword {
 		cmd.Hash, cmd.Verifiers = s.Hash, s.Verifiers
@@ -181,7 +180,8 @@ func (f *draft) putUser(s *metadata.UserSpec) (created bool, err error) {
 	return created, nil
 }
 
-func (f *draft) putVhost(name string, info metadata.TenantInfo) (created bool, err error) {
+// PutVhost validates the creation of a vhost, or new metadata for it.
+func (f *Draft) PutVhost(name string, info metadata.TenantInfo) (created bool, err error) {
 	if info.QueueType, err = route.ParseQueueType(info.QueueType); err != nil {
 		return false, err
 	}
@@ -198,22 +198,24 @@ func (f *draft) putVhost(name string, info metadata.TenantInfo) (created bool, e
 	return r.Created, err
 }
 
-func (f *draft) protectVhost(name string, protected bool) error {
+// ProtectVhost validates a change of a vhost's deletion protection.
+func (f *Draft) ProtectVhost(name string, protected bool) error {
 	f.record(true, protected == f.broker.Metadata.TenantProtected(name))
 	key := metadata.ParameterKey{Component: parameter.TenantMetadata, Tenant: shard.TenantKey(name), Name: parameter.Protected}
-	return cmp.Or(f.broker.Metadata.CopyRefusal(f.client, &parameter.Delete{Key: key}), f.checkVhost(name))
+	return cmp.Or(f.broker.Metadata.CopyRefusal(f.client, &parameter.Delete{Key: key}), f.CheckVhost(name))
 }
 
 // applyPermission validates a command that sets a user's permission in a vhost, and returns the server's user.
-func (f *draft) applyPermission(user, vhost string, cmd access.Command) (*access.User, error) {
+func (f *Draft) applyPermission(user, vhost string, cmd access.Command) (*access.User, error) {
 	f.hasUser(user)
-	if err := f.checkVhost(vhost); err != nil {
+	if err := f.CheckVhost(vhost); err != nil {
 		return nil, err
 	}
 	return cmp.Or(f.broker.Metadata.User(user), new(access.User)), f.applyAccess(cmd)
 }
 
-func (f *draft) setPermission(user string, p apitypes.Permission) error {
+// SetPermission validates a user's permission in the vhost p.Tenant.
+func (f *Draft) SetPermission(user string, p apitypes.Permission) error {
 	tenant := shard.TenantKey(p.Tenant)
 	u, err := f.applyPermission(user, p.Tenant, &access.SetPermission{User: user, Tenant: tenant, Configure: p.Configure, Write: p.Write, Read: p.Read})
 	if err != nil {
@@ -224,7 +226,8 @@ func (f *draft) setPermission(user string, p apitypes.Permission) error {
 	return nil
 }
 
-func (f *draft) setTopicPermission(user, vhost, exchange, write, read string) error {
+// SetTopicPermission validates a user's permission at a topic exchange.
+func (f *Draft) SetTopicPermission(user, vhost, exchange, write, read string) error {
 	tenant := shard.TenantKey(vhost)
 	u, err := f.applyPermission(user, vhost, &access.SetTopicPermission{User: user, Tenant: tenant, Exchange: exchange, Write: write, Read: read})
 	if err != nil {
@@ -235,13 +238,14 @@ func (f *draft) setTopicPermission(user, vhost, exchange, write, read string) er
 	return nil
 }
 
-func (f *draft) putRule(r access.Rule) error {
+// PutRule validates an ACL.
+func (f *Draft) PutRule(r access.Rule) error {
 	f.record(len(f.broker.Metadata.AccessSnapshot().Spellings(r)) > 0, true)
 	return r.Check()
 }
 
-// putPolicy takes an existing policy for a changed one.
-func (f *draft) putPolicy(p *metadata.Policy) (created bool, err error) {
+// PutPolicy validates a policy. It takes an existing policy for a changed one.
+func (f *Draft) PutPolicy(p *metadata.Policy) (created bool, err error) {
 	if err := metadata.CheckPolicyRanges(p); err != nil {
 		return false, err
 	}
@@ -258,7 +262,9 @@ func (f *draft) putPolicy(p *metadata.Policy) (created bool, err error) {
 	return !exists, nil
 }
 
-func (f *draft) putValue(p *metadata.Parameter) (created bool, err error) {
+// PutValue validates a parameter or a limit. A vhost that has any limit counts as having them defined, which the
+// caller says in hasLimits.
+func (f *Draft) PutValue(p *metadata.Parameter, hasLimits bool) (created bool, err error) {
 	cmd, old := &parameter.Put{Parameter: *p}, f.broker.Metadata.Parameter(p.Key)
 	exists := old != nil
 	switch p.Component {
@@ -266,10 +272,10 @@ func (f *draft) putValue(p *metadata.Parameter) (created bool, err error) {
 	case parameter.UserLimits: // they are part of the user's definition, which has been validated
 		exists = true
 	case parameter.TenantLimits:
-		exists = len(LimitsOf(f.broker, p.Component, p.Tenant)) > 0
+		exists = hasLimits
 		fallthrough
 	default:
-		cmd.Tenant, err = shard.TenantKey(p.Tenant), f.checkVhost(p.Tenant)
+		cmd.Tenant, err = shard.TenantKey(p.Tenant), f.CheckVhost(p.Tenant)
 	}
 	if err = cmp.Or(f.broker.Metadata.CopyRefusal(f.client, cmd), err); err != nil {
 		return false, err
@@ -281,8 +287,8 @@ func (f *draft) putValue(p *metadata.Parameter) (created bool, err error) {
 	return old == nil, nil
 }
 
-// deleteValue validates the removal of a limit that the server has.
-func (f *draft) deleteValue(k metadata.ParameterKey) error {
+// DeleteValue validates the removal of a limit that the server has.
+func (f *Draft) DeleteValue(k metadata.ParameterKey) error {
 	f.record(true, false)
 	if k.Component != parameter.UserLimits {
 		k.Tenant = shard.TenantKey(k.Tenant)
