@@ -103,7 +103,7 @@ func findPending(
 				continue
 			}
 			only := redisgroups.Selection{AllGroups: true, From: m.Entry, To: &m.Entry, MaxEntries: 1, MaxTotal: redisstream.MaxGroups}
-			info, err := inspectStream(ctx, b, q.Partition(), only)
+			info, err := InspectStream(ctx, b, q.Partition(), only)
 			if err != nil {
 				break
 			}

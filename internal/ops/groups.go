@@ -130,8 +130,8 @@ func (p *Position) Committed() int64 {
 	return p.At
 }
 
-// setProgress computes the position's numbers, except Behind.
-func (p *Position) setProgress(facts lag.Partition) {
+// SetProgress computes the position's numbers, except Behind.
+func (p *Position) SetProgress(facts lag.Partition) {
 	at := facts.Progress()
 	p.Start, p.At, p.End, p.NoCommit = facts.Start, facts.Committed, facts.End, facts.Committed < 0
 	p.Lag, p.Missed, p.BelowStart, p.DeletedBacklog = at.Lag, at.Missed, at.BelowStart, at.DeletedBacklog
@@ -243,11 +243,12 @@ func (m *Meter) complete(b *broker.Broker, g *Group) {
 		}
 	}
 	g.sumPositions()
-	g.sortPositions()
+	g.SortPositions()
 	slices.SortFunc(g.Members, func(a, b Member) int { return cmp.Or(cmp.Compare(a.Client, b.Client), cmp.Compare(a.ID, b.ID)) })
 }
 
-func (g *Group) sortPositions() {
+// SortPositions restores the order of Positions.
+func (g *Group) SortPositions() {
 	slices.SortFunc(g.Positions, func(a, b Position) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Number, b.Number))
 	})

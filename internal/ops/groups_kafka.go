@@ -87,7 +87,7 @@ func (p *Position) measure(ctx context.Context, b *broker.Broker) error {
 		}
 		p.facts.Gaps = max(p.Start-int64(end), 0)
 	}
-	p.setProgress(p.facts)
+	p.SetProgress(p.facts)
 	return nil
 }
 

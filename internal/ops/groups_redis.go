@@ -14,8 +14,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/redisstream"
 )
 
-// inspectStream waits for a copy of a Redis stream's state.
-func inspectStream(ctx context.Context, b *broker.Broker, log *shard.Partition, what redisgroups.Selection) (*redisgroups.StreamInfo, error) {
+// InspectStream waits for a copy of a Redis stream's state.
+func InspectStream(ctx context.Context, b *broker.Broker, log *shard.Partition, what redisgroups.Selection) (*redisgroups.StreamInfo, error) {
 	return broker.AwaitValueContext(ctx, func(done func(*redisgroups.StreamInfo, error)) { b.RedisGroups.Inspect(log, what, done) })
 }
 
@@ -25,7 +25,7 @@ func (m *Meter) redisGroups(ctx context.Context, b *broker.Broker, log *shard.Pa
 	if t == nil {
 		return nil, nil
 	}
-	info, err := inspectStream(ctx, b, log, redisgroups.Selection{AllGroups: true, Consumers: true, MaxEntries: 1, MaxTotal: math.MaxInt32})
+	info, err := InspectStream(ctx, b, log, redisgroups.Selection{AllGroups: true, Consumers: true, MaxEntries: 1, MaxTotal: math.MaxInt32})
 	if errors.Is(err, redisstream.ErrUnknown) { // the stream was just deleted
 		return nil, nil
 	}

@@ -138,7 +138,7 @@ func (o *Operator) objectsOf(g *reach.Graph, r access.Rule) (all []reach.Object)
 		if x.Kind == reach.Exchange && kind == reach.Topic && r.Covers(x.Name) {
 			covered = o.broker.Metadata.Frozen().Restricts(x.Tenant, x.Name)
 		} else if t := o.broker.Metadata.TopicOf(x.Tenant, x.Name); !covered && x.Kind == reach.Topic && kind == reach.Topic && t != nil {
-			alias := o.kafkaNameOf(t)
+			alias := KafkaNameOf(o.broker, t)
 			covered = alias != "" && r.Covers(alias)
 		}
 		if covered {

@@ -38,10 +38,10 @@ func FindSilentOf(ctx context.Context, b *broker.Broker, parts ...*shard.Partiti
 	return refresh(ctx, b, remote)
 }
 
-// refreshShards is like syncShards, for operations that only read. If a shard has no leader, such
+// RefreshShards is like SyncShards, for operations that only read. If a shard has no leader, such
 // an operation shows this node's possibly stale replica, or else that the shard is silent.
-func (o *Operator) refreshShards(ctx context.Context) Silent {
-	return refresh(ctx, o.broker, o.broker.Shards())
+func RefreshShards(ctx context.Context, b *broker.Broker) Silent {
+	return refresh(ctx, b, b.Shards())
 }
 
 func refresh(ctx context.Context, b *broker.Broker, shards []record.ShardID) (silent Silent) {
@@ -56,10 +56,10 @@ func refresh(ctx context.Context, b *broker.Broker, shards []record.ShardID) (si
 	return silent
 }
 
-// syncShards waits until this node has applied everything that the data shards had committed
+// SyncShards waits until this node has applied everything that the data shards had committed
 // before the call.
-func (o *Operator) syncShards(ctx context.Context) error {
-	return cmp.Or(passBarriers(ctx, o.broker, o.broker.Shards())...)
+func SyncShards(ctx context.Context, b *broker.Broker) error {
+	return cmp.Or(passBarriers(ctx, b, b.Shards())...)
 }
 
 // passBarriers waits for the read barriers of some shards, and returns the result of each.

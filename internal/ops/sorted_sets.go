@@ -22,7 +22,7 @@ func (o *Operator) SortedSets(ctx context.Context) ([]apitypes.SortedSet, error)
 	if cmp.Or(o.Tenant, metadata.DefaultTenant) != metadata.DefaultTenant { // Redis clients use only that vhost
 		return all, nil
 	}
-	if err := o.refreshShards(ctx).Err(); err != nil {
+	if err := RefreshShards(ctx, o.broker).Err(); err != nil {
 		return nil, err
 	}
 	sets, err := o.broker.Items.SortedSets()

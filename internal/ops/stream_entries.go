@@ -27,15 +27,15 @@ const entryPageBytes = 1 << 20
 // StreamEntries returns up to limit entries of a stream, starting at the id from, which may be "".
 // It stops early after about 1 MiB, and changes nothing.
 func (o *Operator) StreamEntries(ctx context.Context, key, from string, limit int) ([]apitypes.StreamEntry, error) {
-	_, p, err := o.streamLog(access.Consume, key)
+	_, p, err := o.StreamLog(access.Consume, key)
 	if err != nil {
 		return nil, err
 	}
-	first, err := parseEntryID(cmp.Or(from, "0"))
+	first, err := ParseEntryID(cmp.Or(from, "0"))
 	if err != nil {
 		return nil, err
 	}
-	if silent := o.refreshShards(ctx); silent.Hides(p) {
+	if silent := RefreshShards(ctx, o.broker); silent.Hides(p) {
 		return nil, silent.Of(p).Err()
 	}
 	log, err := p.Log()
@@ -47,8 +47,8 @@ func (o *Operator) StreamEntries(ctx context.Context, key, from string, limit in
 		return nil, err
 	}
 	all, total := []apitypes.StreamEntry{}, 0
-	err = scanEntries(ctx, log, start, func(id record.EntryID, r *record.Record) bool {
-		e := apitypes.StreamEntry{ID: formatEntryID(id), Offset: int64(r.Offset), Fields: []apitypes.StreamField{}}
+	err = ScanEntries(ctx, log, start, func(id record.EntryID, r *record.Record) bool {
+		e := apitypes.StreamEntry{ID: FormatEntryID(id), Offset: int64(r.Offset), Fields: []apitypes.StreamField{}}
 		for fields := redis.Fields(r); len(fields) >= 2; fields = fields[2:] {
 			e.Fields = append(e.Fields, apitypes.StreamField{Name: fieldBytes(fields[0]), Value: fieldBytes(fields[1])})
 			total += len(fields[0]) + len(fields[1])
@@ -67,10 +67,10 @@ func fieldBytes(b []byte) apitypes.Bytes {
 	return apitypes.Bytes{Base64: bytes.Clone(b)}
 }
 
-// streamLog checks a permission, and returns the partition that a Redis key names. The key
+// StreamLog checks a permission, and returns the partition that a Redis key names. The key
 // orders:{2} means partition 2 of orders, unless a stream has that whole name. Any other key
 // means the first partition.
-func (o *Operator) streamLog(a access.Action, key string) (*shard.Topic, *shard.Partition, error) {
+func (o *Operator) StreamLog(a access.Action, key string) (*shard.Topic, *shard.Partition, error) {
 	name, number := key, uint64(0)
 	if i := strings.LastIndex(key, ":{"); i > 0 && strings.HasSuffix(key, "}") && o.broker.Metadata.TopicOf(o.Tenant, key) == nil {
 		if n, err := strconv.ParseUint(key[i+2:len(key)-1], 10, 31); err == nil {
@@ -87,9 +87,9 @@ func (o *Operator) streamLog(a access.Action, key string) (*shard.Topic, *shard.
 	return t, t.Partitions[number], nil
 }
 
-// scanEntries calls visit for the entries from an offset on, until it returns false. The record is
+// ScanEntries calls visit for the entries from an offset on, until it returns false. The record is
 // valid only during the call.
-func scanEntries(ctx context.Context, log *shard.Log, from record.Offset, visit func(record.EntryID, *record.Record) bool) error {
+func ScanEntries(ctx context.Context, log *shard.Log, from record.Offset, visit func(record.EntryID, *record.Record) bool) error {
 	for more, end := true, log.LastStable(); more; {
 		if from = max(from, log.LogStartOffset()); from >= end {
 			return nil
@@ -113,7 +113,7 @@ func scanEntries(ctx context.Context, log *shard.Log, from record.Offset, visit 
 // entryIDRange returns the id of a partition's oldest entry and that of the last entry added. Each
 // is "" if there is no such entry.
 func entryIDRange(ctx context.Context, b *broker.Broker, p *shard.Partition) (first, last string, err error) {
-	ends, err := inspectStream(ctx, b, p, redisgroups.Selection{})
+	ends, err := InspectStream(ctx, b, p, redisgroups.Selection{})
 	if errors.Is(err, redisstream.ErrUnknown) {
 		err = broker.ErrUnknownPartition
 	}
@@ -124,17 +124,18 @@ func entryIDRange(ctx context.Context, b *broker.Broker, p *shard.Partition) (fi
 	if err != nil {
 		return "", "", err
 	}
-	err = scanEntries(ctx, log, 0, func(id record.EntryID, _ *record.Record) bool {
-		first = formatEntryID(id)
+	err = ScanEntries(ctx, log, 0, func(id record.EntryID, _ *record.Record) bool {
+		first = FormatEntryID(id)
 		return false
 	})
-	return first, formatEntryID(ends.LastID), err
+	return first, FormatEntryID(ends.LastID), err
 }
 
-func formatEntryID(id record.EntryID) string { return fmt.Sprintf("%d-%d", uint64(id.Time), id.Seq) }
+// FormatEntryID returns MILLISECONDS-SEQUENCE.
+func FormatEntryID(id record.EntryID) string { return fmt.Sprintf("%d-%d", uint64(id.Time), id.Seq) }
 
-// parseEntryID parses MILLISECONDS-SEQUENCE. A missing sequence is 0.
-func parseEntryID(text string) (record.EntryID, error) {
+// ParseEntryID parses MILLISECONDS-SEQUENCE. A missing sequence is 0.
+func ParseEntryID(text string) (record.EntryID, error) {
 	msText, seqText, hasSeq := strings.Cut(text, "-")
 	ms, err := strconv.ParseUint(msText, 10, 64)
 	id := record.EntryID{Time: record.LogTime(ms)}

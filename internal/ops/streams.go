@@ -20,7 +20,7 @@ import (
 // by name. It includes a topic only if Kinesis or Redis clients have stored settings or groups
 // with it.
 func (o *Operator) Streams(ctx context.Context) ([]apitypes.Stream, error) {
-	silent := o.refreshShards(ctx)
+	silent := RefreshShards(ctx, o.broker)
 	hasGroups := map[record.TopicID]bool{}
 	withGroups, err := silent.partitionsWithGroups(ctx, o.broker)
 	if err != nil {
@@ -74,7 +74,7 @@ func (o *Operator) countEntries(ctx context.Context, t *shard.Topic, s *apitypes
 }
 
 func (o *Operator) summarizeStream(ctx context.Context, t *shard.Topic, silent Silent) (apitypes.Stream, error) {
-	s := apitypes.Stream{Name: t.Name, Type: apitypes.RedisStream, KafkaName: o.kafkaNameOf(t), Mirrored: t.Mirror.Phase.Closed(), Unknown: silent.Hides(t.Partitions...)}
+	s := apitypes.Stream{Name: t.Name, Type: apitypes.RedisStream, KafkaName: KafkaNameOf(o.broker, t), Mirrored: t.Mirror.Phase.Closed(), Unknown: silent.Hides(t.Partitions...)}
 	if !isStream(t) {
 		s.Type = apitypes.TypeTopic
 	}
@@ -108,7 +108,7 @@ func (o *Operator) Stream(ctx context.Context, name string) (s apitypes.Stream, 
 	if err != nil {
 		return s, err
 	}
-	silent := o.refreshShards(ctx)
+	silent := RefreshShards(ctx, o.broker)
 	if silent.Hides(t.Partitions...) {
 		return s, silent.Of(t.Partitions...).Err()
 	}
@@ -279,7 +279,7 @@ func (o *Operator) TrimStream(ctx context.Context, name string, trim apitypes.St
 	if trim.Keep < 0 {
 		return 0, Errorf(Invalid, "the number of entries to keep must not be negative")
 	}
-	if err := o.syncShards(ctx); err != nil {
+	if err := SyncShards(ctx, o.broker); err != nil {
 		return 0, err
 	}
 	for _, log := range t.Partitions {

@@ -42,7 +42,7 @@ func (o *Operator) redisState(ctx context.Context, t *shard.Topic) redisstream.S
 	}
 	ctx, cancel := context.WithTimeout(ctx, recountTime)
 	defer cancel()
-	info, err := inspectStream(ctx, o.broker, t.Partitions[0], redisgroups.Selection{})
+	info, err := InspectStream(ctx, o.broker, t.Partitions[0], redisgroups.Selection{})
 	if err != nil {
 		return redisstream.Stream{}
 	}

@@ -24,7 +24,7 @@ func (o *Operator) Topics(ctx context.Context) ([]apitypes.Topic, error) {
 			visible = append(visible, t)
 		}
 	}
-	views, err := o.refreshShards(ctx).Views(ctx, o.broker, broker.PartitionsOf(slices.Values(visible)))
+	views, err := RefreshShards(ctx, o.broker).Views(ctx, o.broker, broker.PartitionsOf(slices.Values(visible)))
 	if err != nil {
 		return nil, err
 	}
@@ -37,11 +37,11 @@ func (o *Operator) Topics(ctx context.Context) ([]apitypes.Topic, error) {
 
 // Topic describes a topic, which may be named by its own name or by its Kafka name.
 func (o *Operator) Topic(ctx context.Context, name string) (apitypes.Topic, error) {
-	t, err := o.kafkaTopic(access.Describe, name)
+	t, err := o.KafkaTopic(access.Describe, name)
 	if err != nil {
 		return apitypes.Topic{}, err
 	}
-	views, err := o.refreshShards(ctx).Views(ctx, o.broker, t.Partitions)
+	views, err := RefreshShards(ctx, o.broker).Views(ctx, o.broker, t.Partitions)
 	if err != nil {
 		return apitypes.Topic{}, err
 	}
@@ -54,7 +54,7 @@ func (o *Operator) Topic(ctx context.Context, name string) (apitypes.Topic, erro
 
 // describeTopic describes a topic. A partition without a view is unknown.
 func (o *Operator) describeTopic(t *shard.Topic, views map[*shard.Partition]*shard.View) apitypes.Topic {
-	d := apitypes.Topic{Name: t.Name, KafkaName: o.kafkaNameOf(t), Mirrored: t.Mirror.Phase.Closed(), SettingsHidden: !o.MaySeeSettings(access.Topic, t.Name)}
+	d := apitypes.Topic{Name: t.Name, KafkaName: KafkaNameOf(o.broker, t), Mirrored: t.Mirror.Phase.Closed(), SettingsHidden: !o.MaySeeSettings(access.Topic, t.Name)}
 	if !d.SettingsHidden {
 		d.Settings, d.Warnings = map[string]string{}, o.broker.Metadata.SettingWarnings(t)
 		for _, c := range t.Config {
@@ -71,22 +71,22 @@ func (o *Operator) describeTopic(t *shard.Topic, views map[*shard.Partition]*sha
 	return d
 }
 
-// kafkaNameOf returns the name under which Kafka clients see an object, or "" if they do not.
-func (o *Operator) kafkaNameOf(t *shard.Topic) string {
-	if seen := o.broker.Metadata.TopicByID(t.UUID); seen != nil {
+// KafkaNameOf returns the name under which Kafka clients see an object, or "" if they do not.
+func KafkaNameOf(b *broker.Broker, t *shard.Topic) string {
+	if seen := b.Metadata.TopicByID(t.UUID); seen != nil {
 		return seen.Name
 	}
 	return ""
 }
 
-// kafkaTopic checks a permission, and returns an object that Kafka clients see. An object's own
+// KafkaTopic checks a permission, and returns an object that Kafka clients see. An object's own
 // name takes precedence over another object's Kafka name.
-func (o *Operator) kafkaTopic(a access.Action, name string) (*shard.Topic, error) {
+func (o *Operator) KafkaTopic(a access.Action, name string) (*shard.Topic, error) {
 	if err := o.Authorize(a, access.Topic, name); err != nil {
 		return nil, err
 	}
 	t := cmp.Or(o.broker.Metadata.TopicOf(o.Tenant, name), o.broker.Metadata.Topic(name))
-	if t == nil || o.Tenant != metadata.DefaultTenant || o.kafkaNameOf(t) == "" {
+	if t == nil || o.Tenant != metadata.DefaultTenant || KafkaNameOf(o.broker, t) == "" {
 		return nil, Errorf(NotFound, "no topic '%s' in vhost '%s'", name, o.Tenant)
 	}
 	return t, nil
@@ -113,12 +113,12 @@ func (o *Operator) AlterTopic(ctx context.Context, name string, change apitypes.
 	if err := o.authorizeAlter(name, change.Partitions != 0, len(change.Set)+len(change.Reset) > 0); err != nil {
 		return err
 	}
-	t, err := o.kafkaTopic(access.Describe, name)
+	t, err := o.KafkaTopic(access.Describe, name)
 	if err != nil {
 		return err
 	}
-	alter := []metadata.AlterTopic{{UUID: t.UUID, Changes: configChanges(change.ConfigChange)}}
-	grow := []metadata.GrowTopic{{Name: o.kafkaNameOf(t), Partitions: change.Partitions}}
+	alter := []metadata.AlterTopic{{UUID: t.UUID, Changes: ConfigChanges(change.ConfigChange)}}
+	grow := []metadata.GrowTopic{{Name: KafkaNameOf(o.broker, t), Partitions: change.Partitions}}
 	if len(alter[0].Changes) == 0 && change.Partitions == 0 {
 		return Errorf(Invalid, "nothing to change: give partitions, or settings to set or reset")
 	}
@@ -140,7 +140,7 @@ func (o *Operator) AlterTopic(ctx context.Context, name string, change apitypes.
 	return nil
 }
 
-func configChanges(c apitypes.ConfigChange) (changes []metadata.ConfigChange) {
+func ConfigChanges(c apitypes.ConfigChange) (changes []metadata.ConfigChange) {
 	for _, name := range slices.Sorted(maps.Keys(c.Set)) {
 		changes = append(changes, metadata.ConfigChange{Op: metadata.ConfigSet, Name: name, Value: c.Set[name]})
 	}
@@ -152,7 +152,7 @@ func configChanges(c apitypes.ConfigChange) (changes []metadata.ConfigChange) {
 
 // PurgeTopic deletes all records of a topic, one partition at a time.
 func (o *Operator) PurgeTopic(ctx context.Context, name string) error {
-	t, err := o.kafkaTopic(access.Delete, name)
+	t, err := o.KafkaTopic(access.Delete, name)
 	if err != nil {
 		return err
 	}
@@ -168,7 +168,7 @@ func (o *Operator) PurgeTopic(ctx context.Context, name string) error {
 // offsets the log start offsets advanced. An offset beyond the end of every selected partition is
 // Invalid, because it is almost certainly a mistake.
 func (o *Operator) TrimTopic(ctx context.Context, name string, trim apitypes.TopicTrim) (deleted int64, err error) {
-	t, err := o.kafkaTopic(access.Delete, name)
+	t, err := o.KafkaTopic(access.Delete, name)
 	if err != nil {
 		return 0, err
 	}
@@ -202,7 +202,7 @@ func (o *Operator) TrimTopic(ctx context.Context, name string, trim apitypes.Top
 // DeleteTopic deletes a topic with its records, into the trash unless permanent is set.
 // The result is nil unless it went there.
 func (o *Operator) DeleteTopic(ctx context.Context, name string, permanent bool) (*apitypes.InTrash, error) {
-	t, err := o.kafkaTopic(access.Delete, name)
+	t, err := o.KafkaTopic(access.Delete, name)
 	if err != nil {
 		return nil, err
 	}

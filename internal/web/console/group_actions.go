@@ -7,6 +7,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/ops/groups"
 )
 
 // groupRef returns the group that the request names.
@@ -21,21 +22,21 @@ func (q *request) doneWithGroup(format string, args ...any) (*view, error) {
 
 func newGroup(q *request) (*view, error) {
 	spec := apitypes.NewGroup{Topic: strings.TrimSpace(q.FormValue("topic")), Position: apitypes.Position{To: q.FormValue("to")}}
-	if err := q.ops.CreateGroup(q.Context(), q.groupRef(), spec); err != nil {
+	if err := groups.For(q.ops).CreateGroup(q.Context(), q.groupRef(), spec); err != nil {
 		return nil, err
 	}
 	return q.doneWithGroup("The group %s was created.", q.FormValue("name"))
 }
 
 func alterGroup(q *request) (*view, error) {
-	if err := q.ops.AlterGroup(q.Context(), q.groupRef(), q.configChange()); err != nil {
+	if err := groups.For(q.ops).AlterGroup(q.Context(), q.groupRef(), q.configChange()); err != nil {
 		return nil, err
 	}
 	return q.doneWithGroup("%s was changed.", q.FormValue("setting"))
 }
 
 func redriveGroup(q *request) (*view, error) {
-	n, err := q.ops.RedriveGroup(q.Context(), q.FormValue("name"))
+	n, err := groups.For(q.ops).RedriveGroup(q.Context(), q.FormValue("name"))
 	if err != nil {
 		return nil, err
 	}
@@ -44,7 +45,7 @@ func redriveGroup(q *request) (*view, error) {
 
 func deleteGroup(q *request) (*view, error) {
 	ref := q.groupRef()
-	if err := q.ops.DeleteGroup(q.Context(), ref); err != nil {
+	if err := groups.For(q.ops).DeleteGroup(q.Context(), ref); err != nil {
 		return nil, err
 	}
 	h := q.c.history
@@ -58,7 +59,7 @@ func deleteGroup(q *request) (*view, error) {
 
 func deleteGroupOffsets(q *request) (*view, error) {
 	name, topic := q.FormValue("name"), q.FormValue("topic")
-	if err := q.ops.DeleteGroupOffsets(q.Context(), name, topic); err != nil {
+	if err := groups.For(q.ops).DeleteGroupOffsets(q.Context(), name, topic); err != nil {
 		return nil, err
 	}
 	// Not the group's page: a group without offsets and members may no longer exist.
@@ -69,7 +70,7 @@ func deleteGroupOffsets(q *request) (*view, error) {
 func (q *request) entryIDs() apitypes.EntryIDs { return apitypes.EntryIDs{IDs: q.Form["id"]} }
 
 func ackEntries(q *request) (*view, error) {
-	n, err := q.ops.AckEntries(q.Context(), q.groupRef(), q.entryIDs())
+	n, err := groups.For(q.ops).AckEntries(q.Context(), q.groupRef(), q.entryIDs())
 	if err != nil {
 		return nil, err
 	}
@@ -78,7 +79,7 @@ func ackEntries(q *request) (*view, error) {
 
 func claimEntries(q *request) (*view, error) {
 	claim := apitypes.Claim{EntryIDs: q.entryIDs(), Consumer: q.FormValue("consumer")}
-	n, err := q.ops.ClaimEntries(q.Context(), q.groupRef(), claim)
+	n, err := groups.For(q.ops).ClaimEntries(q.Context(), q.groupRef(), claim)
 	if err != nil {
 		return nil, err
 	}
@@ -86,7 +87,7 @@ func claimEntries(q *request) (*view, error) {
 }
 
 func deleteGroupConsumer(q *request) (*view, error) {
-	if err := q.ops.DeleteGroupConsumer(q.Context(), q.groupRef(), q.FormValue("consumer")); err != nil {
+	if err := groups.For(q.ops).DeleteGroupConsumer(q.Context(), q.groupRef(), q.FormValue("consumer")); err != nil {
 		return nil, err
 	}
 	return q.doneWithGroup("The consumer %s was deleted.", q.FormValue("consumer"))

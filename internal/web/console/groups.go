@@ -9,6 +9,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/ops/groups"
 )
 
 // groupRow is a line of the list of groups.
@@ -31,7 +32,7 @@ type groupsPage struct {
 	table[*groupRow]
 }
 
-func groups(q *request) (*view, error) {
+func groupsView(q *request) (*view, error) {
 	p := &groupsPage{}
 	var all []*groupRow
 	for _, g := range q.currentGroups() {
@@ -188,7 +189,7 @@ func groupView(q *request) (*view, error) {
 	p.Described = q.ops.DescribeGroup(&g.Group)
 	p.Described.Account = q.ops.GroupAccount(q.Context(), new(q.ops.VisiblePart(&g.Group)))
 	if g.Kind == ops.Redis && g.Pending > 0 && err == nil {
-		p.PendingEntries, err = q.ops.PendingEntries(q.Context(), q.groupRef(), "", pageRows)
+		p.PendingEntries, err = groups.For(q.ops).PendingEntries(q.Context(), q.groupRef(), "", pageRows)
 	}
 	return &view{page: "group", Title: g.Name, Scripts: []string{"group.js"}, Data: p}, err
 }

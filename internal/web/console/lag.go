@@ -10,6 +10,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/ops/groups"
 )
 
 // groupTrack is a group's latest sample and its history. It is immutable once published, except
@@ -43,20 +44,20 @@ func (g *groupTrack) Href() string {
 
 // sampleGroups measures all groups and adds a point to their graphs.
 func (h *history) sampleGroups(ctx context.Context, b *broker.Broker, silent ops.Silent) {
-	groups, err := h.meter.Groups(ctx, b, silent)
+	measured, err := h.meter.Groups(ctx, b, silent)
 	if err != nil {
 		return // retried at the next sample
 	}
-	if len(groups) > maxGroups { // keep the groups that are furthest behind
-		slices.SortStableFunc(groups, func(a, b ops.Group) int { return cmp.Compare(b.Behind, a.Behind) })
-		groups = groups[:maxGroups]
+	if len(measured) > maxGroups { // keep the groups that are furthest behind
+		slices.SortStableFunc(measured, func(a, b ops.Group) int { return cmp.Compare(b.Behind, a.Behind) })
+		measured = measured[:maxGroups]
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	tracks := make(map[ops.GroupID]*groupTrack, len(groups))
-	for i := range groups {
-		old := h.groups[groups[i].GroupID]
-		g := newGroupTrack(&groups[i], old)
+	tracks := make(map[ops.GroupID]*groupTrack, len(measured))
+	for i := range measured {
+		old := h.groups[measured[i].GroupID]
+		g := newGroupTrack(&measured[i], old)
 		if tracks[g.GroupID] = g; g.Unknown {
 			continue
 		}
@@ -77,7 +78,7 @@ func (h *history) sampleGroups(ctx context.Context, b *broker.Broker, silent ops
 func (q *request) group() (*groupTrack, error) {
 	ctx, cancel := context.WithTimeout(q.Context(), actionTime)
 	defer cancel()
-	now, err := q.ops.Group(ctx, q.groupRef())
+	now, err := groups.For(q.ops).Group(ctx, q.groupRef())
 	if err != nil {
 		return nil, err
 	}

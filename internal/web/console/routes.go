@@ -73,7 +73,7 @@ var routes = []pageRoute{
 	{pattern: "POST /schema", need: administrator, handle: putSchema},
 	{pattern: "GET /download", need: readQueue, handle: download},
 
-	{pattern: "GET /groups", need: user, handle: groups, live: true},
+	{pattern: "GET /groups", need: user, handle: groupsView, live: true},
 	{pattern: "GET /group", need: readGroup, handle: groupView, live: true},
 	{pattern: "POST /seek", need: readGroup, handle: seek},
 	{pattern: "POST /redrive-group", need: administrator, handle: redriveGroup, kafka: true},

@@ -9,6 +9,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/ops/groups"
 )
 
 // seekPlan previews the effect of resetting a group's offsets.
@@ -41,7 +42,7 @@ func (q *request) plan(g *groupTrack, dryRun bool) (*seekPlan, error) {
 		return nil, err
 	}
 	seek.DryRun = dryRun
-	moves, err := q.ops.SeekGroup(q.Context(), q.groupRef(), seek)
+	moves, err := groups.For(q.ops).SeekGroup(q.Context(), q.groupRef(), seek)
 	if err != nil {
 		return nil, err
 	}

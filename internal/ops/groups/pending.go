@@ -1,4 +1,4 @@
-package ops
+package groups
 
 import (
 	"cmp"
@@ -10,6 +10,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/redisgroups"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/redisstream"
@@ -19,15 +20,15 @@ import (
 
 // errNeedsStream is returned when an operation for Redis groups is requested on another kind of
 // group.
-var errNeedsStream = Errorf(Invalid, "only Redis groups have this operation: name the group's stream")
+var errNeedsStream = ops.Errorf(ops.Invalid, "only Redis groups have this operation: name the group's stream")
 
 // PendingEntries returns up to limit pending entries of a Redis group, starting at the id from,
 // which may be "".
-func (o *Operator) PendingEntries(ctx context.Context, ref GroupRef, from string, limit int) ([]apitypes.PendingEntry, error) {
+func (o *Operator) PendingEntries(ctx context.Context, ref ops.GroupRef, from string, limit int) ([]apitypes.PendingEntry, error) {
 	if ref.Stream == "" {
 		return nil, errNeedsStream
 	}
-	first, err := parseEntryID(cmp.Or(from, "0"))
+	first, err := ops.ParseEntryID(cmp.Or(from, "0"))
 	if err != nil {
 		return nil, err
 	}
@@ -36,14 +37,14 @@ func (o *Operator) PendingEntries(ctx context.Context, ref GroupRef, from string
 		return nil, err
 	}
 	log := g.Positions[0].Log
-	info, err := inspectStream(ctx, o.broker, log, redisgroups.Selection{Group: &g.Name, From: first, MaxEntries: limit, MaxTotal: limit})
+	info, err := ops.InspectStream(ctx, o.broker, log, redisgroups.Selection{Group: &g.Name, From: first, MaxEntries: limit, MaxTotal: limit})
 	if err != nil {
 		return nil, err
 	}
 	all := []apitypes.PendingEntry{}
 	for i := range info.Groups { // none if the group was just deleted
 		for _, e := range info.Groups[i].Entries {
-			shown := apitypes.PendingEntry{ID: formatEntryID(e.ID), Offset: int64(e.Offset), Consumer: e.Owner, Deliveries: e.Count}
+			shown := apitypes.PendingEntry{ID: ops.FormatEntryID(e.ID), Offset: int64(e.Offset), Consumer: e.Owner, Deliveries: e.Count}
 			if e.Delivered != 0 {
 				shown.Delivered = time.UnixMilli(int64(e.Delivered)).UTC()
 			}
@@ -54,27 +55,27 @@ func (o *Operator) PendingEntries(ctx context.Context, ref GroupRef, from string
 }
 
 // AckEntries acknowledges entries of a Redis group, and returns how many of them were pending.
-func (o *Operator) AckEntries(ctx context.Context, ref GroupRef, entries apitypes.EntryIDs) (int64, error) {
+func (o *Operator) AckEntries(ctx context.Context, ref ops.GroupRef, entries apitypes.EntryIDs) (int64, error) {
 	g, ids, err := o.groupAndIDs(ctx, ref, entries)
 	if err != nil {
 		return 0, err
 	}
-	result, err := o.proposeToStream(ctx, g.Positions[0].Log, &redisstream.Ack{In: g.redisAddress(), IDs: ids})
+	result, err := o.proposeToStream(ctx, g.Positions[0].Log, &redisstream.Ack{In: redisAddress(g), IDs: ids})
 	n, _ := result.(int)
 	return int64(n), err
 }
 
 // ClaimEntries gives pending entries to a consumer, which is created if necessary, and returns
 // how many it received. Their delivery counts do not change.
-func (o *Operator) ClaimEntries(ctx context.Context, ref GroupRef, claim apitypes.Claim) (int64, error) {
+func (o *Operator) ClaimEntries(ctx context.Context, ref ops.GroupRef, claim apitypes.Claim) (int64, error) {
 	if claim.Consumer == "" {
-		return 0, Errorf(Invalid, "name the consumer that receives the entries")
+		return 0, ops.Errorf(ops.Invalid, "name the consumer that receives the entries")
 	}
 	g, ids, err := o.groupAndIDs(ctx, ref, claim.EntryIDs)
 	if err != nil {
 		return 0, err
 	}
-	c := &redisstream.Claim{In: g.redisAddress(), Consumer: claim.Consumer, Redelivery: redisstream.Redelivery{Count: redisstream.CountSame}}
+	c := &redisstream.Claim{In: redisAddress(g), Consumer: claim.Consumer, Redelivery: redisstream.Redelivery{Count: redisstream.CountSame}}
 	for _, id := range ids {
 		c.Entries = append(c.Entries, redisstream.Run{ID: id, Offset: -1, N: 1})
 	}
@@ -84,17 +85,17 @@ func (o *Operator) ClaimEntries(ctx context.Context, ref GroupRef, claim apitype
 }
 
 // groupAndIDs finds a Redis group, and parses the ids of a request about its entries.
-func (o *Operator) groupAndIDs(ctx context.Context, ref GroupRef, entries apitypes.EntryIDs) (*Group, []record.EntryID, error) {
+func (o *Operator) groupAndIDs(ctx context.Context, ref ops.GroupRef, entries apitypes.EntryIDs) (*ops.Group, []record.EntryID, error) {
 	if ref.Stream == "" {
 		return nil, nil, errNeedsStream
 	}
 	if len(entries.IDs) == 0 || len(entries.IDs) > redisstream.MaxIDs {
-		return nil, nil, Errorf(Invalid, "give 1 to %d entry ids", redisstream.MaxIDs)
+		return nil, nil, ops.Errorf(ops.Invalid, "give 1 to %d entry ids", redisstream.MaxIDs)
 	}
 	ids := make([]record.EntryID, len(entries.IDs))
 	for i, text := range entries.IDs {
 		var err error
-		if ids[i], err = parseEntryID(text); err != nil {
+		if ids[i], err = ops.ParseEntryID(text); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -104,7 +105,7 @@ func (o *Operator) groupAndIDs(ctx context.Context, ref GroupRef, entries apityp
 
 // DeleteGroupConsumer deletes a consumer of a Redis group. Unlike XGROUP DELCONSUMER, it fails
 // with Conflict if it finds pending entries, which would never be delivered again.
-func (o *Operator) DeleteGroupConsumer(ctx context.Context, ref GroupRef, consumer string) error {
+func (o *Operator) DeleteGroupConsumer(ctx context.Context, ref ops.GroupRef, consumer string) error {
 	if ref.Stream == "" {
 		return errNeedsStream
 	}
@@ -112,18 +113,18 @@ func (o *Operator) DeleteGroupConsumer(ctx context.Context, ref GroupRef, consum
 	if err != nil {
 		return err
 	}
-	switch i := slices.IndexFunc(g.Members, func(m Member) bool { return m.ID == consumer }); {
+	switch i := slices.IndexFunc(g.Members, func(m ops.Member) bool { return m.ID == consumer }); {
 	case i < 0:
-		return Errorf(NotFound, "no consumer '%s' in group '%s'", consumer, g.GroupID)
+		return ops.Errorf(ops.NotFound, "no consumer '%s' in group '%s'", consumer, g.GroupID)
 	case g.Members[i].Pending > 0:
-		return Errorf(Conflict, "the consumer '%s' has pending entries: claim or acknowledge them first", consumer)
+		return ops.Errorf(ops.Conflict, "the consumer '%s' has pending entries: claim or acknowledge them first", consumer)
 	}
-	_, err = o.proposeToStream(ctx, g.Positions[0].Log, &redisstream.Join{In: g.redisAddress(), Consumer: consumer, Leave: true})
+	_, err = o.proposeToStream(ctx, g.Positions[0].Log, &redisstream.Join{In: redisAddress(g), Consumer: consumer, Leave: true})
 	return err
 }
 
 // redisAddress returns how commands name a Redis group.
-func (g *Group) redisAddress() redisstream.In {
+func redisAddress(g *ops.Group) redisstream.In {
 	return redisstream.In{Partition: g.Positions[0].Log.ID(), Group: g.Name}
 }
 
@@ -131,7 +132,7 @@ func (g *Group) redisAddress() redisstream.In {
 func (o *Operator) proposeToStream(ctx context.Context, log *shard.Partition, c redisstream.Command) (any, error) {
 	result, err := broker.AwaitValueContext(ctx, func(done func(any, error)) { o.broker.RedisGroups.Propose(shard.ClientOf(ctx), log, nil, c, done) })
 	if errors.Is(err, redisstream.ErrName) || errors.Is(err, redisstream.ErrTooMany) {
-		err = Errorf(Invalid, "%w", err)
+		err = ops.Errorf(ops.Invalid, "%w", err)
 	}
 	return result, err
 }

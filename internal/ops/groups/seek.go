@@ -1,4 +1,4 @@
-package ops
+package groups
 
 import (
 	"context"
@@ -8,6 +8,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/ops/lag"
 	"github.com/polylog-mq/polylog/internal/record"
@@ -24,7 +25,7 @@ type plannedMove struct {
 
 // SeekGroup moves a group, and returns its old and new offsets. The principal must be allowed to
 // read the affected topics. Except in a dry run, a Kafka group must have no members.
-func (o *Operator) SeekGroup(ctx context.Context, ref GroupRef, seek apitypes.Seek) ([]apitypes.Move, error) {
+func (o *Operator) SeekGroup(ctx context.Context, ref ops.GroupRef, seek apitypes.Seek) ([]apitypes.Move, error) {
 	find := o.currentGroup
 	if seek.DryRun {
 		find = o.wholeGroup
@@ -39,11 +40,11 @@ func (o *Operator) SeekGroup(ctx context.Context, ref GroupRef, seek apitypes.Se
 	planned, err := o.planSeek(g, seek)
 	switch {
 	case err != nil, seek.DryRun:
-	case g.Kind == Redis:
+	case g.Kind == ops.Redis:
 		err = o.positionRedisGroup(ctx, g.Name, &planned[0], true)
 	case len(g.Members) > 0:
-		err = Errorf(Conflict, "the group '%s' has members: stop them first, or they would continue from their current offsets", g.Name)
-	case g.Kind == Share:
+		err = ops.Errorf(ops.Conflict, "the group '%s' has members: stop them first, or they would continue from their current offsets", g.Name)
+	case g.Kind == ops.Share:
 		err = o.setShareOffsets(ctx, g.Name, planned)
 	default:
 		err = o.commitOffsets(ctx, g.Name, planned)
@@ -60,21 +61,21 @@ func (o *Operator) SeekGroup(ctx context.Context, ref GroupRef, seek apitypes.Se
 
 // addUnreadPartitions gives a consumer group a position in every partition of its topics. A partition
 // that a reset left out would be read from wherever auto.offset.reset says.
-func (o *Operator) addUnreadPartitions(ctx context.Context, g *Group) error {
-	if g.Kind != Kafka {
+func (o *Operator) addUnreadPartitions(ctx context.Context, g *ops.Group) error {
+	if g.Kind != ops.Kafka {
 		return nil
 	}
 	read, topics := map[*shard.Partition]bool{}, map[string]bool{}
 	for i := range g.Positions {
 		read[g.Positions[i].Log], topics[g.Positions[i].Topic] = true, true
 	}
-	var unread []Position
+	var unread []ops.Position
 	var logs []*shard.Partition
 	for name := range topics {
 		t := o.broker.Metadata.Topic(name)
 		for i := 0; t != nil && i < len(t.Partitions); i++ {
 			if log := t.Partitions[i]; !read[log] {
-				unread, logs = append(unread, Position{Topic: name, Number: log.Number(), Log: log}), append(logs, log)
+				unread, logs = append(unread, ops.Position{Topic: name, Number: log.Number(), Log: log}), append(logs, log)
 			}
 		}
 	}
@@ -83,17 +84,17 @@ func (o *Operator) addUnreadPartitions(ctx context.Context, g *Group) error {
 		return err
 	}
 	for i := range unread {
-		unread[i].setProgress(lag.Partition{Committed: lag.NoCommit, Start: int64(views[i].Start), End: int64(views[i].High)})
+		unread[i].SetProgress(lag.Partition{Committed: lag.NoCommit, Start: int64(views[i].Start), End: int64(views[i].High)})
 	}
 	g.Positions = append(g.Positions, unread...)
-	g.sortPositions()
+	g.SortPositions()
 	return nil
 }
 
 // planSeek returns at least one move, or an error.
-func (o *Operator) planSeek(g *Group, seek apitypes.Seek) (moves []plannedMove, err error) {
+func (o *Operator) planSeek(g *ops.Group, seek apitypes.Seek) (moves []plannedMove, err error) {
 	if seek.Shift < math.MinInt64/2 || seek.Shift > math.MaxInt64/2 || seek.Offset < 0 || seek.Offset > math.MaxInt64/2 {
-		return nil, Errorf(Invalid, "the offset or the shift is out of range")
+		return nil, ops.Errorf(ops.Invalid, "the offset or the shift is out of range")
 	}
 	for i := range g.Positions {
 		p := &g.Positions[i]
@@ -105,11 +106,11 @@ func (o *Operator) planSeek(g *Group, seek apitypes.Seek) (moves []plannedMove, 
 		}
 		if err := o.Authorize(access.Consume, access.Topic, p.Topic); err != nil {
 			if o.Authorize(access.Describe, access.Topic, p.Topic) != nil { // do not reveal the name
-				err = Errorf(Denied, "the group '%s' reads a topic that %s may not read: select another topic", g.Name, o.Who)
+				err = ops.Errorf(ops.Denied, "the group '%s' reads a topic that %s may not read: select another topic", g.Name, o.Who)
 			}
 			return nil, err
 		}
-		to, err := p.offsetOf(seek.Position)
+		to, err := offsetOf(p, seek.Position)
 		if err != nil {
 			return nil, err
 		}
@@ -117,13 +118,13 @@ func (o *Operator) planSeek(g *Group, seek apitypes.Seek) (moves []plannedMove, 
 		moves = append(moves, plannedMove{apitypes.Move{Topic: p.Topic, Partition: p.Number, From: p.Committed(), To: to, Start: p.Start, End: p.End}, p.Log})
 	}
 	if len(moves) == 0 {
-		return nil, Errorf(Invalid, "the group has no committed offsets for that selection")
+		return nil, ops.Errorf(ops.Invalid, "the group has no committed offsets for that selection")
 	}
 	return moves, nil
 }
 
 // offsetOf returns the offset that at.To selects in the partition.
-func (p *Position) offsetOf(at apitypes.Position) (int64, error) {
+func offsetOf(p *ops.Position, at apitypes.Position) (int64, error) {
 	switch at.To {
 	case "":
 		return p.At, nil
@@ -134,7 +135,7 @@ func (p *Position) offsetOf(at apitypes.Position) (int64, error) {
 	case "offset":
 		return at.Offset, nil
 	case "id":
-		id, err := parseEntryID(at.ID)
+		id, err := ops.ParseEntryID(at.ID)
 		if err != nil {
 			return 0, err
 		}
@@ -158,7 +159,7 @@ func (p *Position) offsetOf(at apitypes.Position) (int64, error) {
 		}
 		return int64(found.Offset), nil
 	}
-	return 0, Errorf(Invalid, "unknown position %q: use start, end, offset, time or id", at.To)
+	return 0, ops.Errorf(ops.Invalid, "unknown position %q: use start, end, offset, time or id", at.To)
 }
 
 // commitOffsets sets the committed offsets of a Kafka consumer group, all or none.
@@ -187,7 +188,7 @@ func (o *Operator) setShareOffsets(ctx context.Context, name string, moves []pla
 			o.broker.ShareGroups.SetShareOffset(shard.ClientOf(ctx), name, m.log, record.Offset(m.To), done)
 		})
 		if err != nil {
-			return fmt.Errorf("resetting the offset of %s: %w", partName(m.Topic, m.Partition), err)
+			return fmt.Errorf("resetting the offset of %s/%d: %w", m.Topic, m.Partition, err)
 		}
 	}
 	return nil
@@ -202,7 +203,7 @@ func (o *Operator) positionRedisGroup(ctx context.Context, name string, m *plann
 	if err != nil {
 		return err
 	}
-	err = scanEntries(ctx, log, record.Offset(m.To), func(id record.EntryID, r *record.Record) bool {
+	err = ops.ScanEntries(ctx, log, record.Offset(m.To), func(id record.EntryID, r *record.Record) bool {
 		if id.Seq--; id.Seq == math.MaxUint64 {
 			id.Time--
 		}
