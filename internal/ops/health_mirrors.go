@@ -22,7 +22,7 @@ func checkMirrors(ctx context.Context, c *checkup) report {
 		states[m.State]++
 		found = append(found, mirrorFindings(m, c.MaxLag)...)
 		if len(m.Jobs) > 0 {
-			inactive += fmt.Sprintf("; %s keeps inactive copies of %s", m.Name, listJobs(m.Jobs))
+			inactive += fmt.Sprintf("; %s keeps inactive copies of %s", m.Name, ListJobs(m.Jobs))
 		}
 	}
 	return reportFindings(found, fmt.Sprintf("%d running, %d paused, %d finished",
@@ -34,7 +34,7 @@ func mirrorFindings(m *apitypes.Mirror, maxLag time.Duration) (found []finding) 
 		found = append(found, finding{stoppedFlow, math.MaxInt64, fmt.Sprintf("%s: %s", m.Name, m.Problems[0])})
 	}
 	if len(m.Jobs) > 0 && m.Switched {
-		found = append(found, finding{stoppedFlow, math.MaxInt64 - 1, m.Name + ": " + unstartedJobs(m.Name, m.Jobs)})
+		found = append(found, finding{stoppedFlow, math.MaxInt64 - 1, m.Name + ": " + UnstartedJobs(m.Name, m.Jobs)})
 	}
 	for _, s := range m.Skipped {
 		found = append(found, finding{stoppedFlow, 0, fmt.Sprintf("%s: %q is not copied: %s", m.Name, s.Topic, s.Reason)})

@@ -14,6 +14,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/ops/mirrors"
 )
 
 // jobStart is one request to start a mirror's inactive jobs.
@@ -30,7 +31,7 @@ type jobStart struct {
 // a whole. It needs an administrator. It starts nothing while a job needs a decision that the request lacks. A job that
 // fails stays inactive and the others go on, so the request can be repeated. It blocks.
 func StartJobs(ctx context.Context, o *ops.Operator, name string, asked *apitypes.MirrorJobsStart) (*apitypes.MirrorJobsResult, error) {
-	source, jobs, err := o.MirrorJobs(name)
+	source, jobs, err := mirrors.For(o).MirrorJobs(name)
 	if err != nil {
 		return nil, err
 	}

@@ -3,9 +3,9 @@ package api
 import (
 	"context"
 
-	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/ops/definitions"
+	"github.com/polylog-mq/polylog/internal/ops/mirrors"
 )
 
 func mirrorRoutes() []endpoint {
@@ -13,23 +13,25 @@ func mirrorRoutes() []endpoint {
 		withResult("GET /v1/mirrors", "List the mirrors with their status", listMirrors).needsOnly(monitorPermission),
 		withResult("GET /v1/mirrors/{name}", "Show the status of a mirror", getMirror).needsOnly(monitorPermission),
 		withBodyAndResult("PUT /v1/mirrors/{name}", "Check a source, and create a mirror of it", createMirror),
-		mirrorAction("pause", "Pause a mirror", (*ops.Operator).PauseMirror),
-		mirrorAction("resume", "Resume a mirror and its stopped topics", (*ops.Operator).ResumeMirror),
-		mirrorAction("promote", "Open a mirror's topics once their source is quiet and all is copied", (*ops.Operator).PromoteMirror),
-		mirrorAction("failover", "Open a mirror's topics now, without their source", (*ops.Operator).FailOverMirror),
+		mirrorAction("pause", "Pause a mirror", (*mirrors.Operator).PauseMirror),
+		mirrorAction("resume", "Resume a mirror and its stopped topics", (*mirrors.Operator).ResumeMirror),
+		mirrorAction("promote", "Open a mirror's topics once their source is quiet and all is copied", (*mirrors.Operator).PromoteMirror),
+		mirrorAction("failover", "Open a mirror's topics now, without their source", (*mirrors.Operator).FailOverMirror),
 		withBodyAndResult("POST /v1/mirrors/{name}/start-jobs", "Start the SQL and connectors that a mirror has copied, after its switch", startMirrorJobs),
-		mirrorAction("diverged", "Copy what the source has beyond the switch into NAME.diverged", (*ops.Operator).SaveDiverged),
-		mirrorAction("delete", "Delete a mirror", (*ops.Operator).DeleteMirror),
+		mirrorAction("diverged", "Copy what the source has beyond the switch into NAME.diverged", (*mirrors.Operator).SaveDiverged),
+		mirrorAction("delete", "Delete a mirror", (*mirrors.Operator).DeleteMirror),
 	}
 }
 
-func listMirrors(c *call) ([]*apitypes.Mirror, error) { return c.ops.Mirrors(c.Context()) }
+func listMirrors(c *call) ([]*apitypes.Mirror, error) { return mirrors.For(c.ops).Mirrors(c.Context()) }
 
-func getMirror(c *call) (*apitypes.Mirror, error) { return c.ops.Mirror(c.Context(), c.name()) }
+func getMirror(c *call) (*apitypes.Mirror, error) {
+	return mirrors.For(c.ops).Mirror(c.Context(), c.name())
+}
 
 func createMirror(c *call, m apitypes.NewMirror) (*apitypes.MirrorPlan, error) {
 	c.concernsMirror(nil, m.DryRun)
-	return c.ops.CreateMirror(c.Context(), c.name(), &m)
+	return mirrors.For(c.ops).CreateMirror(c.Context(), c.name(), &m)
 }
 
 func startMirrorJobs(c *call, asked apitypes.MirrorJobsStart) (*apitypes.MirrorJobsResult, error) {
@@ -37,10 +39,10 @@ func startMirrorJobs(c *call, asked apitypes.MirrorJobsStart) (*apitypes.MirrorJ
 	return definitions.StartJobs(c.Context(), c.ops, c.name(), &asked)
 }
 
-func mirrorAction(verb, summary string, act func(*ops.Operator, context.Context, string, *apitypes.MirrorAction) (*apitypes.MirrorChange, error)) endpoint {
+func mirrorAction(verb, summary string, act func(*mirrors.Operator, context.Context, string, *apitypes.MirrorAction) (*apitypes.MirrorChange, error)) endpoint {
 	return withBodyAndResult("POST /v1/mirrors/{name}/"+verb, summary, func(c *call, asked apitypes.MirrorAction) (*apitypes.MirrorChange, error) {
 		c.concernsMirror(asked.Topics, asked.DryRun)
-		return act(c.ops, c.Context(), c.name(), &asked)
+		return act(mirrors.For(c.ops), c.Context(), c.name(), &asked)
 	})
 }
 

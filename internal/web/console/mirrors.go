@@ -8,10 +8,11 @@ import (
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/ops/definitions"
+	"github.com/polylog-mq/polylog/internal/ops/mirrors"
 )
 
 func mirrorsView(q *request) (*view, error) {
-	all, err := q.ops.Mirrors(q.Context())
+	all, err := mirrors.For(q.ops).Mirrors(q.Context())
 	return &view{page: "mirrors", Title: "Mirrors", Data: all}, err
 }
 
@@ -21,7 +22,7 @@ type mirrorPage struct {
 }
 
 func mirrorView(q *request) (*view, error) {
-	m, err := q.ops.Mirror(q.Context(), q.FormValue("name"))
+	m, err := mirrors.For(q.ops).Mirror(q.Context(), q.FormValue("name"))
 	if err != nil {
 		return nil, err
 	}
@@ -53,7 +54,7 @@ func newMirror(q *request) (*view, error) {
 		m.Registry = &apitypes.MirrorRegistry{URL: field("registry"), User: field("registry-user"), Password: q.PostFormValue("registry-password")}
 	}
 	name := field("name")
-	plan, err := q.ops.CreateMirror(q.Context(), name, m)
+	plan, err := mirrors.For(q.ops).CreateMirror(q.Context(), name, m)
 	if err != nil {
 		return nil, err
 	}
@@ -87,14 +88,14 @@ func startMirrorJobs(q *request) (*view, error) {
 }
 
 // mirrorAction returns the handler of an action on a mirror. The outcome has a %s for the number of topics.
-func mirrorAction(act func(*ops.Operator, context.Context, string, *apitypes.MirrorAction) (*apitypes.MirrorChange, error), page, outcome string) func(*request) (*view, error) {
+func mirrorAction(act func(*mirrors.Operator, context.Context, string, *apitypes.MirrorAction) (*apitypes.MirrorChange, error), page, outcome string) func(*request) (*view, error) {
 	return func(q *request) (*view, error) {
 		name, set := q.FormValue("name"), func(field string) bool { return q.PostFormValue(field) != "" }
 		asked := &apitypes.MirrorAction{
 			Topics: strings.Fields(q.PostFormValue("topics")), AcceptGaps: set("accept-gaps"), Cancel: set("cancel"), DeleteTopics: set("delete-topics"),
 			AcceptRollback: set("accept-rollback"),
 		}
-		change, err := act(q.ops, q.Context(), name, asked)
+		change, err := act(mirrors.For(q.ops), q.Context(), name, asked)
 		if err != nil {
 			return nil, err
 		}
@@ -113,10 +114,10 @@ func mirrorAction(act func(*ops.Operator, context.Context, string, *apitypes.Mir
 }
 
 var (
-	pauseMirror    = mirrorAction((*ops.Operator).PauseMirror, "mirror", "The mirror was paused, with %s.")
-	resumeMirror   = mirrorAction((*ops.Operator).ResumeMirror, "mirror", "The mirror was resumed, and retries %s.")
-	promoteMirror  = mirrorAction((*ops.Operator).PromoteMirror, "mirror", "The promotion of %s has started.")
-	failOverMirror = mirrorAction((*ops.Operator).FailOverMirror, "mirror", "The failover has opened %s.")
-	saveDiverged   = mirrorAction((*ops.Operator).SaveDiverged, "mirror", "The diverged records of %s are being saved.")
-	deleteMirror   = mirrorAction((*ops.Operator).DeleteMirror, "mirrors", "The mirror was deleted, with %s.")
+	pauseMirror    = mirrorAction((*mirrors.Operator).PauseMirror, "mirror", "The mirror was paused, with %s.")
+	resumeMirror   = mirrorAction((*mirrors.Operator).ResumeMirror, "mirror", "The mirror was resumed, and retries %s.")
+	promoteMirror  = mirrorAction((*mirrors.Operator).PromoteMirror, "mirror", "The promotion of %s has started.")
+	failOverMirror = mirrorAction((*mirrors.Operator).FailOverMirror, "mirror", "The failover has opened %s.")
+	saveDiverged   = mirrorAction((*mirrors.Operator).SaveDiverged, "mirror", "The diverged records of %s are being saved.")
+	deleteMirror   = mirrorAction((*mirrors.Operator).DeleteMirror, "mirrors", "The mirror was deleted, with %s.")
 )

@@ -1,4 +1,4 @@
-package ops
+package mirrors
 
 import (
 	"cmp"
@@ -14,6 +14,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	jobstate "github.com/polylog-mq/polylog/internal/state/job"
 	"github.com/polylog-mq/polylog/internal/state/topic"
@@ -46,7 +47,7 @@ func (o *Operator) startMirrorAction(ctx context.Context, name string, asked *ap
 		return nil, err
 	}
 	if i := o.firstUnmirrored(s, asked.Topics); i >= 0 {
-		return nil, Errorf(NotFound, "the mirror '%s' has no topic '%s'", name, asked.Topics[i])
+		return nil, ops.Errorf(ops.NotFound, "the mirror '%s' has no topic '%s'", name, asked.Topics[i])
 	}
 	return &mirrorAction{Operator: o, Status: s, asked: asked, chosen: slices.DeleteFunc(slices.Clone(s.Topics), func(t mirror.TopicStatus) bool {
 		return !concerns(t.Topic) || len(asked.Topics) > 0 && (t.Tenant != o.Tenant || !slices.Contains(asked.Topics, t.Name))
@@ -75,7 +76,7 @@ func (o *Operator) awaitDiscovery(ctx context.Context, name string, topics []str
 		select {
 		case <-time.After(discoveryInterval):
 		case <-timeout:
-			return Errorf(Conflict, "the mirror '%s' has not created its topics yet; see 'polylog mirror status %[1]s'", name)
+			return ops.Errorf(ops.Conflict, "the mirror '%s' has not created its topics yet; see 'polylog mirror status %[1]s'", name)
 		case <-ctx.Done():
 			return ctx.Err()
 		}
@@ -85,7 +86,7 @@ func (o *Operator) awaitDiscovery(ctx context.Context, name string, topics []str
 // run proposes a command about the job and then changes each chosen topic, unless this is a dry run.
 // The command and the function may be nil.
 func (a *mirrorAction) run(ctx context.Context, cmd jobstate.Command, change func(mirror.Topic, func(error))) (*apitypes.MirrorChange, error) {
-	result := &apitypes.MirrorChange{Topics: describeMirrorTopics(a.chosen, a.Job.State), Warnings: a.warnings}
+	result := &apitypes.MirrorChange{Topics: ops.DescribeMirrorTopics(a.chosen, a.Job.State), Warnings: a.warnings}
 	if a.asked.DryRun {
 		return result, nil
 	}
@@ -113,14 +114,14 @@ func (a *mirrorAction) switchTo(s mirror.Switch) jobstate.Command {
 
 func (a *mirrorAction) requireRunning() error {
 	if a.Job.State != jobstate.Running {
-		return Errorf(Conflict, "the mirror '%s' is %s; resume it first", a.Job.Name, a.Job.State)
+		return ops.Errorf(ops.Conflict, "the mirror '%s' is %s; resume it first", a.Job.Name, a.Job.State)
 	}
 	return nil
 }
 
 func closedTopic(t mirror.Topic) bool { return t.Mirror.Phase.Closed() }
 
-var errWholeMirror = Errorf(Invalid, "this action applies to the whole mirror, and takes no topics")
+var errWholeMirror = ops.Errorf(ops.Invalid, "this action applies to the whole mirror, and takes no topics")
 
 // PauseMirror stops all copying until the mirror is resumed.
 func (o *Operator) PauseMirror(ctx context.Context, name string, asked *apitypes.MirrorAction) (*apitypes.MirrorChange, error) {
@@ -145,7 +146,7 @@ func (o *Operator) ResumeMirror(ctx context.Context, name string, asked *apitype
 		return nil, err
 	}
 	if asked.AcceptGaps && !asked.AcceptRollback && a.Rollback.At != 0 { // a gap removes the records before it
-		return nil, Errorf(Conflict, "%s", a.Rollback)
+		return nil, ops.Errorf(ops.Conflict, "%s", a.Rollback)
 	}
 	if asked.AcceptRollback {
 		if preview, err := a.acceptRollback(ctx); err != nil || asked.DryRun {
@@ -165,13 +166,13 @@ func (o *Operator) ResumeMirror(ctx context.Context, name string, asked *apitype
 func (a *mirrorAction) acceptRollback(ctx context.Context) (*apitypes.MirrorChange, error) {
 	switch {
 	case len(a.asked.Topics) > 0 || a.asked.AcceptGaps:
-		return nil, Errorf(Invalid, "a rollback is accepted for the whole mirror, without topics; accept gaps separately")
+		return nil, ops.Errorf(ops.Invalid, "a rollback is accepted for the whole mirror, without topics; accept gaps separately")
 	case a.Rollback.At == 0:
-		return nil, Errorf(Conflict, "the source of the mirror '%s' has not gone back", a.Job.Name)
+		return nil, ops.Errorf(ops.Conflict, "the source of the mirror '%s' has not gone back", a.Job.Name)
 	}
 	changes, err := a.node.Mirrors().PreviewRollback(ctx, a.Status)
 	if err != nil {
-		return nil, Errorf(Conflict, "the mirror '%s' cannot compare this cluster with its source: %w", a.Job.Name, err)
+		return nil, ops.Errorf(ops.Conflict, "the mirror '%s' cannot compare this cluster with its source: %w", a.Job.Name, err)
 	}
 	if !a.asked.DryRun {
 		a.Spec.AcceptedRollback = a.Rollback.At
@@ -199,20 +200,20 @@ func (o *Operator) PromoteMirror(ctx context.Context, name string, asked *apityp
 	lacking := slices.IndexFunc(a.chosen, func(t mirror.TopicStatus) bool { return t.MissingRecords > 0 })
 	switch {
 	case a.Spec.Switch == mirror.Failover:
-		return nil, Errorf(Conflict, "the mirror '%s' has failed over", name)
+		return nil, ops.Errorf(ops.Conflict, "the mirror '%s' has failed over", name)
 	case asked.Cancel && a.Finished:
-		return nil, Errorf(Conflict, "all topics of the mirror '%s' have opened, which cannot be undone", name)
+		return nil, ops.Errorf(ops.Conflict, "all topics of the mirror '%s' have opened, which cannot be undone", name)
 	case asked.Cancel && a.Spec.Switch == mirror.Promote && len(asked.Topics) > 0:
-		return nil, Errorf(Conflict, "the whole mirror '%s' is being promoted; cancel that without naming topics", name)
+		return nil, ops.Errorf(ops.Conflict, "the whole mirror '%s' is being promoted; cancel that without naming topics", name)
 	case asked.Cancel:
 		whole, phase = mirror.NoSwitch, topic.Copying
 	case stopped >= 0:
 		t := &a.chosen[stopped]
-		return nil, Errorf(Conflict, "the topic '%s' has stopped (%s); resume it, delete it, or open it as it is with a failover", t.Name, t.Note.Stopped)
+		return nil, ops.Errorf(ops.Conflict, "the topic '%s' has stopped (%s); resume it, delete it, or open it as it is with a failover", t.Name, t.Note.Stopped)
 	case a.Rollback.At != 0:
-		return nil, Errorf(Conflict, "%s", a.Rollback)
+		return nil, ops.Errorf(ops.Conflict, "%s", a.Rollback)
 	case lacking >= 0:
-		return nil, Errorf(Conflict, "the topic '%s' lacks records that the source has again since it went back; "+
+		return nil, ops.Errorf(ops.Conflict, "the topic '%s' lacks records that the source has again since it went back; "+
 			"delete it here to copy it anew, or open it as it is with a failover", a.chosen[lacking].Name)
 	default:
 		if err := cmp.Or(a.requireRunning(), a.warnOfLosses(ctx)); err != nil {
@@ -246,13 +247,13 @@ func (o *Operator) SaveDiverged(ctx context.Context, name string, asked *apitype
 		return nil, err
 	}
 	if len(a.chosen) == 0 && !a.Finished {
-		return nil, Errorf(Conflict, "only a topic that was promoted or has failed over can diverge from its source")
+		return nil, ops.Errorf(ops.Conflict, "only a topic that was promoted or has failed over can diverge from its source")
 	}
 	found, err := o.node.Mirrors().MeasureDiverged(ctx, a.Status, func(n source.Name) bool {
 		return len(asked.Topics) == 0 || slices.ContainsFunc(a.chosen, func(t mirror.TopicStatus) bool { return t.SourceName() == n })
 	})
 	if err != nil {
-		return nil, Errorf(Conflict, "the mirror '%s' cannot compare its topics with the source's: %w", name, err)
+		return nil, ops.Errorf(ops.Conflict, "the mirror '%s' cannot compare its topics with the source's: %w", name, err)
 	}
 	result := &apitypes.MirrorChange{Topics: []apitypes.MirrorTopic{}}
 	var created []metadata.NewTopic
@@ -266,7 +267,7 @@ func (o *Operator) SaveDiverged(ctx context.Context, name string, asked *apitype
 			continue
 		case d.Started:
 		case o.broker.Metadata.TopicOf(d.Tenant, d.Saved.Name) != nil:
-			return nil, Errorf(Conflict, "the topic '%s' exists, and is not this mirror's; delete it, or name other topics", d.Saved.Name)
+			return nil, ops.Errorf(ops.Conflict, "the topic '%s' exists, and is not this mirror's; delete it, or name other topics", d.Saved.Name)
 		default:
 			created = append(created, d.Saved)
 		}
@@ -307,11 +308,11 @@ func (o *Operator) DeleteMirror(ctx context.Context, name string, asked *apitype
 	case len(asked.Topics) > 0:
 		return nil, errWholeMirror
 	case len(a.chosen) > 0 && !asked.DeleteTopics:
-		return nil, Errorf(Conflict, "the mirror '%s' has topics that are not open, such as '%s'; promote it or fail over to keep them, or use --delete-topics",
+		return nil, ops.Errorf(ops.Conflict, "the mirror '%s' has topics that are not open, such as '%s'; promote it or fail over to keep them, or use --delete-topics",
 			name, a.chosen[0].Name)
 	}
-	if jobs := inactiveJobsFrom(o.broker, a.Spec.Source.Cluster); len(jobs) > 0 && asked.DryRun {
-		a.warnings = append(a.warnings, "the last mirror of a source is deleted with the jobs that were not started: "+listJobs(summarizeJobs(jobs)))
+	if jobs := ops.InactiveJobsFrom(o.broker, a.Spec.Source.Cluster); len(jobs) > 0 && asked.DryRun {
+		a.warnings = append(a.warnings, "the last mirror of a source is deleted with the jobs that were not started: "+ops.ListJobs(ops.SummarizeJobs(jobs)))
 	}
 	closedItems := o.node.Mirrors().ItemRefusal(uint64(a.Job.ID)) != nil
 	result, err := a.run(ctx, &jobstate.Delete{ID: a.Job.ID}, func(t mirror.Topic, done func(error)) {
@@ -327,9 +328,9 @@ func (o *Operator) DeleteMirror(ctx context.Context, name string, asked *apitype
 		err = broker.AwaitContext(ctx, func(done func(error)) { mirror.ForgetLists(o.broker, a.Job.ID, done) })
 	}
 	if err == nil && !asked.DryRun {
-		var discarded []*InactiveJob
-		if discarded, err = DeleteOrphanedJobs(ctx, o.broker); len(discarded) > 0 {
-			result.Warnings = append(result.Warnings, "the copies of jobs that were not started are deleted: "+listJobs(summarizeJobs(discarded)))
+		var discarded []*ops.InactiveJob
+		if discarded, err = ops.DeleteOrphanedJobs(ctx, o.broker); len(discarded) > 0 {
+			result.Warnings = append(result.Warnings, "the copies of jobs that were not started are deleted: "+ops.ListJobs(ops.SummarizeJobs(discarded)))
 		}
 	}
 	if err == nil && closedItems && asked.DeleteTopics && !asked.DryRun {

@@ -67,8 +67,8 @@ func describeJob(j apitypes.MirrorJob) string {
 	return fmt.Sprintf("%s '%s' in vhost '%s'", j.Kind, j.Name, j.Vhost)
 }
 
-// listJobs names the first few of some jobs.
-func listJobs(jobs []apitypes.MirrorJob) string {
+// ListJobs names the first few of some jobs.
+func ListJobs(jobs []apitypes.MirrorJob) string {
 	var names []string
 	for _, j := range jobs[:min(len(jobs), namedJobs)] {
 		names = append(names, describeJob(j))
@@ -118,28 +118,17 @@ func InactiveJobs(b *broker.Broker) (all []*InactiveJob) {
 	return all
 }
 
-func inactiveJobsFrom(b *broker.Broker, cluster string) []*InactiveJob {
+// InactiveJobsFrom returns the InactiveJobs that were copied from one cluster.
+func InactiveJobsFrom(b *broker.Broker, cluster string) []*InactiveJob {
 	return slices.DeleteFunc(InactiveJobs(b), func(j *InactiveJob) bool { return j.Source != cluster })
 }
 
-func summarizeJobs(jobs []*InactiveJob) (all []apitypes.MirrorJob) {
+// SummarizeJobs returns the Summary of each job.
+func SummarizeJobs(jobs []*InactiveJob) (all []apitypes.MirrorJob) {
 	for _, j := range jobs {
 		all = append(all, j.Summary())
 	}
 	return all
-}
-
-// MirrorJobs returns the id of a mirror's source, and the inactive jobs from there. It needs an administrator.
-func (o *Operator) MirrorJobs(name string) (source string, _ []*InactiveJob, _ error) {
-	j, err := o.findMirror(name)
-	if err != nil {
-		return "", nil, err
-	}
-	spec, err := mirror.SpecOf(j)
-	if err != nil {
-		return "", nil, err
-	}
-	return spec.Source.Cluster, inactiveJobsFrom(o.broker, spec.Source.Cluster), nil
 }
 
 // DeleteOrphanedJobs deletes the inactive jobs whose source no mirror names any more, and returns them. It blocks.
@@ -165,7 +154,7 @@ func DeleteOrphanedJobs(ctx context.Context, b *broker.Broker) (deleted []*Inact
 	return deleted, nil
 }
 
-// unstartedJobs says what an operator must do about a mirror's inactive jobs.
-func unstartedJobs(name string, jobs []apitypes.MirrorJob) string {
-	return fmt.Sprintf("the source's SQL and connectors do not run here until 'polylog mirror start-jobs %s' (%s)", name, listJobs(jobs))
+// UnstartedJobs says what an operator must do about a mirror's inactive jobs.
+func UnstartedJobs(name string, jobs []apitypes.MirrorJob) string {
+	return fmt.Sprintf("the source's SQL and connectors do not run here until 'polylog mirror start-jobs %s' (%s)", name, ListJobs(jobs))
 }

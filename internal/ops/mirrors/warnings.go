@@ -1,4 +1,4 @@
-package ops
+package mirrors
 
 import (
 	"context"
@@ -10,6 +10,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/state/lease"
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
@@ -26,8 +27,8 @@ func (a *mirrorAction) warnOfLosses(ctx context.Context) error {
 	if a.DefinitionsProblem != "" {
 		a.warnings = append(a.warnings, "the last copy of definitions has failed; a promotion waits for it, and a failover goes without it: "+a.DefinitionsProblem)
 	}
-	if jobs := inactiveJobsFrom(a.broker, a.Spec.Source.Cluster); len(jobs) > 0 && len(a.asked.Topics) == 0 {
-		a.warnings = append(a.warnings, unstartedJobs(a.Job.Name, summarizeJobs(jobs)))
+	if jobs := ops.InactiveJobsFrom(a.broker, a.Spec.Source.Cluster); len(jobs) > 0 && len(a.asked.Topics) == 0 {
+		a.warnings = append(a.warnings, ops.UnstartedJobs(a.Job.Name, ops.SummarizeJobs(jobs)))
 	}
 	a.warnOfUncopied()
 	topics := make([]*shard.Topic, len(a.chosen))
@@ -63,8 +64,8 @@ func (a *mirrorAction) warnOfLosses(ctx context.Context) error {
 // warnOfUncopied adds warnings about what the source has and no mirror copies.
 func (a *mirrorAction) warnOfUncopied() {
 	for _, u := range a.Uncopied.Upstreams {
-		isIt := func(p Parameter) bool { return p.Component == federation.Upstream && p.Name == u.Name }
-		if len(a.asked.Topics) == 0 && !slices.ContainsFunc(AllParameters(a.broker, []string{u.Vhost}), isIt) {
+		isIt := func(p ops.Parameter) bool { return p.Component == federation.Upstream && p.Name == u.Name }
+		if len(a.asked.Topics) == 0 && !slices.ContainsFunc(ops.AllParameters(a.broker, []string{u.Vhost}), isIt) {
 			a.warnings = append(a.warnings, fmt.Sprintf("the federation upstream '%s' in vhost '%s' is not copied, so its messages do not arrive here: "+
 				"create it once the source has stopped", u.Name, u.Vhost))
 		}
