@@ -24,7 +24,7 @@ func AwaitAccounts(ctx context.Context, b *broker.Broker, parts []*shard.Partiti
 // account sums the accounts that choose takes from some partitions, which the caller has authorized. It returns
 // nil if any of them is unknown, because a partial sum would look like lost messages.
 func (o *Operator) account(ctx context.Context, parts []*shard.Partition, choose func(*shard.Accounts) *removal.Account) *apitypes.Account {
-	ctx, cancel := context.WithTimeout(ctx, refreshTimeout)
+	ctx, cancel := context.WithTimeout(ctx, RefreshTimeout)
 	defer cancel()
 	all, err := AwaitAccounts(ctx, o.broker, parts, shard.WithHistory)
 	if err != nil || len(parts) == 0 {
@@ -48,7 +48,7 @@ func (o *Operator) account(ctx context.Context, parts []*shard.Partition, choose
 	}
 	slices.SortStableFunc(recent, func(a, b partitionRemoval) int { return cmp.Compare(b.Until, a.Until) })
 	for _, r := range recent[:min(len(recent), removal.MaxRanges)] {
-		out.Recent = append(out.Recent, o.describeRemoval(&r))
+		out.Recent = append(out.Recent, o.DescribeRemoval(r.from, r.Range))
 	}
 	return out
 }
@@ -58,13 +58,15 @@ type partitionRemoval struct {
 	removal.Range
 }
 
-func (o *Operator) describeRemoval(r *partitionRemoval) apitypes.Removal {
+// DescribeRemoval returns a partition's removed range in the form of the API. It names the range's target only if the
+// principal may describe that.
+func (o *Operator) DescribeRemoval(from *shard.Partition, r removal.Range) apitypes.Removal {
 	out := apitypes.Removal{
 		Removed:   apitypes.Removed{Reason: r.Reason.String(), Outcome: r.Outcome.String(), Messages: r.Len()},
-		Partition: r.from.Number(), First: int64(r.First), Last: int64(r.Last),
+		Partition: from.Number(), First: int64(r.First), Last: int64(r.Last),
 		Since: time.UnixMilli(int64(r.Since)).UTC(), Until: time.UnixMilli(int64(r.Until)).UTC(),
 	}
-	if t := r.from.Topic(); t != nil {
+	if t := from.Topic(); t != nil {
 		out.Topic = t.Name
 	}
 	if t := o.broker.TopicOfPartition(r.Target); t != nil && t.Tenant == o.Tenant && o.Authorize(access.Describe, access.Topic, t.Name) == nil {

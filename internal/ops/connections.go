@@ -17,9 +17,9 @@ const (
 	serviceCloseConnection = "ops.close-connection" // takes a closeRequest as JSON; answered if the connection existed
 )
 
-// connectionReportTime is how long the connections of a node may take to report their state.
+// ConnectionReportTime is how long the connections of a node may take to report their state.
 // The other nodes get twice as long to answer.
-const connectionReportTime = time.Second
+const ConnectionReportTime = time.Second
 
 // closeRequest asks a node to close one of its connections.
 type closeRequest struct{ Protocol, Name, Reason string }
@@ -45,7 +45,7 @@ func (r closeRequest) perform(n Node) bool {
 }
 
 func localConnections(ctx context.Context, n Node) (all []apitypes.Connection) {
-	ctx, cancel := context.WithTimeout(ctx, connectionReportTime)
+	ctx, cancel := context.WithTimeout(ctx, ConnectionReportTime)
 	defer cancel()
 	for _, p := range n.Protocols() {
 		for _, c := range p.Connections(ctx) {
@@ -58,7 +58,7 @@ func localConnections(ctx context.Context, n Node) (all []apitypes.Connection) {
 
 // remoteConnections returns the connections of the other nodes that answer.
 func (o *Operator) remoteConnections(ctx context.Context) (all []apitypes.Connection) {
-	ctx, cancel := context.WithTimeout(ctx, 2*connectionReportTime)
+	ctx, cancel := context.WithTimeout(ctx, 2*ConnectionReportTime)
 	defer cancel()
 	for _, text := range o.node.Calls().AskAll(ctx, serviceConnections, nil) {
 		var theirs []apitypes.Connection

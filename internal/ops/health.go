@@ -61,7 +61,7 @@ func newCheckup(ctx context.Context, asked Checkup, m *Meter, n Node) *checkup {
 	c.silent = sync.OnceValue(func() Silent { return FindSilent(ctx, n.Broker()) })
 	c.groups = sync.OnceValues(func() ([]Group, error) { return c.measureGroups(ctx) })
 	c.links = sync.OnceValues(func() ([]LinkStatus, error) {
-		ctx, cancel := context.WithTimeout(ctx, refreshTimeout)
+		ctx, cancel := context.WithTimeout(ctx, RefreshTimeout)
 		defer cancel()
 		return askLinks(ctx, n, allVhosts)
 	})

@@ -32,7 +32,7 @@ func ServeReplicas(n Node) {
 }
 
 func checkOwnReplicas(ctx context.Context, b *broker.Broker) replicaReport {
-	ctx, cancel := context.WithTimeout(ctx, refreshTimeout)
+	ctx, cancel := context.WithTimeout(ctx, RefreshTimeout)
 	defer cancel()
 	missing, err := b.FindMissingRecords(ctx)
 	return replicaReport{Complete: err == nil, Missing: missing[:min(len(missing), maxReportedPartitions)]}
@@ -44,7 +44,7 @@ func askReplicas(ctx context.Context, n Node, id record.NodeID) (r replicaReport
 	if id == b.NodeID() {
 		return checkOwnReplicas(ctx, b)
 	}
-	ctx, cancel := context.WithTimeout(ctx, refreshTimeout)
+	ctx, cancel := context.WithTimeout(ctx, RefreshTimeout)
 	defer cancel()
 	if json.Unmarshal(n.Calls().Ask(ctx, id, serviceReplicas, nil), &r) != nil {
 		return replicaReport{}

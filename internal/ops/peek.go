@@ -68,7 +68,7 @@ func (o *Operator) PeekQueue(ctx context.Context, name string, from record.Offse
 func describeMessage(rec *record.Record, maxPriority uint8, memory *listen.AnswerMemory) apitypes.Message {
 	describe := func(b []byte) *apitypes.Bytes {
 		if !memory.IsLarge(b) {
-			return bytesOf(b)
+			return apitypes.BytesOf(b)
 		}
 		b = slices.Clone(b)
 		if utf8.Valid(b) {
@@ -100,16 +100,4 @@ func encodedSize(m *apitypes.Message) (n int) {
 		add(h.Value)
 	}
 	return n
-}
-
-// bytesOf copies b into its API form: text if b is valid UTF-8, and base64 otherwise. It returns
-// nil for nil.
-func bytesOf(b []byte) *apitypes.Bytes {
-	switch {
-	case b == nil:
-		return nil
-	case utf8.Valid(b):
-		return &apitypes.Bytes{Text: string(b)}
-	}
-	return &apitypes.Bytes{Base64: append([]byte(nil), b...)}
 }

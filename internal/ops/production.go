@@ -89,9 +89,9 @@ func (o *Operator) gatherReview(ctx context.Context) *review {
 	r := &review{operator: o}
 	var barrier sync.WaitGroup
 	barrier.Go(func() {
-		ctx, cancel := context.WithTimeout(ctx, refreshTimeout)
+		ctx, cancel := context.WithTimeout(ctx, RefreshTimeout)
 		defer cancel()
-		r.stale = passBarriers(ctx, o.broker, []record.ShardID{record.MetadataShard})[0] != nil
+		r.stale = PassBarriers(ctx, o.broker, []record.ShardID{record.MetadataShard})[0] != nil
 	})
 	r.nodes = gatherSetups(ctx, o.node)
 	barrier.Wait()

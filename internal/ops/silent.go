@@ -13,15 +13,15 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// refreshTimeout bounds how long a read waits for the leaders of the shards.
-const refreshTimeout = 2 * time.Second
+// RefreshTimeout bounds how long a read waits for the leaders of the shards.
+const RefreshTimeout = 2 * time.Second
 
 // Silent lists, in ascending order, the shards of which this node has no replica and whose leaders
 // have not answered. Their contents are unknown. A list finds them first and then leaves them alone,
 // because each query to one of them would wait for up to 10 s.
 type Silent []record.ShardID
 
-// FindSilent asks the leaders of all remote shards, for at most refreshTimeout. On a node that has
+// FindSilent asks the leaders of all remote shards, for at most RefreshTimeout. On a node that has
 // all shards it returns at once.
 func FindSilent(ctx context.Context, b *broker.Broker) Silent {
 	return refresh(ctx, b, slices.DeleteFunc(slices.Clone(b.Shards()), func(id record.ShardID) bool { return !b.Remote(id) }))
@@ -45,9 +45,9 @@ func RefreshShards(ctx context.Context, b *broker.Broker) Silent {
 }
 
 func refresh(ctx context.Context, b *broker.Broker, shards []record.ShardID) (silent Silent) {
-	ctx, cancel := context.WithTimeout(ctx, refreshTimeout)
+	ctx, cancel := context.WithTimeout(ctx, RefreshTimeout)
 	defer cancel()
-	for i, err := range passBarriers(ctx, b, shards) {
+	for i, err := range PassBarriers(ctx, b, shards) {
 		if err != nil && b.Remote(shards[i]) {
 			silent = append(silent, shards[i])
 		}
@@ -59,11 +59,11 @@ func refresh(ctx context.Context, b *broker.Broker, shards []record.ShardID) (si
 // SyncShards waits until this node has applied everything that the data shards had committed
 // before the call.
 func SyncShards(ctx context.Context, b *broker.Broker) error {
-	return cmp.Or(passBarriers(ctx, b, b.Shards())...)
+	return cmp.Or(PassBarriers(ctx, b, b.Shards())...)
 }
 
-// passBarriers waits for the read barriers of some shards, and returns the result of each.
-func passBarriers(ctx context.Context, b *broker.Broker, shards []record.ShardID) []error {
+// PassBarriers waits for the read barriers of some shards, and returns the result of each.
+func PassBarriers(ctx context.Context, b *broker.Broker, shards []record.ShardID) []error {
 	pending := make([]chan error, len(shards))
 	for i, id := range shards {
 		pending[i] = make(chan error, 1)

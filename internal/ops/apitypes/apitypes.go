@@ -63,6 +63,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"time"
+	"unicode/utf8"
 )
 
 // Existed is the response header that is set when a PUT declares an object that already
@@ -181,6 +182,18 @@ type Header struct {
 type Bytes struct {
 	Text   string `json:"text,omitempty" yaml:"text,omitempty"`
 	Base64 []byte `json:"base64,omitempty" yaml:"base64,omitempty"`
+}
+
+// BytesOf copies b into its API form: text if b is valid UTF-8, and base64 otherwise. It returns
+// nil for nil.
+func BytesOf(b []byte) *Bytes {
+	switch {
+	case b == nil:
+		return nil
+	case utf8.Valid(b):
+		return &Bytes{Text: string(b)}
+	}
+	return &Bytes{Base64: append([]byte(nil), b...)}
 }
 
 // Len returns the number of bytes, or 0 if b is nil.

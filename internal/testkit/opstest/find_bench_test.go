@@ -11,6 +11,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/cli"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/inspect"
+	"github.com/polylog-mq/polylog/internal/ops/search"
 	"github.com/polylog-mq/polylog/internal/server"
 	"github.com/polylog-mq/polylog/internal/server/config"
 	"github.com/polylog-mq/polylog/internal/state/access"
@@ -57,8 +58,8 @@ func BenchmarkFind(b *testing.B) {
 }
 
 func searchToTheEnd(b *testing.B, o *ops.Operator, records int64) {
-	for f := (ops.Find{Query: inspect.Query{Text: "Andersen"}, Max: ops.MaxMatches}); ; {
-		part, err := o.FindMessages(b.Context(), f)
+	for f := (search.Find{Query: inspect.Query{Text: "Andersen"}, Max: search.MaxMatches}); ; {
+		part, err := search.For(o).FindMessages(b.Context(), f)
 		if err != nil {
 			b.Fatal(err)
 		}

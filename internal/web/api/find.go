@@ -5,9 +5,9 @@ import (
 	"math"
 
 	"github.com/polylog-mq/polylog/internal/lib/duration"
-	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/ops/inspect"
+	"github.com/polylog-mq/polylog/internal/ops/search"
 )
 
 func findRoutes() []endpoint {
@@ -28,7 +28,7 @@ func findRoutes() []endpoint {
 
 func findMessages(c *call) (*apitypes.Search, error) {
 	query := c.URL.Query()
-	limit, errLimit := c.number("max", ops.MaxMatches, 1, ops.MaxMatches)
+	limit, errLimit := c.number("max", search.MaxMatches, 1, search.MaxMatches)
 	partition, errPartition := c.number("partition", -1, 0, math.MaxInt32)
 	cold, errCold := c.flag("cold")
 	if err := cmp.Or(errLimit, errPartition, errCold); err != nil {
@@ -38,12 +38,12 @@ func findMessages(c *call) (*apitypes.Search, error) {
 	if err != nil {
 		return nil, wrong("since must be a duration such as 90m or 7d")
 	}
-	f := ops.Find{
+	f := search.Find{
 		Query: inspect.Query{Text: query.Get("text"), Key: query.Get("key"), ID: query.Get("id")},
 		In:    query.Get("in"), Since: since, Cold: cold, Max: int(limit), Cursor: query.Get("cursor"),
 	}
 	if partition >= 0 {
 		f.Partition = new(int32(partition))
 	}
-	return c.ops.FindMessages(c.Context(), f)
+	return search.For(c.ops).FindMessages(c.Context(), f)
 }

@@ -6,9 +6,9 @@ import (
 	"strings"
 
 	"github.com/polylog-mq/polylog/internal/lib/duration"
-	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/ops/inspect"
+	"github.com/polylog-mq/polylog/internal/ops/search"
 )
 
 // searchPage searches all topics, queues and streams of a vhost, or one of them.
@@ -28,7 +28,7 @@ func searchView(q *request) (*view, error) {
 	if p.Find == "" {
 		return v, nil
 	}
-	f := ops.Find{In: p.In, Cold: p.Cold}
+	f := search.Find{In: p.In, Cold: p.Cold}
 	switch p.By {
 	case "":
 		f.Text = p.Find
@@ -43,28 +43,28 @@ func searchView(q *request) (*view, error) {
 	if f.Since, err = duration.Parse(cmp.Or(p.Since, "0")); err != nil {
 		return nil, wrong("%q is not a duration such as 1h", p.Since)
 	}
-	p.Search, p.Rows, err = q.search(f)
+	p.Search, p.Rows, err = q.findMessages(f)
 	return v, err
 }
 
 // filter fills the page of one topic or queue with the newest matches of its filter.
 func (p *messagesPage) filter(q *request, b *browsing) (err error) {
-	f := ops.Find{Query: inspect.Query{Text: p.Find}, In: p.Name}
+	f := search.Find{Query: inspect.Query{Text: p.Find}, In: p.Name}
 	if p.Part != "" {
 		f.Partition = new(b.parts[0].Partition().Number())
 	}
-	p.Search, p.Rows, err = q.search(f)
+	p.Search, p.Rows, err = q.findMessages(f)
 	return err
 }
 
-// search runs the part of a search that the parameter "cursor" names.
-func (q *request) search(f ops.Find) (*apitypes.Search, []*message, error) {
+// findMessages runs the part of a search that the parameter "cursor" names.
+func (q *request) findMessages(f search.Find) (*apitypes.Search, []*message, error) {
 	f.Max, f.Cursor = pageRows, q.FormValue("cursor")
 	earlier, err := q.earlierOpaque()
 	if err != nil {
 		return nil, nil, err
 	}
-	found, err := q.ops.FindMessages(q.Context(), f)
+	found, err := search.For(q.ops).FindMessages(q.Context(), f)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -1,4 +1,4 @@
-package ops
+package search
 
 import (
 	"cmp"
@@ -8,11 +8,12 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/ops/inspect"
 	"github.com/polylog-mq/polylog/internal/protocol/sqs"
@@ -26,42 +27,20 @@ const (
 	MaxMatches     = 100
 	maxSearchBytes = 256 << 20
 	maxSearchTime  = 2 * time.Second
-	// maxSearches is how many parts a node runs at once. Another one waits for up to maxSearchWait.
-	maxSearches   = 2
-	maxSearchWait = 5 * time.Second
 	// maxSearchText bounds the text, the key and the id of a search, in bytes.
 	maxSearchText = 4 << 10
 )
 
-// Searches is what the searches of a node share. The zero value is ready, and safe for concurrent use.
-type Searches struct {
-	Schemas inspect.Schemas
-	// Requests, Bytes and Matches count the completed parts since the node's start. Running is
-	// the number of parts under way.
-	Requests, Bytes, Matches, Running atomic.Int64
-
-	once  sync.Once
-	slots chan struct{}
+// Operator performs the operations that find messages. The embedded Operator supplies the principal and the
+// vhost, and decides every permission.
+type Operator struct {
+	*ops.Operator
+	node   ops.Node
+	broker *broker.Broker
 }
 
-// enter waits until fewer than maxSearches run. Without an error the caller must call leave.
-func (s *Searches) enter(ctx context.Context) error {
-	s.once.Do(func() { s.slots = make(chan struct{}, maxSearches) })
-	ctx, cancel := context.WithTimeout(ctx, maxSearchWait)
-	defer cancel()
-	select {
-	case s.slots <- struct{}{}:
-		s.Running.Add(1)
-		return nil
-	case <-ctx.Done():
-		return Errorf(Overloaded, "this node is busy with other searches; try again, or ask another node")
-	}
-}
-
-func (s *Searches) leave() {
-	s.Running.Add(-1)
-	<-s.slots
-}
+// For returns an Operator that acts as o does. It is cheap.
+func For(o *ops.Operator) *Operator { return &Operator{o, o.Node(), o.Node().Broker()} }
 
 // Find describes a search for messages.
 type Find struct {
@@ -92,13 +71,13 @@ func (o *Operator) FindMessages(ctx context.Context, f Find) (*apitypes.Search, 
 		return nil, err
 	}
 	sources, shared := o.searchSources(ctx, parts), o.node.Searches()
-	if err := shared.enter(ctx); err != nil {
+	if err := shared.Enter(ctx); err != nil {
 		return nil, err
 	}
 	began, before := time.Now(), cursor.Bytes
 	search.TimeIsUp = func() bool { return time.Since(began) >= maxSearchTime }
 	found, err := func() (*inspect.Found, error) {
-		defer shared.leave()
+		defer shared.Leave()
 		return search.Run(ctx, sources, cursor)
 	}()
 	if err != nil {
@@ -135,15 +114,15 @@ func (o *Operator) planSearch(f *Find) (*inspect.Search, *inspect.Cursor, error)
 	f.Text = strings.TrimSpace(f.Text)
 	switch _, err := inspect.ParseFilter(f.Text); {
 	case f.Query == inspect.Query{}:
-		return nil, nil, Errorf(Invalid, "say what to find: a text, a key or an id")
+		return nil, nil, ops.Errorf(ops.Invalid, "say what to find: a text, a key or an id")
 	case max(len(f.Text), len(f.Key), len(f.ID)) > maxSearchText:
-		return nil, nil, Errorf(Invalid, "the text, key or id to find has at most %d bytes", maxSearchText)
+		return nil, nil, ops.Errorf(ops.Invalid, "the text, key or id to find has at most %d bytes", maxSearchText)
 	case err != nil:
-		return nil, nil, Errorf(Invalid, "%w", err)
+		return nil, nil, ops.Errorf(ops.Invalid, "%w", err)
 	case f.Since < 0:
-		return nil, nil, Errorf(Invalid, "the period to search must not be negative")
+		return nil, nil, ops.Errorf(ops.Invalid, "the period to search must not be negative")
 	case f.Partition != nil && f.In == "":
-		return nil, nil, Errorf(Invalid, "a partition needs the name of its topic")
+		return nil, nil, ops.Errorf(ops.Invalid, "a partition needs the name of its topic")
 	}
 	s := &inspect.Search{Broker: o.broker, Schemas: &o.node.Searches().Schemas, Query: f.Query, Cold: f.Cold, MaxMatches: f.Max, MaxBytes: maxSearchBytes}
 	if partition, offset, ok := parsePosition(f.ID); ok && f.In != "" && f.Text == "" && f.Key == "" {
@@ -153,7 +132,7 @@ func (o *Operator) planSearch(f *Find) (*inspect.Search, *inspect.Cursor, error)
 	if f.Cursor != "" {
 		var err error
 		if cursor, err = inspect.ParseCursor(f.Cursor); err != nil {
-			return nil, nil, Errorf(Invalid, "%w", err)
+			return nil, nil, ops.Errorf(ops.Invalid, "%w", err)
 		}
 	} else if f.Since > 0 {
 		cursor.Since = max(o.node.Meter().Now().Add(-f.Since).UnixMilli(), 0)
@@ -186,11 +165,11 @@ func (o *Operator) searchable(f *Find) (parts []*queues.Queue, denied []apitypes
 	}
 	switch parts = o.broker.QueuesOf(o.Tenant, f.In); {
 	case len(parts) == 0:
-		return nil, nil, Errorf(NotFound, "no topic, queue or stream '%s' in vhost '%s'", f.In, o.Tenant)
+		return nil, nil, ops.Errorf(ops.NotFound, "no topic, queue or stream '%s' in vhost '%s'", f.In, o.Tenant)
 	case f.Partition == nil:
 		return parts, nil, nil
 	case *f.Partition < 0 || int(*f.Partition) >= len(parts):
-		return nil, nil, Errorf(NotFound, "'%s' has no partition %d", f.In, *f.Partition)
+		return nil, nil, ops.Errorf(ops.NotFound, "'%s' has no partition %d", f.In, *f.Partition)
 	}
 	return parts[*f.Partition:][:1], nil, nil
 }
@@ -213,7 +192,7 @@ func (o *Operator) unsearchedTrash() (trashed []apitypes.Unsearched) {
 // searchSources finds the current extents of partitions. If a shard has no leader, this node's
 // replica is searched as far as it goes.
 func (o *Operator) searchSources(ctx context.Context, parts []*queues.Queue) []inspect.Source {
-	ctx, cancel := context.WithTimeout(ctx, refreshTimeout)
+	ctx, cancel := context.WithTimeout(ctx, ops.RefreshTimeout)
 	defer cancel()
 	sources, byShard := make([]inspect.Source, len(parts)), map[record.ShardID][]*inspect.Source{}
 	for i, q := range parts {
@@ -227,7 +206,7 @@ func (o *Operator) searchSources(ctx context.Context, parts []*queues.Queue) []i
 			for i, x := range some {
 				logs[i] = x.Queue.Partition()
 			}
-			behind := passBarriers(ctx, o.broker, []record.ShardID{id})[0]
+			behind := ops.PassBarriers(ctx, o.broker, []record.ShardID{id})[0]
 			views, err := o.viewsDespite(ctx, id, logs, behind)
 			for i, x := range some {
 				if err == nil {
@@ -257,8 +236,8 @@ func (o *Operator) viewsDespite(ctx context.Context, id record.ShardID, logs []*
 func describeMatch(m *inspect.Match) apitypes.Match {
 	out := apitypes.Match{
 		Name: m.Queue.Name(), Partition: m.Queue.Partition().Number(), Offset: int64(m.Offset), ID: m.ID, Read: m.Read,
-		Written: m.Appended, Key: bytesOf(m.Key), Value: bytesOf(m.Value), Size: m.Size, Truncated: m.Cut,
-		Decompressed: bytesOf(m.Decompressed),
+		Written: m.Appended, Key: apitypes.BytesOf(m.Key), Value: apitypes.BytesOf(m.Value), Size: m.Size, Truncated: m.Cut,
+		Decompressed: apitypes.BytesOf(m.Decompressed),
 	}
 	for d := range slices.Values(m.Deaths) {
 		out.Path = append(out.Path, apitypes.Hop{Queue: d.Queue, Reason: d.Reason, Count: d.Count, Time: d.Time})

@@ -1,4 +1,4 @@
-package ops
+package search
 
 import (
 	"cmp"
@@ -13,6 +13,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/broker/redisgroups"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/ops/inspect"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp"
@@ -35,7 +36,7 @@ type searchFacts struct {
 	statuses map[*inspect.Match]queues.Status
 	accounts map[*queues.Queue]*shard.Accounts
 	// groups is nil if it is unknown or not needed.
-	groups []Group
+	groups []ops.Group
 	// pending has the matches whose Redis groups have answered, with the consumer of each group that has the entry pending.
 	pending map[*inspect.Match]map[string]string
 	// connections lists the AMQP connections, on first use.
@@ -46,7 +47,7 @@ type searchFacts struct {
 func (o *Operator) gatherFacts(ctx context.Context, found *inspect.Found) *searchFacts {
 	f := &searchFacts{statuses: map[*inspect.Match]queues.Status{}, accounts: map[*queues.Queue]*shard.Accounts{}}
 	f.connections = sync.OnceValue(func() []amqp.ConnectionInfo { return o.amqpConnections(ctx) })
-	brief, cancel := context.WithTimeout(ctx, refreshTimeout)
+	brief, cancel := context.WithTimeout(ctx, ops.RefreshTimeout)
 	defer cancel()
 	matches, byShard, inLog := map[*queues.Queue][]*inspect.Match{}, map[record.ShardID][]*queues.Queue{}, false
 	needAccount := func(q *queues.Queue) {
@@ -78,9 +79,9 @@ func (o *Operator) gatherFacts(ctx context.Context, found *inspect.Found) *searc
 		})
 	}
 	if inLog {
-		if silent := FindSilent(brief, o.broker); len(silent) == 0 {
+		if silent := ops.FindSilent(brief, o.broker); len(silent) == 0 {
 			if groups, err := o.node.Meter().Groups(brief, o.broker, nil); err == nil {
-				f.groups = append([]Group{}, groups...)
+				f.groups = append([]ops.Group{}, groups...)
 				f.pending = findPending(brief, o.broker, groups, matches)
 			}
 		}
@@ -91,11 +92,13 @@ func (o *Operator) gatherFacts(ctx context.Context, found *inspect.Found) *searc
 
 // findPending returns searchFacts.pending. It asks only about the partitions in which a Redis group has pending entries.
 func findPending(
-	ctx context.Context, b *broker.Broker, groups []Group, matches map[*queues.Queue][]*inspect.Match,
+	ctx context.Context, b *broker.Broker, groups []ops.Group, matches map[*queues.Queue][]*inspect.Match,
 ) map[*inspect.Match]map[string]string {
 	pending := map[*inspect.Match]map[string]string{}
 	for q, some := range matches {
-		if !slices.ContainsFunc(groups, func(g Group) bool { return g.Kind == Redis && g.Pending > 0 && g.Positions[0].Log == q.Partition() }) {
+		if !slices.ContainsFunc(groups, func(g ops.Group) bool {
+			return g.Kind == ops.Redis && g.Pending > 0 && g.Positions[0].Log == q.Partition()
+		}) {
 			continue
 		}
 		for _, m := range some {
@@ -103,7 +106,7 @@ func findPending(
 				continue
 			}
 			only := redisgroups.Selection{AllGroups: true, From: m.Entry, To: &m.Entry, MaxEntries: 1, MaxTotal: redisstream.MaxGroups}
-			info, err := InspectStream(ctx, b, q.Partition(), only)
+			info, err := ops.InspectStream(ctx, b, q.Partition(), only)
 			if err != nil {
 				break
 			}
@@ -126,7 +129,7 @@ func askShard(
 	for i, q := range some {
 		parts[i] = q.Partition()
 	}
-	accounts, _ = AwaitAccounts(ctx, b, parts, shard.WithHistory) // after an error they are missing or empty
+	accounts, _ = ops.AwaitAccounts(ctx, b, parts, shard.WithHistory) // after an error they are missing or empty
 	statuses = map[*inspect.Match]queues.Status{}
 	for i, q := range some {
 		if consumed := q.Settings() != nil || i < len(accounts) && accounts[i].Queue != nil; !consumed || len(matches[q]) == 0 {
@@ -171,13 +174,13 @@ func (o *Operator) addState(out *apitypes.Match, m *inspect.Match, f *searchFact
 	out.GroupsUnknown = f.groups == nil
 	for i := range f.groups {
 		g := &f.groups[i]
-		at := slices.IndexFunc(g.Positions, func(p Position) bool { return p.Log == m.Queue.Partition() })
+		at := slices.IndexFunc(g.Positions, func(p ops.Position) bool { return p.Log == m.Queue.Partition() })
 		if at < 0 || !o.MayDescribeGroup(g) {
 			continue
 		}
 		holders, known := f.pending[m]
 		progress := apitypes.GroupProgress{Group: g.Name, State: groupProgress(g, &g.Positions[at], accounts, m.Offset, known)}
-		if consumer, held := holders[g.Name]; held && g.Kind == Redis {
+		if consumer, held := holders[g.Name]; held && g.Kind == ops.Redis {
 			progress.State, progress.Consumer = "pending", consumer
 		}
 		out.Groups = append(out.Groups, progress)
@@ -209,7 +212,7 @@ func (o *Operator) queueState(m *inspect.Match, s queues.Status, f *searchFacts)
 }
 
 func (o *Operator) removedState(q *queues.Queue, r removal.Range) apitypes.MessageState {
-	described := o.describeRemoval(&partitionRemoval{q.Partition(), r})
+	described := o.DescribeRemoval(q.Partition(), r)
 	detail := described.Label()
 	if described.Target != "" {
 		detail += " to " + described.Target
@@ -219,7 +222,7 @@ func (o *Operator) removedState(q *queues.Queue, r removal.Range) apitypes.Messa
 
 // amqpConnections returns the AMQP connections of all nodes that answer.
 func (o *Operator) amqpConnections(ctx context.Context) []amqp.ConnectionInfo {
-	ctx, cancel := context.WithTimeout(ctx, connectionReportTime)
+	ctx, cancel := context.WithTimeout(ctx, ops.ConnectionReportTime)
 	defer cancel()
 	if s := o.node.AMQP(); s != nil {
 		return s.ClusterConnections(ctx)
@@ -245,10 +248,10 @@ func (o *Operator) describeHolder(id queues.SessionID, f *searchFacts) string {
 // groupProgress says where a group is in relation to an offset. A position cannot prove that a message
 // was processed, nor does it show the single records that a share group or a Redis group has pending.
 // pendingKnown says that the caller knows which Redis groups have this one pending.
-func groupProgress(g *Group, p *Position, accounts *shard.Accounts, offset record.Offset, pendingKnown bool) string {
+func groupProgress(g *ops.Group, p *ops.Position, accounts *shard.Accounts, offset record.Offset, pendingKnown bool) string {
 	const past, notYet, missed, gaveUp = "committed-past", "not-yet", "missed", "gave-up"
 	o := int64(offset)
-	if g.Kind == Share {
+	if g.Kind == ops.Share {
 		i := slices.IndexFunc(accounts.Shares, func(s shard.ShareAccount) bool { return s.Group == g.Name })
 		if i < 0 {
 			return apitypes.StateUnknown
@@ -270,7 +273,7 @@ func groupProgress(g *Group, p *Position, accounts *shard.Accounts, offset recor
 		return missed
 	case o >= p.At:
 		return notYet
-	case removed && (p.NoCommit || p.Missed > 0 || g.Kind == Redis), g.Kind == Redis && p.Pending > 0 && !pendingKnown:
+	case removed && (p.NoCommit || p.Missed > 0 || g.Kind == ops.Redis), g.Kind == ops.Redis && p.Pending > 0 && !pendingKnown:
 		return apitypes.StateUnknown
 	}
 	return past
@@ -285,7 +288,7 @@ func (o *Operator) addRemovals(out *apitypes.Unsearched, u *inspect.Unsearched, 
 	a := cmp.Or(accounts.Log, accounts.Queue, &removal.Account{})
 	for _, r := range slices.Backward(a.History.Ranges) {
 		if r.First, r.Last = max(r.First, u.From), min(r.Last, u.To-1); r.First <= r.Last && int64(r.Until) >= since {
-			out.Removals = append(out.Removals, o.describeRemoval(&partitionRemoval{u.Queue.Partition(), r}))
+			out.Removals = append(out.Removals, o.DescribeRemoval(u.Queue.Partition(), r))
 		}
 	}
 }
