@@ -37,6 +37,29 @@ func (o *Operator) Exchanges() []apitypes.Exchange {
 	return list
 }
 
+// ExchangeUse says how an exchange is used.
+type ExchangeUse struct {
+	IsSNSTopic bool
+	// Bindings counts the bindings that start at the exchange.
+	Bindings int
+	// In and Out count the messages that this node has routed since it started.
+	In, Out int64
+}
+
+// ExchangeUse returns how an exchange is used. It is zero for a missing exchange, or one that the principal may not describe.
+func (o *Operator) ExchangeUse(name string) (u ExchangeUse) {
+	x := o.broker.Metadata.Exchange(o.Tenant, name)
+	if x == nil || o.Authorize(access.Describe, access.Exchange, name) != nil {
+		return u
+	}
+	u.IsSNSTopic, u.Bindings = o.broker.Metadata.SNSTopic(o.Tenant, name) != nil, o.broker.Metadata.CountBindings(x)
+	if s := o.node.AMQP(); s != nil {
+		c := s.ExchangeCounts(o.Tenant, name)
+		u.In, u.Out = c.In, c.Out
+	}
+	return u
+}
+
 // exchange checks a permission on an exchange, and describes the exchange.
 func (o *Operator) exchange(need access.Action, name string) (apitypes.Exchange, error) {
 	if err := o.Authorize(need, access.Exchange, name); err != nil {

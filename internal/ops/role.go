@@ -41,20 +41,14 @@ func RoleOf(b *broker.Broker, who access.Principal) Role {
 	return NoRole
 }
 
-// MayEnter reports whether Enter admits a principal to a vhost, if that exists.
-func MayEnter(b *broker.Broker, who access.Principal, vhost string) bool {
-	role := RoleOf(b, who)
-	return role >= Monitoring || role == Management && b.Metadata.MayEnter(who.Name, vhost)
-}
-
 // Enter is NewOperator for a user of the console or the API. It fails with Denied if the principal
 // has no role, or no rights in the vhost, and does not reveal to it whether the vhost exists.
 func Enter(n Node, who access.Principal, vhost string) (*Operator, error) {
 	vhost = cmp.Or(vhost, metadata.DefaultTenant)
-	switch b := n.Broker(); {
-	case RoleOf(b, who) == NoRole:
+	switch d := DirectoryOf(n); {
+	case d.RoleOf(who) == NoRole:
 		return nil, errNoRole(who)
-	case !MayEnter(b, who, vhost):
+	case !d.MayEnter(who, vhost):
 		return nil, OutsideVhost(who, vhost)
 	}
 	return NewOperator(n, who, vhost)

@@ -146,3 +146,11 @@ func ReadRule(x apitypes.Rule) (r access.Rule, err error) {
 	}
 	return r, r.Check()
 }
+
+// RulesOf returns the ACLs that name a user. It needs an administrator.
+func (o *Operator) RulesOf(user string) ([]access.Rule, error) {
+	if err := o.RequireAdministrator(); err != nil {
+		return nil, err
+	}
+	return o.broker.Metadata.RulesOf(user), nil
+}

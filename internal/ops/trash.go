@@ -59,28 +59,36 @@ func ObjectType(t *shard.Topic) string {
 	return apitypes.TypeTopic
 }
 
+// TrashEntry is an object in the trash.
+type TrashEntry struct {
+	ID           uint64
+	Tenant, Name string
+	topic        *shard.Topic
+}
+
 // Trashed returns an object in the trash by its id.
-func (o *Operator) Trashed(id uint64) (*shard.Topic, error) {
+func (o *Operator) Trashed(id uint64) (*TrashEntry, error) {
 	if err := o.RequireAdministrator(); err != nil {
 		return nil, err
 	}
 	if t := o.broker.Metadata.InTrash(record.TopicID(id)); t != nil {
-		return t, nil
+		return &TrashEntry{id, t.Tenant, t.Name, t}, nil
 	}
 	return nil, Errorf(NotFound, "nothing in the trash has the id %d: it may have been restored or erased", id)
 }
 
 // Erase permanently deletes an object that Trashed has returned.
-func (o *Operator) Erase(ctx context.Context, t *shard.Topic) error {
-	return o.administer(ctx, func(done func(error)) { o.broker.Metadata.Erase(shard.ClientOf(ctx), t, done) })
+func (o *Operator) Erase(ctx context.Context, e *TrashEntry) error {
+	return o.administer(ctx, func(done func(error)) { o.broker.Metadata.Erase(shard.ClientOf(ctx), e.topic, done) })
 }
 
 // Restore takes an object that Trashed has returned out of the trash. It fails with Conflict if the name is taken,
 // or if a consumer group is reading the object to be replaced.
-func (o *Operator) Restore(ctx context.Context, t *shard.Topic, how apitypes.Restore) (apitypes.Restored, error) {
+func (o *Operator) Restore(ctx context.Context, e *TrashEntry, how apitypes.Restore) (apitypes.Restored, error) {
 	if err := o.RequireAdministrator(); err != nil {
 		return apitypes.Restored{}, err
 	}
+	t := e.topic
 	name, spec := cmp.Or(how.As, t.Name), metadata.RestoreSpec{Name: how.As, Replace: how.Replace, DryRun: how.DryRun}
 	taken := o.broker.Metadata.TopicOf(t.Tenant, name)
 	if taken != nil && how.Replace {

@@ -97,3 +97,8 @@ func (o *Operator) administer(ctx context.Context, start func(done func(error)))
 func setAuditTarget(ctx context.Context, format string, args ...any) {
 	audit.RequestOf(ctx).Target = fmt.Sprintf(format, args...)
 }
+
+// GuestHasDefaultPassword reports whether the user guest exists with its initial password. Only an administrator is told.
+func (o *Operator) GuestHasDefaultPassword() bool {
+	return o.RequireAdministrator() == nil && o.broker.Metadata.Authenticate(access.GuestName, access.GuestName, true)
+}

@@ -39,6 +39,7 @@ func check(pkgs []pkg) []violation {
 			in.lengths(f)
 			in.names(f)
 			in.noProposals(p.path, f)
+			in.consoleUsesOps(p.path, f)
 			in.noInit(f)
 			in.noLeftovers(f)
 		}
@@ -242,6 +243,28 @@ func (in *inspector) noProposals(pkgPath string, f *file) {
 		case *ast.SelectorExpr:
 			if isMetadata(n.X) && proposes.MatchString(n.Sel.Name) {
 				in.report(f, n.Pos(), "Metadata.%s proposes a change: call package ops, which has the one path for each definition", n.Sel.Name)
+			}
+		}
+		return true
+	})
+}
+
+// consoleUsesOps checks that the console reaches the broker only through package ops, which checks permissions: it
+// neither imports the broker's packages nor takes the broker from its node.
+func (in *inspector) consoleUsesOps(pkgPath string, f *file) {
+	if f.test || !under(pkgPath, "internal/web/console") {
+		return
+	}
+	const advice = "the console reaches the broker only through operations: add one to internal/ops"
+	ast.Inspect(f.ast, func(n ast.Node) bool {
+		switch n := n.(type) {
+		case *ast.ImportSpec:
+			if under(strings.Trim(n.Path.Value, `"`), module+"/internal/broker") {
+				in.report(f, n.Pos(), "imports %s: %s", n.Path.Value, advice)
+			}
+		case *ast.SelectorExpr:
+			if n.Sel.Name == "Broker" {
+				in.report(f, n.Pos(), "uses Broker: %s", advice)
 			}
 		}
 		return true

@@ -3,7 +3,7 @@ package api
 import (
 	"strconv"
 
-	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 )
 
@@ -32,7 +32,7 @@ func (c *call) permanent() (bool, error) {
 }
 
 // trashed returns the object whose id is in the path.
-func (c *call) trashed() (*shard.Topic, error) {
+func (c *call) trashed() (*ops.TrashEntry, error) {
 	id, err := strconv.ParseUint(c.name(), 10, 64)
 	if err != nil {
 		return nil, wrong("%q is not the id of an object in the trash", c.name())

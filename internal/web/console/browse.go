@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/ops/browse"
 	"github.com/polylog-mq/polylog/internal/ops/inspect"
 	"github.com/polylog-mq/polylog/internal/record"
 )
@@ -54,7 +54,7 @@ func parseCursor(text string) (cursor, error) {
 // browsing is a scan of a topic or queue from a cursor. It runs oldest first, or newest first
 // if b.back is set.
 type browsing struct {
-	parts   []*queues.Queue
+	parts   []*browse.Log
 	back    bool
 	from    cursor // the start offset in each partition
 	match   inspect.Filter
@@ -78,15 +78,15 @@ func (b *browsing) rows(ctx context.Context) ([]*message, error) {
 		for i, m := range some {
 			offsets[i] = record.Offset(m.Offset)
 		}
-		inFlight, err := inspect.InFlight(ctx, q, offsets)
+		inFlight, err := q.InFlight(ctx, offsets)
 		if err != nil {
 			return nil, err
 		}
 		for i, m := range some {
-			m.InFlight = queues.Covers(inFlight, offsets[i])
+			m.InFlight = inFlight[i]
 		}
 		all = append(all, some...)
-		b.next[q.Partition().Number()] = at
+		b.next[q.Number()] = at
 	}
 	order := func(x, y *message) int {
 		c := cmp.Or(cmp.Compare(x.Time, y.Time), cmp.Compare(x.Partition, y.Partition), cmp.Compare(x.Offset, y.Offset))
@@ -103,9 +103,8 @@ func (b *browsing) rows(ctx context.Context) ([]*message, error) {
 		}
 	}
 	for _, q := range b.parts {
-		p := q.Partition()
-		bounds, _ := p.LastBounds() // the reads have renewed them
-		if at := b.next[p.Number()]; b.back && at > bounds.Start || !b.back && at < bounds.Stable {
+		bounds := q.LastBounds() // the reads have renewed them
+		if at := b.next[q.Number()]; b.back && at > bounds.Start || !b.back && at < bounds.Stable {
 			b.more = true
 		}
 	}
@@ -113,13 +112,12 @@ func (b *browsing) rows(ctx context.Context) ([]*message, error) {
 }
 
 // read returns up to pageRows records of a partition, and the offset at which to continue.
-func (b *browsing) read(ctx context.Context, q *queues.Queue, most int) (some []*message, next record.Offset, err error) {
-	p := q.Partition()
-	log, err := p.Log()
+func (b *browsing) read(ctx context.Context, q *browse.Log, most int) (some []*message, next record.Offset, err error) {
+	end, err := q.End()
 	if err != nil {
 		return nil, 0, err
 	}
-	from, ok := b.from[p.Number()]
+	from, ok := b.from[q.Number()]
 	take := func(rec *record.Record, _ int64) bool {
 		if b.match(rec) {
 			some = append(some, b.decoder.apply(newMessage(q, rec, false), rec))
@@ -128,13 +126,13 @@ func (b *browsing) read(ctx context.Context, q *queues.Queue, most int) (some []
 	}
 	if b.back {
 		if !ok {
-			from = log.LastStable()
+			from = end
 		}
-		next, err = newestFirst(ctx, q, min(from, log.LastStable()), most, take)
+		next, err = q.NewestFirst(ctx, min(from, end), most, take)
 		return some, next, err
 	}
-	next = log.LastStable()
-	err = inspect.Forward(ctx, q, from, next, func(rec *record.Record, at int64) bool {
+	next = end
+	err = q.Forward(ctx, from, next, func(rec *record.Record, at int64) bool {
 		if most--; take(rec, at) && most > 0 {
 			return true
 		}

@@ -4,14 +4,15 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"hash/fnv"
 	"regexp"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
-	"github.com/polylog-mq/polylog/internal/broker/deadletter"
-	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/ops/browse"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
@@ -48,7 +49,7 @@ var reasons = map[string]struct{ why, how, summary string }{
 
 // reasonOf returns why and how a record was dead-lettered. It prefers the consumer's own error
 // message.
-func reasonOf(rec *record.Record, history []deadletter.Death) (why, how string) {
+func reasonOf(rec *record.Record, history []apitypes.Hop) (why, how string) {
 	if len(history) > 0 {
 		known, ok := reasons[history[0].Reason]
 		if why, how = known.why, known.how; !ok {
@@ -68,7 +69,7 @@ func reasonOf(rec *record.Record, history []deadletter.Death) (why, how string) 
 }
 
 // deadLetteredAt returns when a record was dead-lettered, according to its headers and timestamp.
-func deadLetteredAt(rec *record.Record, history []deadletter.Death) time.Time {
+func deadLetteredAt(rec *record.Record, history []apitypes.Hop) time.Time {
 	if len(history) > 0 && history[0].Count == 1 {
 		return time.UnixMilli(history[0].Time)
 	}
@@ -87,15 +88,12 @@ type dead struct {
 	How   string
 	From  string // the source queue
 	Cause string
-	Story []deadletter.Death
+	Story []apitypes.Hop
 }
 
 // newDeadLetter describes a dead letter.
-func newDeadLetter(q *queues.Queue, rec *record.Record, died int64, whole bool) *dead {
-	history, err := deadletter.Deaths(rec)
-	if err != nil {
-		history = nil // the header was not written by the broker
-	}
+func newDeadLetter(q *browse.Log, rec *record.Record, died int64, whole bool) *dead {
+	history := browse.PathOf(rec)
 	d := &dead{message: *newMessage(q, rec, whole), Died: died, Story: history}
 	if d.Why, d.How = reasonOf(rec, history); d.Why == "" {
 		d.Why, d.How = "Published directly to the dead-letter queue", "sent by a client"
@@ -144,23 +142,23 @@ type scan struct {
 }
 
 // scan reads a dead-letter queue, or returns the cached result.
-func (c *console) scan(ctx context.Context, q *queues.Queue) (*scan, error) {
-	log, err := q.Partition().Log()
+func (c *console) scan(ctx context.Context, o *browse.Operator, q *browse.Log) (*scan, error) {
+	end, err := q.End()
 	if err != nil {
 		return nil, err
 	}
-	s := q.Stats()
-	version := [3]int64{int64(log.LastStable()), s.Ready, s.Settled}
+	s := q.Counts()
+	version := [3]int64{int64(end), s.Ready, s.Settled}
 	c.scans.mu.Lock()
 	old := c.scans.found[q.ID()]
 	c.scans.mu.Unlock()
-	_, schemas := c.node.Broker().Metadata.WatchParameters()
+	schemas := o.WatchSchemas()
 	if old != nil && old.version == version && old.schemas == schemas {
 		return old, nil
 	}
 	x := &scan{version: version, schemas: schemas, causes: map[string]*cause{}}
 	shown := map[string]int{}
-	_, err = newestFirst(ctx, q, log.LastStable(), maxScan, func(rec *record.Record, appended int64) bool {
+	_, err = q.NewestFirst(ctx, end, maxScan, func(rec *record.Record, appended int64) bool {
 		x.looked++
 		d := newDeadLetter(q, rec, appended, false)
 		why := x.causes[d.Cause]
@@ -172,7 +170,7 @@ func (c *console) scan(ctx context.Context, q *queues.Queue) (*scan, error) {
 		why.First = d.Died
 		why.times = append(why.times, d.Died)
 		if shown[d.Cause]++; shown[d.Cause] <= pageRows {
-			c.decoder(q).apply(&d.message, rec)
+			newDecoder(o, q).apply(&d.message, rec)
 			x.newest = append(x.newest, d)
 		}
 		return true
@@ -207,4 +205,10 @@ func sortCauses(all []*cause) {
 	slices.SortFunc(all, func(a, b *cause) int {
 		return cmp.Or(cmp.Compare(b.Count, a.Count), cmp.Compare(b.Last, a.Last), cmp.Compare(a.ID, b.ID))
 	})
+}
+
+func hashOf(s string) uint32 {
+	h := fnv.New32a()
+	_, _ = h.Write([]byte(s)) // never fails
+	return h.Sum32()
 }

@@ -44,7 +44,7 @@ func connections(q *request) (*view, error) {
 	if err != nil {
 		return nil, err
 	}
-	p, titles := &connectionsPage{Cluster: len(q.b.Nodes()) > 1}, map[string]string{}
+	p, titles := &connectionsPage{Cluster: ops.FactsOf(q.c.node).Nodes > 1}, map[string]string{}
 	for _, protocol := range q.c.node.Protocols() {
 		titles[protocol.Name] = protocol.Title
 	}

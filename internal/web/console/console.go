@@ -70,7 +70,7 @@ func (c *console) serve(pageRoute *pageRoute, w http.ResponseWriter, r *http.Req
 		q.fail(ops.Errorf(ops.Unavailable, "%w", err))
 		return
 	}
-	q.b = c.node.Broker()
+	q.users = ops.DirectoryOf(c.node)
 	r.Body = http.MaxBytesReader(w, r.Body, maxForm)
 	if err := r.ParseForm(); err != nil {
 		q.fail(wrong("%w", err))

@@ -1,16 +1,14 @@
 package console
 
 import (
-	"errors"
 	"math"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
-	"github.com/polylog-mq/polylog/internal/broker"
-	"github.com/polylog-mq/polylog/internal/broker/queues"
-	"github.com/polylog-mq/polylog/internal/ops/inspect"
+	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/ops/browse"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
@@ -47,16 +45,16 @@ func deadLetters(q *request) (*view, error) {
 	var newest []*dead
 	for _, t := range q.c.history.targets(q) {
 		p.Of++
-		ready := t.queue.Stats().Ready
-		if ready == 0 || q.silent.Hides(t.queue.Partition()) {
+		ready := t.queue.Counts().Ready
+		if ready == 0 || browse.Hidden(q.silent, t.queue) {
 			continue
 		}
 		if q.mayRead(t.queue.Name()) != nil {
 			p.Denied = true
 			continue
 		}
-		x, err := q.c.scan(q.Context(), t.queue)
-		if errors.Is(err, broker.ErrUnknownQueue) {
+		x, err := q.c.scan(q.Context(), q.logs(), t.queue)
+		if ops.KindOf(err) == ops.NotFound {
 			continue // the queue was just deleted
 		} else if err != nil {
 			return nil, err
@@ -92,9 +90,9 @@ func (p *deadPage) choose(q *request, newest []*dead) error {
 	if i := slices.IndexFunc(p.Causes, func(c *cause) bool { return c.ID == q.FormValue("cause") }); i >= 0 {
 		p.Chosen = p.Causes[i]
 	}
-	target := q.b.Queue(q.vhost, p.Chosen.Target)
-	if target == nil {
-		return nil
+	target, err := q.logs().OpenQueue(access.Consume, p.Chosen.Target)
+	if err != nil {
+		return nil //nolint:nilerr // the queue was deleted, or the right to read it revoked, since the scan
 	}
 	if p.Find == "" {
 		for _, d := range newest {
@@ -105,12 +103,9 @@ func (p *deadPage) choose(q *request, newest []*dead) error {
 	} else if err := p.search(q, target); err != nil {
 		return err
 	}
-	if from := q.b.Queue(q.vhost, p.Chosen.Queue); from != nil {
-		p.Readers = from.Stats().Consumers
-	}
-	for _, x := range q.b.QueuesOf(q.vhost, p.Chosen.Queue) {
-		p.To = append(p.To, x.Name())
-		break
+	p.Readers = q.logs().SourceConsumers(target, p.Chosen.Queue)
+	if source, found := q.logs().Lookup(p.Chosen.Queue); found {
+		p.To = []string{source.Name}
 	}
 	at := q.FormValue("at")
 	if at == "" && len(p.Rows) > 0 {
@@ -120,24 +115,24 @@ func (p *deadPage) choose(q *request, newest []*dead) error {
 	if err != nil {
 		return nil //nolint:nilerr // nothing is chosen
 	}
-	rec, appended, err := inspect.One(q.Context(), target, record.Offset(o))
+	rec, appended, err := target.One(q.Context(), record.Offset(o))
 	if rec != nil {
 		p.One = newDeadLetter(target, rec, appended, true)
-		q.c.decoder(target).apply(&p.One.message, rec)
+		newDecoder(q.logs(), target).apply(&p.One.message, rec)
 	}
 	return err
 }
 
 // search looks for messages of the chosen cause that match the text, among the newest maxScan. The page links
 // to the search that continues to the end.
-func (p *deadPage) search(q *request, target *queues.Queue) error {
-	match, err := q.c.decoder(target).parseFilter(p.Find)
+func (p *deadPage) search(q *request, target *browse.Log) error {
+	match, err := newDecoder(q.logs(), target).parseFilter(p.Find)
 	if err != nil {
 		return wrong("%w", err)
 	}
-	_, err = newestFirst(q.Context(), target, math.MaxInt64, maxScan, func(rec *record.Record, appended int64) bool {
+	_, err = target.NewestFirst(q.Context(), math.MaxInt64, maxScan, func(rec *record.Record, appended int64) bool {
 		if d := newDeadLetter(target, rec, appended, false); d.Cause == p.Chosen.ID && match(rec) {
-			q.c.decoder(target).apply(&d.message, rec)
+			newDecoder(q.logs(), target).apply(&d.message, rec)
 			p.Rows = append(p.Rows, d)
 		}
 		return len(p.Rows) < pageRows

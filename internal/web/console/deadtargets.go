@@ -6,17 +6,14 @@ import (
 	"slices"
 	"time"
 
-	"github.com/polylog-mq/polylog/internal/broker"
-	"github.com/polylog-mq/polylog/internal/broker/deadletter"
-	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/ops/browse"
 	"github.com/polylog-mq/polylog/internal/record"
-	"github.com/polylog-mq/polylog/internal/state/lease"
 )
 
 // deadTarget is a queue that dead letters go to.
 type deadTarget struct {
-	queue *queues.Queue
+	queue *browse.Log
 	// The source queues that have this queue as their dead-letter target.
 	from []queueName
 	// deadTarget.next is the first offset whose dead letter has not been counted.
@@ -50,23 +47,15 @@ func (d *deadLetterTrack) kept() string {
 }
 
 // keptFor says what limits the time that a dead-letter target keeps a message, or returns "" if nothing does.
-func keptFor(target *queues.Queue) string {
-	s := target.Settings()
-	if s == nil {
-		s = new(target.OwnSettings())
-	}
-	limit := s.MessageTTL
-	if s.Age > 0 && (limit < 0 || s.Age < limit) {
-		limit = s.Age
-	}
-	switch {
-	case target.IsStream() || target.Definition() == nil:
+func keptFor(target *browse.Log) string {
+	switch life := target.Lifetime(); {
+	case life.ByRetention:
 		return "until its retention removes them"
-	case limit >= 0:
-		return "for at most " + millis(limit)
-	case s.Expires > 0:
-		return "until it has been unused for " + millis(s.Expires)
-	case s.Overflow == lease.DropHead && (s.MaxLength >= 0 || s.MaxBytes >= 0):
+	case life.MaxAgeMs >= 0:
+		return "for at most " + millis(life.MaxAgeMs)
+	case life.MaxUnusedMs > 0:
+		return "until it has been unused for " + millis(life.MaxUnusedMs)
+	case life.DropsOldest:
 		return "until it is full"
 	}
 	return ""
@@ -74,14 +63,14 @@ func keptFor(target *queues.Queue) string {
 
 // deadLetterReason says why a message was dead-lettered.
 type deadLetterReason struct {
-	target *queues.Queue // the dead-letter queue
+	target *browse.Log // the dead-letter queue
 	// detail may quote the message's headers. summary never does.
 	detail, summary string
 }
 
 // textFor returns the detail to a user who may read the dead letter, and the summary to other users.
 func (r *deadLetterReason) textFor(q *request) string {
-	if q.all || r.target.Tenant() == q.vhost && q.mayRead(r.target.Name()) == nil {
+	if q.all || r.target.Vhost() == q.vhost && q.mayRead(r.target.Name()) == nil {
 		return r.detail
 	}
 	return r.summary
@@ -103,20 +92,16 @@ const quiet = 10 * time.Minute
 
 // findTargets finds the queues that dead letters go to, if queues, policies or bindings have
 // changed.
-func (h *history) findTargets(ctx context.Context, b *broker.Broker) {
-	select {
-	case <-h.routes:
-	default:
-		if h.routes != nil {
-			return
-		}
+func (h *history) findTargets(ctx context.Context) {
+	targets, changed := h.survey.DeadLetterTargets(ctx)
+	if !changed {
+		return
 	}
-	h.routes = b.WatchRoutes()
 	found := map[record.PartitionID]*deadTarget{}
-	for to, sources := range ops.DeadLetterQueues(ctx, b) {
+	for to, sources := range targets {
 		t := &deadTarget{queue: to, next: -1}
 		for _, q := range sources {
-			t.from = append(t.from, queueName{q.Tenant(), q.Name()})
+			t.from = append(t.from, queueName{q.Vhost(), q.Name()})
 		}
 		found[to.ID()] = t
 	}
@@ -135,17 +120,16 @@ func (h *history) followDeadLetters(silent ops.Silent) {
 	h.mu.Lock()
 	targets := make([]*deadTarget, 0, len(h.dead))
 	for _, t := range h.dead {
-		if !silent.Hides(t.queue.Partition()) {
+		if !browse.Hidden(silent, t.queue) {
 			targets = append(targets, t)
 		}
 	}
 	h.mu.Unlock()
 	for _, t := range targets {
-		log, err := t.queue.Partition().Log()
+		end, err := t.queue.End()
 		if err != nil {
 			continue
 		}
-		end := log.LastStable()
 		if t.next < 0 {
 			t.next = max(end-deadLettersAtOnce, 0) // the server has just started
 		}
@@ -155,14 +139,7 @@ func (h *history) followDeadLetters(silent ops.Silent) {
 		if end-t.next > deadLettersAtOnce {
 			t.next = end - deadLettersAtOnce
 		}
-		r := t.queue.Browse(t.next)
-		r.NoWait = true // a sample must not wait for the bucket
-		for more, err := r.Fill(); more && err == nil; more, err = r.Fill() {
-			for rec := r.Take(); rec != nil; rec = r.Take() {
-				h.countDeadLetter(t, rec)
-			}
-		}
-		r.Close()
+		t.queue.Skim(t.next, func(rec *record.Record) { h.countDeadLetter(t, rec) })
 		t.next = end
 	}
 }
@@ -172,8 +149,8 @@ const deadLettersAtOnce = 2000
 
 // countDeadLetter counts a dead letter for its source queue.
 func (h *history) countDeadLetter(t *deadTarget, rec *record.Record) {
-	history, err := deadletter.Deaths(rec)
-	if err != nil || len(history) == 0 {
+	history := browse.PathOf(rec)
+	if len(history) == 0 {
 		return
 	}
 	died := deadLetteredAt(rec, history)
@@ -184,7 +161,7 @@ func (h *history) countDeadLetter(t *deadTarget, rec *record.Record) {
 	reason.detail, _ = reasonOf(rec, history)
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	name := queueName{t.queue.Tenant(), history[0].Queue}
+	name := queueName{t.queue.Vhost(), history[0].Queue}
 	d := h.deaths[name]
 	if d == nil {
 		if len(h.deaths) >= maxTraced {
@@ -236,7 +213,7 @@ func (h *history) targets(q *request) []*deadTarget {
 	defer h.mu.Unlock()
 	var all []*deadTarget
 	for _, t := range h.dead {
-		if !t.queue.Deleted() && t.queue.Tenant() == q.vhost && q.mayLook(t.queue.Name()) == nil {
+		if !t.queue.Deleted() && t.queue.Vhost() == q.vhost && q.mayLook(t.queue.Name()) == nil {
 			all = append(all, t)
 		}
 	}

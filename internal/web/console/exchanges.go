@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/state/access"
@@ -14,11 +13,8 @@ import (
 
 // exchangeRow is a row of the exchange list.
 type exchangeRow struct {
-	*metadata.Exchange
-	IsSNSTopic bool
-	Bindings   int
-	In, Out    int64 // messages since the server started
-	Unroutable *apitypes.Unroutable
+	apitypes.Exchange
+	ops.ExchangeUse
 }
 
 type exchangesPage struct {
@@ -56,17 +52,8 @@ type boundLine struct {
 func exchanges(q *request) (*view, error) {
 	p := &exchangesPage{}
 	var all []*exchangeRow
-	for x := range q.b.Metadata.Exchanges(q.vhost) {
-		if q.may(access.Describe, access.Exchange, x.Name) != nil {
-			continue
-		}
-		r := &exchangeRow{Exchange: x, IsSNSTopic: q.b.Metadata.SNSTopic(q.vhost, x.Name) != nil, Bindings: q.b.Metadata.CountBindings(x)}
-		r.Unroutable = q.ops.Unroutable(x.Name)
-		if s := q.c.node.AMQP(); s != nil {
-			c := s.ExchangeCounts(q.vhost, x.Name)
-			r.In, r.Out = c.In, c.Out
-		}
-		all = append(all, r)
+	for x := range slices.Values(q.ops.Exchanges()) {
+		all = append(all, &exchangeRow{x, q.ops.ExchangeUse(x.Name)})
 	}
 	p.table = arrange(q, all, columns[*exchangeRow]{
 		"exchange":   func(a, b *exchangeRow) int { return cmp.Or(ownLast(a.Name, b.Name), compareNames(a.Name, b.Name)) },
@@ -166,25 +153,19 @@ type exchangePage struct {
 	MayAlter   bool
 	MayPublish bool
 	SNS        *snsPart
-	Warnings   []string
 }
 
 func exchangeView(q *request) (*view, error) {
 	name := q.FormValue("name")
-	x := q.b.Metadata.Exchange(q.vhost, name)
-	if x == nil || name == "" {
+	x, err := q.ops.Exchange(q.Context(), name)
+	if name == "" || ops.KindOf(err) == ops.NotFound {
 		return nil, missing("exchange", name)
-	}
-	p := &exchangePage{exchangeRow: &exchangeRow{Exchange: x, Bindings: q.b.Metadata.CountBindings(x)}, Own: strings.HasPrefix(name, "amq."), MayAlter: q.may(access.Alter, access.Exchange, name) == nil}
-	if s := q.c.node.AMQP(); s != nil {
-		c := s.ExchangeCounts(q.vhost, name)
-		p.In, p.Out = c.In, c.Out
-	}
-	described, err := q.ops.Exchange(q.Context(), name)
-	if err != nil {
+	} else if err != nil {
 		return nil, err
 	}
-	p.Unroutable, p.Warnings = described.Unroutable, described.Warnings
+	p := &exchangePage{
+		exchangeRow: &exchangeRow{x, q.ops.ExchangeUse(name)}, Own: strings.HasPrefix(name, "amq."), MayAlter: q.may(access.Alter, access.Exchange, name) == nil,
+	}
 	p.MayPublish = !x.Internal && q.may(access.Produce, access.Exchange, name) == nil
 	p.SNS = q.snsPartOf(name)
 	p.Drawing, err = q.drawBindings(name)

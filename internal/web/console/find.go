@@ -7,8 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/polylog-mq/polylog/internal/broker/metadata"
-	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 )
@@ -72,16 +70,16 @@ func (q *request) everything(places bool) iter.Seq[hit] {
 				}
 			}
 		}
-		for x := range q.b.ListQueues(q.vhost) {
-			if q.mayLook(x.Name()) == nil && !yield(q.hitOf(x.Topic())) {
+		for _, x := range q.logs().ListQueues() {
+			if !yield(q.hitOf(x.Type(), x.Name())) {
 				return
 			}
 		}
-		if q.vhost != metadata.DefaultTenant {
+		if q.vhost != ops.DefaultVhost {
 			return
 		}
-		for t := range q.b.Metadata.TopicsOf(q.vhost) {
-			if t.Definition == nil && q.mayLook(t.Name) == nil && !yield(q.hitOf(t)) {
+		for _, t := range q.logs().ListTopics() {
+			if !yield(q.hitOf(t.Type, t.Name)) {
 				return
 			}
 		}
@@ -89,7 +87,6 @@ func (q *request) everything(places bool) iter.Seq[hit] {
 }
 
 // hitOf returns the search result for a topic, queue or stream. Each kind's page has the kind's name.
-func (q *request) hitOf(t *shard.Topic) hit {
-	kind := ops.ObjectType(t)
-	return hit{kind, t.Name, q.link(kind, "name", t.Name), ""}
+func (q *request) hitOf(kind, name string) hit {
+	return hit{kind, name, q.link(kind, "name", name), ""}
 }

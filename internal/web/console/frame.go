@@ -13,12 +13,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/cluster/membership"
 	"github.com/polylog-mq/polylog/internal/lib/display"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/sql/syntax"
-	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
@@ -64,18 +62,7 @@ func (f *frame) Value(name string) string { return f.q.FormValue(name) }
 func (f *frame) All() bool { return f.q.all }
 
 // MayCreate reports whether the user may be able to create objects in the vhost, under some name.
-func (f *frame) MayCreate() bool {
-	q, meta := f.q, f.q.b.Metadata
-	if q.all || len(meta.RulesOf(q.who.Name))+len(meta.RulesOf(access.Any)) > 0 {
-		return true
-	}
-	u := meta.User(q.who.Name)
-	if u == nil {
-		return false
-	}
-	p := u.Permission(shard.TenantKey(q.vhost))
-	return p != nil && p.Configure.String() != "" && p.Configure.String() != "^$"
-}
+func (f *frame) MayCreate() bool { return f.q.all || f.q.users.MayCreate(f.q.who.Name, f.q.vhost) }
 
 // titled is the argument of a nested template: the frame, a title and the data.
 type titled struct {
@@ -196,7 +183,7 @@ func tagOf(from fs.FS) string {
 
 // render renders a view inside the common layout.
 func (q *request) render(v *view) ([]byte, error) {
-	f := &frame{view: v, Clock: time.Now().UTC().Format("15:04"), q: q, Bare: q.b == nil || !q.sees && q.who.Name == ""}
+	f := &frame{view: v, Clock: time.Now().UTC().Format("15:04"), q: q, Bare: q.users == nil || !q.sees && q.who.Name == ""}
 	f.Still = v.page == "problem" || q.route == nil || !q.route.live
 	if c, err := q.Cookie("theme"); err == nil && (c.Value == "dark" || c.Value == "light") {
 		f.Theme = c.Value
@@ -206,11 +193,7 @@ func (q *request) render(v *view) ([]byte, error) {
 		if f.User == "" {
 			f.User = "local user"
 		}
-		for name := range q.b.Metadata.Tenants() {
-			if q.maySee(name) {
-				f.Vhosts = append(f.Vhosts, name)
-			}
-		}
+		f.Vhosts = q.users.VhostsOf(q.who)
 		f.Nav, f.Alarms = q.navigation(v.page), q.alarms()
 		f.Note = q.c.notes.get(q.URL.Query().Get("note"))
 	}
@@ -260,7 +243,7 @@ func (q *request) fail(err error) {
 
 // alarms describes the conditions that stop the server from accepting messages.
 func (q *request) alarms() (all []string) {
-	h := q.b.Health()
+	h := ops.ResourcesOf(q.c.node)
 	switch h.State {
 	case store.Healthy:
 	case store.Dead:

@@ -7,19 +7,17 @@ import (
 	"sync"
 	"time"
 
-	"github.com/polylog-mq/polylog/internal/broker"
-	"github.com/polylog-mq/polylog/internal/broker/queues"
-	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/ops/browse"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
 // history holds the data for the graphs: recent statistics of queues, topics and groups, and a
 // list of events. It samples existing counters every tick, whether or not a page is open.
 type history struct {
-	node  ops.Node
-	meter *ops.Meter
-	count int // number of ticks so far
+	node   ops.Node
+	survey *browse.Survey
+	count  int // number of ticks so far
 
 	mu     sync.Mutex
 	last   time.Time
@@ -32,7 +30,6 @@ type history struct {
 	dead map[record.PartitionID]*deadTarget
 	// deaths holds the dead-letter statistics by source queue.
 	deaths map[queueName]*deadLetterTrack
-	routes <-chan struct{} // closed when history.dead may be out of date
 	alarm  string
 }
 
@@ -67,7 +64,7 @@ const recentTicks = 12
 
 // queueTrack is a queue's history.
 type queueTrack struct {
-	before queues.QueueStats
+	before browse.Counts
 	now    [queueNumbers]float32
 	trace  *trace // nil until the queue has any activity
 	ready  [recentTicks]int64
@@ -88,21 +85,20 @@ type topicTrack struct {
 
 func newHistory(n ops.Node) *history {
 	return &history{
-		node: n, meter: n.Meter(), queues: map[record.PartitionID]*queueTrack{}, topics: map[record.TopicID]*topicTrack{},
+		node: n, survey: browse.NewSurvey(n), queues: map[record.PartitionID]*queueTrack{}, topics: map[record.TopicID]*topicTrack{},
 		dead: map[record.PartitionID]*deadTarget{}, deaths: map[queueName]*deadLetterTrack{},
 	}
 }
 
 // look adds a sample of the queues to the history, and samples topics and groups.
 func (h *history) look(sample *ops.Sample) {
-	b := h.node.Broker()
 	ctx, cancel := context.WithTimeout(context.Background(), actionTime)
 	defer cancel()
-	h.findTargets(ctx, b)
+	h.findTargets(ctx)
 	h.followDeadLetters(sample.Silent)
-	_ = sample.Silent.RenewBounds(ctx, b, broker.PartitionsOf(b.Metadata.Topics()), shard.Recent) // a silent shard shows no writes
+	ends := h.survey.TopicEnds(ctx, sample.Silent)
 	if h.count%groupTicks == 0 {
-		h.sampleGroups(ctx, b, sample.Silent)
+		h.sampleGroups(ctx, sample.Silent)
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -113,14 +109,12 @@ func (h *history) look(sample *ops.Sample) {
 	h.last = now
 	var written, handled float32
 	for q, x := range sample.Queues {
-		if t := h.sampleQueue(q, &x, now); t != nil {
+		if t := h.sampleQueue(q.ID(), &x, now); t != nil {
 			written, handled = written+t.now[queueIn], handled+t.now[queueAcked]
 		}
 	}
-	for t := range b.Metadata.Topics() {
-		if t.Definition == nil {
-			written += h.sampleTopic(t, seconds)
-		}
+	for _, t := range ends {
+		written += h.sampleTopic(t, seconds)
 	}
 	var died float32
 	for _, d := range h.deaths {
@@ -133,19 +127,19 @@ func (h *history) look(sample *ops.Sample) {
 	if !first {
 		h.all.add(written, handled, died)
 	}
-	h.noteAlarm(b)
+	h.noteAlarm()
 }
 
 // sampleQueue samples a queue. It returns nil if too many queues are tracked.
-func (h *history) sampleQueue(q *queues.Queue, x *ops.QueueSample, now time.Time) *queueTrack {
+func (h *history) sampleQueue(id record.PartitionID, x *ops.QueueSample, now time.Time) *queueTrack {
 	s := x.Stats
-	t := h.queues[q.ID()]
+	t := h.queues[id]
 	if t == nil {
 		if len(h.queues) >= maxTraced {
 			return nil
 		}
 		t = &queueTrack{before: s, first: h.count, settled: now, empty: now}
-		h.queues[q.ID()] = t
+		h.queues[id] = t
 	}
 	t.now = [queueNumbers]float32{
 		queueIn: float32(x.Rates.Published), queueAcked: float32(x.Rates.Settled),
@@ -169,27 +163,19 @@ func (h *history) sampleQueue(q *queues.Queue, x *ops.QueueSample, now time.Time
 }
 
 // sampleTopic samples a topic and returns its write rate, in records/s.
-func (h *history) sampleTopic(x *shard.Topic, seconds float32) float32 {
-	var end int64
-	for _, p := range x.Partitions {
-		bounds, known := p.LastBounds()
-		if !known {
-			return 0
-		}
-		end += int64(bounds.High)
-	}
+func (h *history) sampleTopic(x browse.TopicEnd, seconds float32) float32 {
 	t := h.topics[x.ID]
 	if t == nil {
 		if len(h.topics) >= maxTraced {
 			return 0
 		}
-		t = &topicTrack{end: end}
+		t = &topicTrack{end: x.End}
 		if h.count > 1 {
 			t.end = 0 // the topic is new, so all its records count as just written
 		}
 		h.topics[x.ID] = t
 	}
-	t.now, t.end, t.seen = float32(max(end-t.end, 0))/seconds, end, h.count
+	t.now, t.end, t.seen = float32(max(x.End-t.end, 0))/seconds, x.End, h.count
 	if t.trace == nil && t.now > 0 {
 		t.trace = &trace{}
 	}
@@ -214,8 +200,8 @@ func (h *history) forget() {
 }
 
 // noteAlarm records an event when a resource alarm starts or ends.
-func (h *history) noteAlarm(b *broker.Broker) {
-	health := b.Health()
+func (h *history) noteAlarm() {
+	health := ops.ResourcesOf(h.node)
 	now := list(health.Low())
 	switch now {
 	case h.alarm:

@@ -7,10 +7,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/polylog-mq/polylog/internal/broker"
-	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/groups"
+	"github.com/polylog-mq/polylog/internal/record"
 )
 
 // groupTrack is a group's latest sample and its history. It is immutable once published, except
@@ -43,8 +42,8 @@ func (g *groupTrack) Href() string {
 }
 
 // sampleGroups measures all groups and adds a point to their graphs.
-func (h *history) sampleGroups(ctx context.Context, b *broker.Broker, silent ops.Silent) {
-	measured, err := h.meter.Groups(ctx, b, silent)
+func (h *history) sampleGroups(ctx context.Context, silent ops.Silent) {
+	measured, err := h.survey.Groups(ctx, silent)
 	if err != nil {
 		return // retried at the next sample
 	}
@@ -123,13 +122,13 @@ func (g *groupTrack) shownTo(q *request) *groupTrack {
 // newGroupTrack combines a measurement with the group's previous state, which may be nil.
 func newGroupTrack(now *ops.Group, old *groupTrack) *groupTrack {
 	g := &groupTrack{Group: *now, At: time.Now(), trace: &trace{slow: true}, busy: map[string]bool{}}
-	var past map[*shard.Partition]*partTrack
+	var past map[record.PartitionID]*partTrack
 	if old != nil {
 		g.Left, g.trace, g.written, g.handled, past = old.Left, old.trace, old.written, old.handled, old.byLog()
 	}
 	for i := range g.Positions {
 		p := &partTrack{Position: &g.Positions[i], Moved: g.At}
-		if was := past[p.Log]; was != nil {
+		if was := past[p.Log.ID()]; was != nil {
 			if p.trace = was.trace; (was.At == p.At || p.NoCommit) && was.Lag > 0 {
 				p.Moved = was.Moved
 			}
@@ -142,10 +141,10 @@ func newGroupTrack(now *ops.Group, old *groupTrack) *groupTrack {
 	return g
 }
 
-func (g *groupTrack) byLog() map[*shard.Partition]*partTrack {
-	parts := make(map[*shard.Partition]*partTrack, len(g.Parts))
+func (g *groupTrack) byLog() map[record.PartitionID]*partTrack {
+	parts := make(map[record.PartitionID]*partTrack, len(g.Parts))
 	for _, p := range g.Parts {
-		parts[p.Log] = p
+		parts[p.Log.ID()] = p
 	}
 	return parts
 }
@@ -158,7 +157,7 @@ func (g *groupTrack) speeds(old *groupTrack) {
 	g.written, g.handled = 0, 0
 	seconds, past := float32(g.At.Sub(old.At).Seconds()), old.byLog()
 	for _, p := range g.Parts {
-		if was := past[p.Log]; was != nil {
+		if was := past[p.Log.ID()]; was != nil {
 			g.written += float32(max(p.End-was.End, 0)) / seconds
 			if !p.NoCommit { // otherwise retention has moved it
 				p.handled = float32(max(p.At-was.At, 0)) / seconds
@@ -299,7 +298,7 @@ func (h *history) groupsOf(q *request) []*groupTrack {
 func (h *history) needing(q *request) (dead, groups string) {
 	var n int64
 	for _, t := range h.targets(q) {
-		n += t.queue.Stats().Ready
+		n += t.queue.Counts().Ready
 	}
 	bad := 0
 	for _, g := range h.groupsOf(q) {

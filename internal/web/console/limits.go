@@ -37,10 +37,8 @@ const (
 	// maxNeeds is how many problems the overview lists.
 	maxNeeds = 12
 
-	// maxScan and maxScanBytes bound the records that one scan of a dead-letter queue or topic
-	// reads.
-	maxScan      = 10_000
-	maxScanBytes = 32 << 20
+	// maxScan bounds the records that one scan of a dead-letter queue or topic reads.
+	maxScan = 10_000
 	// maxPayload is how many bytes of a payload are shown.
 	maxPayload = 1 << 20
 	// maxPreview is how many bytes of a payload a list shows.

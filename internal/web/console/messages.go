@@ -9,15 +9,12 @@ import (
 	"strings"
 	"time"
 
-	"github.com/polylog-mq/polylog/internal/broker"
-	"github.com/polylog-mq/polylog/internal/broker/metadata"
-	"github.com/polylog-mq/polylog/internal/broker/queues"
-	"github.com/polylog-mq/polylog/internal/broker/shard"
-	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
-	"github.com/polylog-mq/polylog/internal/ops/inspect"
+	"github.com/polylog-mq/polylog/internal/ops/browse"
+	"github.com/polylog-mq/polylog/internal/ops/schemas"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/record/schema"
+	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
 // logRow is a row in the list of topics, queues and streams.
@@ -28,7 +25,7 @@ type logRow struct {
 	Size       int64
 	In         float64 // records per second
 	Unknown    bool    // a partition lies in a silent shard
-	queue      *queues.Queue
+	queue      *browse.Log
 	history    *history
 }
 
@@ -37,8 +34,8 @@ func (r *logRow) Mirrored() bool { return r.queue.IsMirror() }
 
 // Spark returns a sparkline of the write rate. It is computed only for the rows shown.
 func (r *logRow) Spark() (values string) {
-	if r.queue.Definition() == nil {
-		r.history.drawTopic(r.queue.Topic().ID, func(_ float32, t *trace) { values = t.spark(0) })
+	if r.queue.IsTopic() {
+		r.history.drawTopic(r.queue.TopicID(), func(_ float32, t *trace) { values = t.spark(0) })
 	} else {
 		r.history.draw(r.queue.ID(), func(t *trace) { values = t.spark(queueIn) })
 	}
@@ -66,7 +63,7 @@ type messagesPage struct {
 	Shell                  string
 	MayWrite, MaySetSchema bool
 	Schema                 schema.Definition
-	Encodes                topicSchemas
+	Encodes                schemas.TopicSchemas
 }
 
 func messages(q *request) (*view, error) {
@@ -74,17 +71,14 @@ func messages(q *request) (*view, error) {
 	if name == "" {
 		return places(q)
 	}
-	parts := q.b.QueuesOf(q.vhost, name)
-	if len(parts) == 0 {
-		return nil, missing("topic or queue", name)
-	}
-	if err := q.mayRead(name); err != nil {
+	parts, err := q.logs().Open(access.Consume, name)
+	if err != nil {
 		return nil, err
 	}
-	if err := ops.FindSilentOf(q.Context(), q.b, partitionsOf(parts)...).Err(); err != nil {
+	if err := q.logs().RequireAnswer(q.Context(), parts...); err != nil {
 		return nil, err
 	}
-	if err := q.b.RenewBounds(q.Context(), partitionsOf(parts), shard.Recent); err != nil {
+	if err := q.logs().RenewBounds(q.Context(), parts); err != nil {
 		return nil, err
 	}
 	p := &messagesPage{
@@ -92,10 +86,12 @@ func messages(q *request) (*view, error) {
 		Follow: q.FormValue("follow") != "", MayWrite: q.mayWrite(name) == nil,
 		MaySetSchema: q.all,
 	}
-	if s := q.c.schemaOf(q.vhost, name); s != nil {
+	if p.Encodes, err = schemas.For(q.ops).OfTopic(name); err != nil {
+		return nil, err
+	}
+	if s := p.Encodes.Attached; s != nil {
 		p.Schema = s.Definition
 	}
-	p.Encodes = q.schemasOf(name, q.b.Registry.Tenant(q.vhost).Local())
 	p.describe(q, parts)
 	if q.live {
 		return &view{page: "messages", Title: name, Data: p}, nil
@@ -121,34 +117,27 @@ func messages(q *request) (*view, error) {
 	return &view{page: "messages", Title: name, Scripts: []string{"messages.js", "search.js"}, Data: p}, nil
 }
 
-func partitionsOf(parts []*queues.Queue) (all []*shard.Partition) {
-	for _, x := range parts {
-		all = append(all, x.Partition())
-	}
-	return all
-}
-
 // renewBounds prepares logRow for all topics and queues of the vhost. One that is created later shows no records.
 func (q *request) renewBounds() error {
 	q.findSilent()
-	return q.silent.RenewBounds(q.Context(), q.b, broker.PartitionsOf(q.b.Metadata.TopicsOf(q.vhost)), shard.Cached)
+	return q.logs().RenewAllBounds(q.Context(), q.silent)
 }
 
 // logRow describes a topic, given its partitions, or a queue. The caller has renewed their bounds.
-func (q *request) logRow(parts []*queues.Queue) *logRow {
+func (q *request) logRow(parts []*browse.Log) *logRow {
 	x := parts[0]
-	r := &logRow{Name: x.Name(), Kind: ops.ObjectType(x.Topic()), Parts: len(parts), queue: x, history: q.c.history}
-	r.Unknown = q.silent.Hides(partitionsOf(parts)...)
+	r := &logRow{Name: x.Name(), Kind: x.Type(), Parts: len(parts), queue: x, history: q.c.history}
+	r.Unknown = browse.Hidden(q.silent, parts...)
 	for _, part := range parts {
-		bounds, _ := part.Partition().LastBounds()
+		bounds := part.LastBounds()
 		r.Size, r.Records = r.Size+bounds.Bytes, r.Records+int64(bounds.High-bounds.Start)
 	}
-	if x.Definition() == nil {
-		q.c.history.drawTopic(x.Topic().ID, func(now float32, _ *trace) { r.In = float64(now) })
+	if x.IsTopic() {
+		q.c.history.drawTopic(x.TopicID(), func(now float32, _ *trace) { r.In = float64(now) })
 		return r
 	}
 	if !x.IsStream() {
-		s := x.Stats()
+		s := x.Counts()
 		r.Records = s.Ready + s.Unacked
 	}
 	r.In = float64(q.c.history.queue(x.ID()).now[queueIn])
@@ -161,16 +150,12 @@ func places(q *request) (*view, error) {
 		return nil, err
 	}
 	var all []*logRow
-	for x := range q.b.ListQueues(q.vhost) {
-		if q.mayLook(x.Name()) == nil {
-			all = append(all, q.logRow([]*queues.Queue{x}))
-		}
+	for _, x := range q.logs().ListQueues() {
+		all = append(all, q.logRow([]*browse.Log{x}))
 	}
-	if q.vhost == metadata.DefaultTenant {
-		for t := range q.b.Metadata.TopicsOf(q.vhost) {
-			if parts := q.b.QueuesOf(q.vhost, t.Name); t.Definition == nil && len(parts) > 0 && !apitypes.IsInternalName(t.Name) && q.mayLook(t.Name) == nil {
-				all = append(all, q.logRow(parts))
-			}
+	for _, parts := range q.topicLogs() {
+		if !apitypes.IsInternalName(parts[0].Name()) {
+			all = append(all, q.logRow(parts))
 		}
 	}
 	p := &placesPage{arrange(q, all, columns[*logRow]{
@@ -184,9 +169,9 @@ func places(q *request) (*view, error) {
 }
 
 // describe fills in the summary of the topic or queue.
-func (p *messagesPage) describe(q *request, parts []*queues.Queue) {
+func (p *messagesPage) describe(q *request, parts []*browse.Log) {
 	for _, x := range parts {
-		p.Numbers = append(p.Numbers, x.Partition().Number())
+		p.Numbers = append(p.Numbers, x.Number())
 	}
 	newest, word := newestOf(parts), "record"
 	if p.Kind == "queue" {
@@ -213,7 +198,7 @@ func (p *messagesPage) describe(q *request, parts []*queues.Queue) {
 	facts = append(facts, count(p.Records, word), size(p.Size))
 	p.Rest = strings.Join(facts, ", ") + "."
 	for _, g := range q.c.history.groupsOf(q) {
-		if slices.ContainsFunc(g.Parts, func(x *partTrack) bool { return x.Log.Topic().ID == p.queue.Topic().ID }) {
+		if slices.ContainsFunc(g.Parts, func(x *partTrack) bool { return x.Log.Topic().ID == p.queue.TopicID() }) {
 			p.Readers = append(p.Readers, g)
 		}
 	}
@@ -226,33 +211,27 @@ func (p *messagesPage) describe(q *request, parts []*queues.Queue) {
 			p.Written.bars(96)
 		}
 	}
-	if p.queue.Definition() == nil {
-		q.c.history.drawTopic(p.queue.Topic().ID, func(_ float32, t *trace) { draw(t, "written") })
+	if p.queue.IsTopic() {
+		q.c.history.drawTopic(p.queue.TopicID(), func(_ float32, t *trace) { draw(t, "written") })
 	} else {
 		q.c.history.draw(p.queue.ID(), func(t *trace) { draw(t, "written") })
 	}
 }
 
 // newestOf returns when the newest record was written, in ms; 0 if there is none.
-func newestOf(parts []*queues.Queue) (newest int64) {
+func newestOf(parts []*browse.Log) (newest int64) {
 	for _, x := range parts {
-		bounds, _ := x.Partition().LastBounds()
-		if o, err := x.Last(bounds.Stable); err == nil && o < bounds.High {
-			newest = max(newest, x.AppendTime(o))
-		}
+		newest = max(newest, x.LastWritten())
 	}
 	return newest
 }
 
 // wasWritten reports whether a partition has ever had a record.
-func wasWritten(x *queues.Queue) bool {
-	bounds, _ := x.Partition().LastBounds()
-	return bounds.High > 0
-}
+func wasWritten(x *browse.Log) bool { return x.LastBounds().High > 0 }
 
 // browsing parses the request's start position and filter.
-func (q *request) browsing(parts []*queues.Queue) (*browsing, error) {
-	d := q.c.decoder(parts[0])
+func (q *request) browsing(parts []*browse.Log) (*browsing, error) {
+	d := newDecoder(q.logs(), parts[0])
 	match, err := d.parseFilter(q.FormValue("find"))
 	if err != nil {
 		return nil, wrong("%w", err)
@@ -275,7 +254,7 @@ func (q *request) browsing(parts []*queues.Queue) (*browsing, error) {
 			return nil, err
 		}
 		for _, x := range b.parts {
-			b.from[x.Partition().Number()] = record.Offset(o)
+			b.from[x.Number()] = record.Offset(o)
 		}
 	case "time":
 		at, err := parseTime(q.FormValue("at"))
@@ -283,17 +262,8 @@ func (q *request) browsing(parts []*queues.Queue) (*browsing, error) {
 			return nil, err
 		}
 		for _, x := range b.parts {
-			p := x.Partition()
-			log, err := p.Log()
-			if err != nil {
+			if b.from[x.Number()], err = x.OffsetAt(at); err != nil {
 				return nil, err
-			}
-			found, err := log.OffsetForTime(at.UnixMilli(), log.HighWatermark())
-			if err != nil {
-				return nil, fmt.Errorf("looking for the time: %w", err)
-			}
-			if b.from[p.Number()] = found.Offset; found.Offset < 0 {
-				b.from[p.Number()] = log.HighWatermark()
 			}
 		}
 	default:
@@ -307,7 +277,7 @@ func (q *request) browsing(parts []*queues.Queue) (*browsing, error) {
 
 // choose selects the message to show in full: the message that the URL names, or else the first
 // row.
-func (p *messagesPage) choose(q *request, parts []*queues.Queue) error {
+func (p *messagesPage) choose(q *request, parts []*browse.Log) error {
 	id := q.FormValue("one")
 	if id == "" && len(p.Rows) > 0 {
 		id = p.Rows[0].ID()
@@ -318,11 +288,11 @@ func (p *messagesPage) choose(q *request, parts []*queues.Queue) error {
 	if errN != nil || errO != nil || number < 0 || number >= len(parts) {
 		return nil //nolint:nilerr // there is none
 	}
-	rec, _, err := inspect.One(q.Context(), parts[number], record.Offset(offset))
+	rec, _, err := parts[number].One(q.Context(), record.Offset(offset))
 	if err != nil || rec == nil {
 		return err
 	}
-	p.One = q.c.decoder(parts[number]).apply(newMessage(parts[number], rec, true), rec)
+	p.One = newDecoder(q.logs(), parts[number]).apply(newMessage(parts[number], rec, true), rec)
 	if p.Kind == "queue" {
 		p.Shell = "polylog queue peek " + quoted(p.Name)
 	} else {

@@ -41,15 +41,16 @@ type nodeRow struct {
 func nodeView(q *request) (*view, error) {
 	p := &nodePage{overviewPage: overviewPage{Version: q.c.node.Version(), Up: span(time.Since(q.c.node.Started()))}, Started: q.c.node.Started()}
 	q.describeNode(&p.overviewPage)
-	h := q.b.Health()
+	h := ops.ResourcesOf(q.c.node)
 	p.Free, p.FullBelow = size(h.Free), size(h.FullBelow)
 	p.Headline = "This node is healthy."
 	if len(q.alarms()) > 0 {
 		p.Headline = "This node needs attention."
 	}
-	p.Cluster, p.Name, p.Node = uuid.UUID(q.b.ClusterID()).String(), q.b.Metadata.ClusterName(), uint64(q.b.NodeID())
+	facts := ops.FactsOf(q.c.node)
+	p.Cluster, p.Name, p.Node = uuid.UUID(facts.ClusterID).String(), facts.ClusterName, uint64(facts.ID)
 	for _, n := range q.c.node.Members().Status().Nodes {
-		r := nodeRow{ID: uint64(n.ID), Here: n.ID == q.b.NodeID(), Rack: n.Rack, Address: n.Peers, Version: n.Version}
+		r := nodeRow{ID: uint64(n.ID), Here: n.ID == facts.ID, Rack: n.Rack, Address: n.Peers, Version: n.Version}
 		if r.Role = fmt.Sprintf("leads %d of its %s", n.Leads, count(n.Keeps, "shard")); n.Gateway {
 			r.Role = "is a gateway"
 		}

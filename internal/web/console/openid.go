@@ -60,7 +60,7 @@ func finishOpenID(q *request) (*view, error) {
 	for _, name := range id.Users {
 		// The user "guest" is excluded: no administrator chose to create it, and it may log in
 		// only from this machine.
-		if u := q.b.Metadata.User(name); u != nil && name != access.GuestName && q.setUser(name) {
+		if u := q.users.User(name); u != nil && name != access.GuestName && q.setUser(name) {
 			secret := q.c.sessions.add(&session{user: name, was: u, used: time.Now(), person: id.Name, ends: time.Now().Add(sessionTime)})
 			q.setCookie(cookie, secret, 0, provider.Secure())
 			q.redirect(local(saved.Get("to")))

@@ -47,10 +47,7 @@ func overview(q *request) (*view, error) {
 	p := &overviewPage{Version: q.c.node.Version(), Up: span(time.Since(q.c.node.Started()))}
 	q.findSilent()
 	queuesView, groups := 0, q.c.history.groupsOf(q)
-	for x := range q.b.ListQueues(q.vhost) {
-		if q.mayLook(x.Name()) != nil {
-			continue
-		}
+	for _, x := range q.logs().ListQueues() {
 		queuesView++
 		if n := q.needOfQueue(q.judge(x)); n != nil {
 			p.Needs = append(p.Needs, *n)
@@ -75,13 +72,7 @@ func overview(q *request) (*view, error) {
 	slices.SortStableFunc(p.Needs, func(a, b want) int { // the mark bad comes before warn
 		return cmp.Or(cmp.Compare(a.Mark, b.Mark), b.harm.Compare(a.harm), cmp.Compare(a.Rank, b.Rank), cmp.Compare(b.Count, a.Count))
 	})
-	topics := 0
-	for t := range q.b.Metadata.TopicsOf(q.vhost) {
-		if t.Definition == nil && q.mayLook(t.Name) == nil {
-			topics++
-		}
-	}
-	p.Empty = queuesView == 0 && topics == 0 && len(groups) == 0 && len(p.Needs) == 0
+	p.Empty = queuesView == 0 && len(q.logs().ListTopics()) == 0 && len(groups) == 0 && len(p.Needs) == 0
 	p.say(queuesView, len(groups))
 	if len(p.Needs) > maxNeeds {
 		p.Needs, p.Rest = p.Needs[:maxNeeds], fmt.Sprintf("These are the first %d; Queues, Groups and SQL queries list all.", maxNeeds)
@@ -208,7 +199,7 @@ func (q *request) needOfGroup(g *groupTrack) *want {
 
 // describeNode fills in the node's status.
 func (q *request) describeNode(p *overviewPage) {
-	h := q.b.Health()
+	h := ops.ResourcesOf(q.c.node)
 	if h.Total > 0 {
 		p.Disk, p.DiskSub = fmt.Sprintf("%d %%", 100*(h.Total-h.Free)/h.Total), "of "+size(h.Total)+" used"
 	}

@@ -10,10 +10,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/polylog-mq/polylog/internal/broker/deadletter"
-	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/ops/browse"
 	"github.com/polylog-mq/polylog/internal/ops/inspect"
-	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/subject"
 )
@@ -59,6 +57,13 @@ type message struct {
 
 type pair struct{ Name, Value string }
 
+func pairsOf(fields []browse.Field) (all []pair) {
+	for _, f := range fields {
+		all = append(all, pair{f.Name, shown(f.Value, maxPayload)})
+	}
+	return all
+}
+
 // ID identifies the record in URLs, as partition/offset.
 func (m *message) ID() string { return fmt.Sprintf("%d/%d", m.Partition, m.Offset) }
 
@@ -71,9 +76,9 @@ type token struct{ Kind, Text string }
 
 // newMessage describes a record. If the parameter whole is set, it includes the full value, not
 // only a preview.
-func newMessage(q *queues.Queue, rec *record.Record, whole bool) *message {
+func newMessage(q *browse.Log, rec *record.Record, whole bool) *message {
 	m := &message{
-		Vhost: q.Tenant(), Queue: q.Name(), Partition: q.Partition().Number(), Offset: int64(rec.Offset), Time: rec.Timestamp,
+		Vhost: q.Vhost(), Queue: q.Name(), Partition: q.Number(), Offset: int64(rec.Offset), Time: rec.Timestamp,
 		Key: shown(rec.Key, maxPreview), Size: len(rec.Value), Null: rec.Value == nil,
 	}
 	for _, name := range []string{"message-id", "correlation-id"} {
@@ -84,7 +89,8 @@ func newMessage(q *queues.Queue, rec *record.Record, whole bool) *message {
 	m.Preview, m.key = preview(rec.Value), string(rec.Key)
 	if whole {
 		m.decode(rec.Value)
-		m.describe(rec)
+		e := browse.EnvelopeOf(rec)
+		m.Protocol, m.Headers, m.Properties = e.Protocol, pairsOf(e.Headers), pairsOf(e.Properties)
 	}
 	return m
 }
@@ -178,58 +184,6 @@ func pretty(text []byte) (out []token) {
 		text = rest
 	}
 	return out
-}
-
-// ownHeaders are the headers that a protocol or the broker adds. They are shown decoded.
-var ownHeaders = []string{
-	deadletter.HeaderDeaths, deadletter.HeaderExchange, deadletter.HeaderRoutingKey, deadletter.HeaderProperties, deadletter.HeaderBlindCopies,
-	"sqs.types", "sqs.deduplication-id", "sqs.trace", "sqs.sender",
-}
-
-// describe separates the sender's headers from the protocol's properties.
-func (m *message) describe(rec *record.Record) {
-	var p wire.Properties
-	encoded, ofAMQP := rec.Headers.Get(deadletter.HeaderProperties)
-	ofAMQP = ofAMQP && p.Parse(encoded) == nil
-	m.Protocol = "Kafka, Kinesis, SQS or the console" // these producers do not always add a header
-	if ofAMQP {
-		m.Protocol = "AMQP"
-	}
-	for name, value := range rec.Headers.All() {
-		switch key := string(name); {
-		case key == record.HeaderSQSNamedTypes: // duplicates the header sqs.types
-		case strings.HasPrefix(key, "sqs."):
-			m.Protocol = "SQS"
-			m.Properties = append(m.Properties, pair{strings.TrimPrefix(key, "sqs."), shown(value, maxPayload)})
-		case strings.HasPrefix(key, "redis."):
-			m.Protocol = "Redis"
-		case slices.Contains(ownHeaders, key):
-			if key == deadletter.HeaderExchange || key == deadletter.HeaderRoutingKey {
-				m.Properties = append(m.Properties, pair{strings.TrimPrefix(key, "amqp."), shown(value, maxPayload)})
-			}
-		case ofAMQP && isProperty(&p, key):
-			m.Properties = append(m.Properties, pair{key, shown(value, maxPayload)})
-		default:
-			m.Headers = append(m.Headers, pair{key, shown(value, maxPayload)})
-		}
-	}
-	if ofAMQP && p.Flags&wire.HasDeliveryMode != 0 {
-		m.Properties = append(m.Properties, pair{"delivery-mode", map[bool]string{true: "2, persistent", false: "1, transient"}[p.DeliveryMode == 2]})
-	}
-	if ofAMQP && p.Flags&wire.HasExpiration != 0 {
-		m.Properties = append(m.Properties, pair{"expiration", string(p.Expiration) + " ms"})
-	}
-}
-
-// isProperty reports whether the record header with this name holds an AMQP property, rather
-// than an entry of the AMQP headers table.
-func isProperty(p *wire.Properties, name string) bool {
-	flag, ok := map[string]uint16{
-		"content-type": wire.HasContentType, "content-encoding": wire.HasContentEncoding, "correlation-id": wire.HasCorrelationID,
-		"reply-to": wire.HasReplyTo, "message-id": wire.HasMessageID, "type": wire.HasType, "user-id": wire.HasUserID, "app-id": wire.HasAppID,
-		"priority": wire.HasPriority, "timestamp": wire.HasTimestamp,
-	}[name]
-	return ok && p.Flags&flag != 0
 }
 
 // again returns the form fields with which the message can be published again.

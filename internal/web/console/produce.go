@@ -1,31 +1,30 @@
 package console
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"net/http"
 	"strings"
 
-	"github.com/polylog-mq/polylog/internal/broker/shard"
-	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
-	"github.com/polylog-mq/polylog/internal/ops/inspect"
+	"github.com/polylog-mq/polylog/internal/ops/schemas"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/record/recordfmt"
+	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
 // produce writes a message to a topic or a queue.
 func produce(q *request) (*view, error) {
 	name := q.FormValue("name")
-	parts := q.b.QueuesOf(q.vhost, name)
-	if len(parts) == 0 {
-		return nil, missing("topic or queue", name)
+	parts, err := q.logs().Open(access.Produce, name)
+	if err != nil {
+		return nil, err
 	}
-	rec := record.Record{Timestamp: q.b.Now().UnixMilli()}
+	var rec record.Record
 	if key := q.FormValue("key"); key != "" {
 		rec.Key = []byte(key)
 	}
-	var err error
 	if rec.Value, err = q.typedValue(); err != nil {
 		return nil, err
 	}
@@ -44,7 +43,7 @@ func produce(q *request) (*view, error) {
 	}
 	ctx, cancel := context.WithTimeout(q.Context(), actionTime)
 	defer cancel()
-	duplicate, err := ops.SendRecord(ctx, q.b, parts[0], &rec)
+	duplicate, err := q.logs().Send(ctx, parts[0], &rec)
 	if err != nil {
 		return nil, err
 	}
@@ -77,27 +76,27 @@ func (q *request) typedValue() ([]byte, error) {
 }
 
 // Kinesis reports whether the row is a Kinesis stream.
-func (r *logRow) Kinesis() bool { return ops.IsKinesis(r.queue) }
+func (r *logRow) Kinesis() bool { return r.queue.IsKinesis() }
 
 // FIFO reports whether the row is an SQS FIFO queue.
-func (r *logRow) FIFO() bool { return ops.QueueType(r.queue) == apitypes.TypeFIFO }
+func (r *logRow) FIFO() bool { return r.queue.QueueType() == apitypes.TypeFIFO }
 
 // FIFO reports whether the queue is an SQS FIFO queue.
-func (r *queueRow) FIFO() bool { return ops.QueueType(r.queue) == apitypes.TypeFIFO }
+func (r *queueRow) FIFO() bool { return r.queue.QueueType() == apitypes.TypeFIFO }
 
 // download sends all matching messages as JSON lines, which 'polylog produce --format json'
 // accepts.
 func download(q *request) (*view, error) {
 	name := q.FormValue("name")
-	parts := q.b.QueuesOf(q.vhost, name)
-	if len(parts) == 0 {
-		return nil, missing("topic or queue", name)
+	parts, err := q.logs().Open(access.Consume, name)
+	if err != nil {
+		return nil, err
 	}
 	b, err := q.browsing(parts)
 	if err != nil {
 		return nil, err
 	}
-	if err := q.b.RenewBounds(q.Context(), partitionsOf(b.parts), shard.Recent); err != nil {
+	if err := q.logs().RenewBounds(q.Context(), b.parts); err != nil {
 		return nil, err
 	}
 	why := q.FormValue("cause")
@@ -105,14 +104,12 @@ func download(q *request) (*view, error) {
 	q.w.Header().Set("Content-Disposition", `attachment; filename="messages.jsonl"`)
 	var line []byte
 	for _, x := range b.parts {
-		p := x.Partition()
 		var failed error
-		bounds, _ := p.LastBounds()
-		err := inspect.Forward(q.Context(), x, b.from[p.Number()], bounds.Stable, func(rec *record.Record, at int64) bool {
+		err := x.Forward(q.Context(), b.from[x.Number()], x.LastBounds().Stable, func(rec *record.Record, at int64) bool {
 			if !b.match(rec) || why != "" && newDeadLetter(x, rec, at, false).Cause != why {
 				return true
 			}
-			line, failed = recordfmt.AppendJSON(line[:0], &recordfmt.Record{Record: *rec, Topic: name, Partition: p.Number()})
+			line, failed = recordfmt.AppendJSON(line[:0], &recordfmt.Record{Record: *rec, Topic: name, Partition: x.Number()})
 			if failed == nil {
 				_, failed = q.w.Write(line)
 			}
@@ -123,4 +120,37 @@ func download(q *request) (*view, error) {
 		}
 	}
 	return nil, nil
+}
+
+// encodeRecord replaces a record's JSON key and value by their encoded forms, as the parameter "as" asks:
+//
+//	text        neither is encoded
+//	hex, null   the key is encoded if the topic has a schema for keys
+//	""          so is the value, if the topic has a schema for values
+//	schema      the value is encoded by the parameter "schema": an id or a subject, by default TOPIC-value
+func (q *request) encodeRecord(topic string, rec *record.Record) error {
+	as := q.FormValue("as")
+	if as == "text" {
+		return nil
+	}
+	s, err := schemas.For(q.ops).Encoder(topic)
+	if err != nil {
+		return err
+	}
+	if rec.Key != nil && s.Key != "" {
+		if rec.Key, err = s.EncodeKey(rec.Key); err != nil {
+			return err
+		}
+	}
+	switch chosen := cmp.Or(strings.TrimSpace(q.FormValue("schema")), s.Value); {
+	case as == "schema", as == "" && chosen != "":
+		rec.Value, err = s.EncodeValue(chosen, rec.Value)
+	case as == "" && s.Attached != nil:
+		encoded, err := s.Attached.Encode(rec.Value)
+		if err != nil {
+			return wrong("the value does not match the %s schema of %s: %w", s.Attached.Format, topic, err)
+		}
+		rec.Value = append([]byte{}, encoded...) // an empty encoding is no tombstone
+	}
+	return err
 }

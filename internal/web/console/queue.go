@@ -3,18 +3,17 @@ package console
 import (
 	"cmp"
 	"context"
-	"iter"
 	"math"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
-	"github.com/polylog-mq/polylog/internal/broker/metadata"
-	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/ops/browse"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp"
+	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
 // queuePage is one queue.
@@ -23,7 +22,7 @@ type queuePage struct {
 	Headline, Why  string
 	Rates, Waiting *chart
 	Consumers      []consumerRow
-	From           []bindingRow
+	From           []browse.Source
 	// Described holds the queue's settings, its policies and its SQS attributes.
 	Described   apitypes.Queue
 	Delayed     []apitypes.Scheduled
@@ -58,31 +57,25 @@ type consumerRow struct {
 	Since                time.Time
 }
 
-// bindingRow is a binding that leads to a queue.
-type bindingRow struct{ Exchange, Key string }
-
 func queueView(q *request) (*view, error) {
 	name := q.FormValue("name")
-	x := q.b.Queue(q.vhost, name)
-	if x == nil || x.Definition() == nil {
+	if x, found := q.logs().Lookup(name); !found || x.IsTopic {
 		return nil, missing("queue", name)
 	}
-	if err := q.mayLook(name); err != nil {
+	x, err := q.logs().OpenQueue(access.Describe, name)
+	if err != nil {
 		return nil, err
 	}
-	if err := ops.FindSilentOf(q.Context(), q.b, x.Partition()).Err(); err != nil {
+	if err := q.logs().RequireAnswer(q.Context(), x); err != nil {
 		return nil, err
 	}
-	log, err := x.Partition().Log()
+	bounds, err := x.Bounds()
 	if err != nil {
 		return nil, err
 	}
 	p := &queuePage{
-		queueRow: q.judge(x), Size: log.Bounds().Bytes, Kind: queueKinds[ops.QueueType(x)],
+		queueRow: q.judge(x), Size: bounds.Bytes, KafkaName: x.KafkaAlias(), Kind: queueKinds[x.QueueType()],
 		MayRead: q.mayRead(name) == nil, MayWrite: q.mayWrite(name) == nil, MayAlter: q.may(alterQueue.action, alterQueue.on, name) == nil,
-	}
-	if alias := x.Topic().Spelled; alias != nil {
-		p.KafkaName = alias.Name
 	}
 	p.Oldest = q.oldest(p.queueRow)
 	p.explain()
@@ -100,17 +93,9 @@ func queueView(q *request) (*view, error) {
 
 // look fetches the details that need a call to the broker.
 func (p *queuePage) look(q *request) error {
-	bindings, err := await(q, func(done func([]bindingRow, error)) {
-		q.b.Metadata.BindingsTo(q.vhost, p.Name, false, func(all iter.Seq[metadata.Binding]) {
-			var list []bindingRow
-			for b := range all {
-				if len(list) < pageRows {
-					list = append(list, bindingRow{b.Source, b.Key})
-				}
-			}
-			done(list, nil)
-		})
-	})
+	ctx, cancel := context.WithTimeout(q.Context(), actionTime)
+	defer cancel()
+	bindings, err := q.logs().Sources(ctx, p.queue, pageRows)
 	if err != nil {
 		return err
 	}
@@ -167,12 +152,12 @@ func (q *request) connections() []amqp.ConnectionInfo {
 }
 
 // consumersOf lists a queue's AMQP consumers.
-func (q *request) consumersOf(x *queues.Queue) (all []consumerRow) {
-	if x.Stats().Consumers == 0 {
+func (q *request) consumersOf(x *browse.Log) (all []consumerRow) {
+	if x.Counts().Consumers == 0 {
 		return nil
 	}
 	for _, c := range q.connections() {
-		if c.Vhost != x.Tenant() {
+		if c.Vhost != x.Vhost() {
 			continue
 		}
 		for _, ch := range c.Channels {
@@ -193,7 +178,7 @@ func (q *request) consumersOf(x *queues.Queue) (all []consumerRow) {
 // newQueue declares a queue, and optionally its dead-letter queue.
 func newQueue(q *request) (*view, error) {
 	name := strings.TrimSpace(q.FormValue("name"))
-	if t := q.b.Metadata.TopicOf(q.vhost, name); t != nil && t.Definition == nil {
+	if x, _ := q.logs().Lookup(name); x.IsTopic {
 		return nil, ops.Errorf(ops.Conflict, "a topic is already called %q: choose another name", name)
 	}
 	limit, err := q.number("limit", -1, 1, math.MaxInt32)

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/ops/browse"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
@@ -16,7 +16,7 @@ type queueRow struct {
 	Name    string
 	Verdict status
 	Explain string
-	queues.QueueStats
+	browse.Counts
 	In, Out float64 // messages/s
 	Oldest  time.Duration
 	Spark   string
@@ -26,7 +26,7 @@ type queueRow struct {
 	Href    string
 	// Groups are the groups that read a stream.
 	Groups []*groupTrack
-	queue  *queues.Queue
+	queue  *browse.Log
 	past   queueTrack
 	// overflow is set if the queue is full.
 	overflow ops.Overflow
@@ -51,12 +51,10 @@ func queuesView(q *request) (*view, error) {
 	q.findSilent()
 	var all []*queueRow
 	readers := q.groupsByPartition()
-	for x := range q.b.ListQueues(q.vhost) {
-		if q.mayLook(x.Name()) == nil {
-			r := q.judge(x)
-			r.countGroups(readers[x.ID()])
-			all = append(all, r)
-		}
+	for _, x := range q.logs().ListQueues() {
+		r := q.judge(x)
+		r.countGroups(readers[x.ID()])
+		all = append(all, r)
 	}
 	p.say(all)
 	number := func(of func(*queueRow) int64) func(a, b *queueRow) int {
@@ -121,7 +119,7 @@ func (q *request) oldest(r *queueRow) time.Duration {
 	if r.Ready+r.Unacked == 0 {
 		return -1
 	}
-	return cmp.Or(q.c.history.meter.OldestMessage(q.Context(), r.queue), -1)
+	return cmp.Or(q.logs().OldestMessage(q.Context(), r.queue), -1)
 }
 
 // Thresholds for a queue's status.
@@ -131,20 +129,20 @@ const (
 )
 
 // judge returns a queue's row with its status.
-func (q *request) judge(x *queues.Queue) *queueRow {
+func (q *request) judge(x *browse.Log) *queueRow {
 	r := &queueRow{Name: x.Name(), queue: x, Href: q.link("queue", "name", x.Name())}
-	if r.Unknown = q.silent.Hides(x.Partition()); r.Unknown {
+	if r.Unknown = browse.Hidden(q.silent, x); r.Unknown {
 		r.Verdict = unknownStatus
 		return r
 	}
 	h := q.c.history
-	r.QueueStats, r.past = x.Stats(), h.queue(x.ID())
+	r.Counts, r.past = x.Counts(), h.queue(x.ID())
 	r.In, r.Out = float64(r.past.now[queueIn]), float64(r.past.now[queueAcked])
-	r.Dies = h.recentDeadLetters(q, queueName{x.Tenant(), x.Name()})
+	r.Dies = h.recentDeadLetters(q, queueName{x.Vhost(), x.Name()})
 	h.mu.Lock()
 	r.Dead = h.dead[x.ID()] != nil
 	h.mu.Unlock()
-	r.overflow, _ = ops.OverflowOf(q.Context(), q.b, x, r.QueueStats)
+	r.overflow = q.logs().Overflow(q.Context(), x, r.Counts)
 	r.Verdict, r.Explain = r.status()
 	return r
 }
@@ -152,9 +150,9 @@ func (q *request) judge(x *queues.Queue) *queueRow {
 func (r *queueRow) status() (v status, explain string) {
 	grown, seconds := r.past.growth()
 	seen := r.past.seen > 0
-	switch failed := r.queue.Partition().FailedRead(); {
+	switch failed := r.queue.ReadFailure(); {
 	case failed != nil:
-		return status{"bad", "Stalled", "its next messages cannot be read", 0}, capital(failed.Err.Error()) + "."
+		return status{"bad", "Stalled", "its next messages cannot be read", 0}, capital(failed.Error()) + "."
 	case r.queue.IsMirror():
 		return status{"off", "Read-only mirror", "it follows another cluster", 5}, "It opens for clients when its mirror is promoted or fails over."
 	case r.overflow.Effect != "":

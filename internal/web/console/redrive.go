@@ -12,6 +12,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
 // operationView is an operation as a page shows it.
@@ -70,9 +71,9 @@ func newOperationView(op *apitypes.Operation) operationView {
 
 // selection parses the form's selection of messages.
 func (q *request) selection() (*ops.OperationSpec, error) {
-	from := q.b.Queue(q.vhost, q.FormValue("name"))
-	if from == nil {
-		return nil, missing("queue", q.FormValue("name"))
+	from, err := q.logs().OpenQueue(access.Consume, q.FormValue("name"))
+	if err != nil {
+		return nil, err
 	}
 	spec := new(ops.OperationSpec)
 	if text := q.FormValue("offsets"); text != "" {
@@ -89,7 +90,7 @@ func (q *request) selection() (*ops.OperationSpec, error) {
 	if cause == "" && find == "" {
 		return spec, nil
 	}
-	match, err := q.c.decoder(from).parseFilter(find)
+	match, err := newDecoder(q.logs(), from).parseFilter(find)
 	if err != nil {
 		return nil, wrong("%w", err)
 	}

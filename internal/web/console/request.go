@@ -1,7 +1,6 @@
 package console
 
 import (
-	"context"
 	"maps"
 	"math"
 	"net/http"
@@ -9,9 +8,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/polylog-mq/polylog/internal/broker"
-	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/ops/browse"
 	"github.com/polylog-mq/polylog/internal/security/audit"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
@@ -22,7 +20,7 @@ type request struct {
 	c     *console
 	w     http.ResponseWriter
 	route *pageRoute
-	b     *broker.Broker // nil while the node starts
+	users *ops.Directory // nil while the node starts
 
 	who access.Principal
 	// After a login through OpenID Connect, request.person is the name of the person who acts
@@ -66,7 +64,7 @@ func (q *request) identify() bool {
 // still use the route. A login that has ended does not become that of a trusted local client.
 func (q *request) stillLoggedIn() bool {
 	before := q.who
-	return q.identify() && q.who.Name == before.Name && q.b.Metadata.AccessSnapshot().IsCurrent(before) && q.enter() == nil
+	return q.identify() && q.who.Name == before.Name && q.users.IsCurrent(before) && q.enter() == nil
 }
 
 // audit records the user and the form's target for the audit log.
@@ -80,12 +78,12 @@ func (q *request) audit() {
 
 // setUser sets the request's user, and reports whether that user may use the console.
 func (q *request) setUser(name string) bool {
-	return q.actAs(q.b.Metadata.AccessSnapshot().LoggedIn(access.Principal{Host: hostOf(q.RemoteAddr)}, name))
+	return q.actAs(q.users.LoggedIn(access.Principal{Host: hostOf(q.RemoteAddr)}, name))
 }
 
 // actAs is setUser for a principal. It changes nothing if the principal may not use the console.
 func (q *request) actAs(who access.Principal) bool {
-	role := ops.RoleOf(q.b, who)
+	role := q.users.RoleOf(who)
 	if role == ops.NoRole {
 		return false
 	}
@@ -101,23 +99,19 @@ func (q *request) enter() error {
 	}
 	stream := q.FormValue("stream")
 	if q.route.kafka || q.route.need == readGroup && stream == "" {
-		q.vhost = metadata.DefaultTenant
+		q.vhost = ops.DefaultVhost
 	}
 	if q.vhost == "" {
-		if q.vhost = metadata.DefaultTenant; !q.maySee(q.vhost) {
-			for name := range q.b.Metadata.Tenants() {
-				if q.maySee(name) {
-					q.vhost = name
-					break
-				}
+		if q.vhost = ops.DefaultVhost; !q.users.MayEnter(q.who, q.vhost) {
+			if others := q.users.VhostsOf(q.who); len(others) > 0 {
+				q.vhost = others[0]
 			}
 		}
 	}
-	if q.maySee(q.vhost) && !q.b.Metadata.Tenant(q.vhost) {
-		return missing("vhost", q.vhost)
-	}
 	var err error
-	if q.ops, err = ops.Enter(q.c.node, q.who, q.vhost); err != nil {
+	if q.ops, err = ops.Enter(q.c.node, q.who, q.vhost); ops.KindOf(err) == ops.NotFound {
+		return missing("vhost", q.vhost)
+	} else if err != nil {
 		return err
 	}
 	switch q.route.need {
@@ -135,6 +129,9 @@ func (q *request) enter() error {
 	return q.may(q.route.need.action, q.route.need.on, q.FormValue("name"))
 }
 
+// logs returns the operations that read topics and queues for the user. It needs request.ops.
+func (q *request) logs() *browse.Operator { return browse.For(q.ops) }
+
 // mayUseGroup returns nil if the user may read as a member of a group. For a Redis group
 // (stream != ""), permission to read the stream is enough.
 func (q *request) mayUseGroup(name, stream string) error {
@@ -142,11 +139,6 @@ func (q *request) mayUseGroup(name, stream string) error {
 		return q.mayRead(stream)
 	}
 	return q.may(readGroup.action, readGroup.on, name)
-}
-
-// maySee reports whether the user may see a vhost's objects.
-func (q *request) maySee(vhost string) bool {
-	return ops.MayEnter(q.b, q.who, vhost)
 }
 
 // may returns nil if the user may perform an action in the request's vhost.
@@ -184,7 +176,7 @@ func (q *request) number(name string, def, low, high int64) (int64, error) {
 // has exactly that name.
 func (q *request) queueField(field string) string {
 	name := q.FormValue(field)
-	if q.b.Queue(q.vhost, name) != nil {
+	if x, _ := q.logs().Lookup(name); x.IsQueue {
 		return name
 	}
 	return strings.TrimSpace(name)
@@ -196,7 +188,7 @@ func (q *request) link(page string, pairs ...string) string { return address(q.v
 // address returns the relative URL of a page. Query parameters with empty values are omitted.
 func address(vhost, page string, pairs ...string) string {
 	values := url.Values{}
-	if vhost != "" && vhost != metadata.DefaultTenant {
+	if vhost != "" && vhost != ops.DefaultVhost {
 		values.Set("vhost", vhost)
 	}
 	for i := 0; i+1 < len(pairs); i += 2 {
@@ -233,11 +225,4 @@ func (q *request) with(pairs ...string) string {
 		return page
 	}
 	return page + "?" + values.Encode()
-}
-
-// await runs an asynchronous broker operation and waits at most actionTime for its result.
-func await[T any](q *request, ask func(done func(T, error))) (T, error) {
-	ctx, cancel := context.WithTimeout(q.Context(), actionTime)
-	defer cancel()
-	return broker.AwaitValueContext(ctx, ask)
 }

@@ -6,9 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/polylog-mq/polylog/internal/broker/metadata"
-	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/ops/browse"
 	"github.com/polylog-mq/polylog/internal/ops/inspect"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/record/schema"
@@ -16,24 +15,13 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/subject"
 )
 
-func schemaKey(vhost, name string) metadata.ParameterKey {
-	return metadata.ParameterKey{Component: schema.Component, Tenant: vhost, Name: name}
-}
-
-// schemaOf returns the schema of a topic or queue, nil if it has none.
-func (c *console) schemaOf(vhost, name string) *schema.Schema {
-	return c.node.Searches().Schemas.Attached(c.node.Broker(), vhost, name)
-}
-
 // decoder applies schemas to the records of one topic or queue.
 type decoder struct {
 	*inspect.Decoder
 	name string
 }
 
-func (c *console) decoder(q *queues.Queue) decoder {
-	return decoder{c.node.Searches().Schemas.Decoder(c.node.Broker(), q), q.Name()}
-}
+func newDecoder(o *browse.Operator, x *browse.Log) decoder { return decoder{o.Decoder(x), x.Name()} }
 
 // parseFilter returns a filter that sees decoded keys and values.
 func (d decoder) parseFilter(text string) (inspect.Filter, error) {
@@ -68,16 +56,18 @@ func (d decoder) apply(m *message, rec *record.Record) *message {
 // putSchema sets the schema of a topic or queue. An empty schema text removes the schema.
 func putSchema(q *request) (*view, error) {
 	name := q.FormValue("name")
-	if q.b.Metadata.TopicOf(q.vhost, name) == nil {
+	if _, found := q.logs().Lookup(name); !found {
 		return nil, missing("topic or queue", name)
 	}
-	key, back := schemaKey(q.vhost, name), []string{"name", name}
+	back := []string{"name", name}
 	d := schema.Definition{Type: q.FormValue("type"), Text: q.FormValue("schema"), Message: strings.TrimSpace(q.FormValue("message"))}
 	if strings.TrimSpace(d.Text) == "" {
-		if q.b.Metadata.Parameter(key) != nil {
-			if err := q.ops.DeleteParameter(q.Context(), key.Component, name); err != nil {
-				return nil, err
-			}
+		attached, err := q.ops.Parameters(schema.Component)
+		if slices.ContainsFunc(attached, func(p ops.Parameter) bool { return p.Name == name }) {
+			err = q.ops.DeleteParameter(q.Context(), schema.Component, name)
+		}
+		if err != nil {
+			return nil, err
 		}
 		return q.done("messages", back, "%s has no schema now.", name)
 	}
@@ -86,7 +76,7 @@ func putSchema(q *request) (*view, error) {
 	if err != nil {
 		return nil, wrong("%w", err)
 	}
-	if _, err := q.ops.PutParameter(q.Context(), ops.Parameter{Component: key.Component, Name: name, Value: value}); err != nil {
+	if _, err := q.ops.PutParameter(q.Context(), ops.Parameter{Component: schema.Component, Name: name, Value: value}); err != nil {
 		return nil, err
 	}
 	return q.done("messages", back, "The values of %s are read as %s.", name, s.Format)

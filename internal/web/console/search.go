@@ -51,7 +51,7 @@ func searchView(q *request) (*view, error) {
 func (p *messagesPage) filter(q *request, b *browsing) (err error) {
 	f := search.Find{Query: inspect.Query{Text: p.Find}, In: p.Name}
 	if p.Part != "" {
-		f.Partition = new(b.parts[0].Partition().Number())
+		f.Partition = new(b.parts[0].Number())
 	}
 	p.Search, p.Rows, err = q.findMessages(f)
 	return err

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/ops/groups"
@@ -135,7 +134,7 @@ func (p *seekPlan) describe(g *groupTrack) {
 	if g.Kind == ops.Redis {
 		shell += " --stream " + quoted(g.StreamKey())
 	}
-	if g.Kind == ops.Redis && g.Tenant != metadata.DefaultTenant {
+	if g.Kind == ops.Redis && g.Tenant != ops.DefaultVhost {
 		shell += " --vhost " + quoted(g.Tenant)
 	}
 	if p.Topic != "" {

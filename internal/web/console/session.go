@@ -42,7 +42,7 @@ func (s *sessions) user(q *request) (name string, ok bool) {
 	if x == nil {
 		return "", false
 	}
-	if u := q.b.Metadata.User(x.user); u == nil || !u.SamePassword(x.was) || time.Since(x.used) > sessionTime || x.person != "" && time.Now().After(x.ends) {
+	if u := q.users.User(x.user); u == nil || !u.SamePassword(x.was) || time.Since(x.used) > sessionTime || x.person != "" && time.Now().After(x.ends) {
 		delete(s.open, got.Value)
 		return "", false
 	}
@@ -123,7 +123,7 @@ func login(q *request) (*view, error) {
 		}
 		return again("Wrong user name or password.")
 	}
-	u := q.b.Metadata.User(name)
+	u := q.users.User(name)
 	if u == nil || !q.setUser(name) {
 		return again("This user may not use the console: it has none of the tags administrator, monitoring, policymaker and management.")
 	}

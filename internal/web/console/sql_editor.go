@@ -7,7 +7,6 @@ import (
 	"strings"
 	"unicode/utf16"
 
-	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
 	"github.com/polylog-mq/polylog/internal/security/audit"
@@ -114,7 +113,7 @@ func streamSQL(q *request) {
 				cancel(errLoginEnded)
 			}
 		}
-		cancel(broker.ErrClosed)
+		cancel(ops.ErrStopping)
 	}()
 	e, f := newEvents(q), &frame{view: &view{}, q: q}
 	run := &sqlRun{q: q, send: func(event string, r *sqlResult) {

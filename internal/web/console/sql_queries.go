@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/sql"
 	"github.com/polylog-mq/polylog/internal/sql/exec"
 	"github.com/polylog-mq/polylog/internal/sql/plan"
@@ -208,8 +207,8 @@ func sqlRelationView(q *request) (*view, error) {
 	if err != nil {
 		return nil, err
 	}
-	if t := q.b.Metadata.TopicOf(q.vhost, r.Topic); t != nil && r.Log.Kind != "" {
-		r.Log.Kind = ops.ObjectType(t) // SQL takes a Kinesis stream for a topic
+	if x, found := q.logs().Lookup(r.Topic); found && r.Log.Kind != "" {
+		r.Log.Kind = x.Type // SQL takes a Kinesis stream for a topic
 	}
 	p := &sqlRelationPage{r, q.newSQLQueries(r.Writers), q.newSQLQueries(r.Readers), "SELECT *\nFROM " + syntax.FormatName(r.Name) + "\nEMIT CHANGES;"}
 	return &view{page: "sql-relation", Title: r.Name, Data: p}, nil

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
@@ -21,8 +20,8 @@ type streamRow struct {
 }
 
 func (q *request) streamRow(s *apitypes.Stream) *streamRow {
-	x := q.b.Queue(q.vhost, s.Name)
-	return &streamRow{Stream: *s, AMQP: x != nil && ops.QueueType(x) == apitypes.TypeStream}
+	x, _ := q.logs().Lookup(s.Name)
+	return &streamRow{Stream: *s, AMQP: x.IsStream}
 }
 
 // Kinesis reports whether the stream is a Kinesis stream.

@@ -1,8 +1,11 @@
 package console
 
 import (
+	"cmp"
 	"slices"
 	"strings"
+
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 )
 
 // table is one page of a list, filtered, sorted and paged by URL parameters.
@@ -55,4 +58,12 @@ func arrange[T any](q *request, all []T, by columns[T], sort string, text func(T
 		t.Next = count(t.Last)
 	}
 	return t
+}
+
+// compareNames orders names case-insensitively, with internal ones last.
+func compareNames(a, b string) int {
+	if c := cmp.Or(apitypes.InternalLast(a, b), strings.Compare(strings.ToLower(a), strings.ToLower(b))); c != 0 {
+		return c
+	}
+	return strings.Compare(a, b)
 }

@@ -4,9 +4,8 @@ import (
 	"bytes"
 	"time"
 
-	"github.com/polylog-mq/polylog/internal/broker/shard"
-	"github.com/polylog-mq/polylog/internal/ops/inspect"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
 // tailPause is how often new messages are sent to a page that follows a topic.
@@ -15,14 +14,14 @@ const tailPause = 250 * time.Millisecond
 // follow streams updates of a topic's page. In follow mode it sends new messages instead: every
 // tailPause it sends the newest messages, at most pageRows of them.
 func follow(q *request) {
-	parts := q.b.QueuesOf(q.vhost, q.FormValue("name"))
-	if len(parts) == 0 || q.FormValue("follow") == "" || q.mayRead(parts[0].Name()) != nil {
+	parts, err := q.logs().Open(access.Consume, q.FormValue("name"))
+	if err != nil || q.FormValue("follow") == "" {
 		q.c.repeat(q)
 		return
 	}
 	b, err := q.browsing(parts)
 	if err == nil {
-		err = q.b.RenewBounds(q.Context(), partitionsOf(b.parts), shard.Recent)
+		err = q.logs().RenewBounds(q.Context(), b.parts)
 	}
 	if err != nil {
 		q.fail(err)
@@ -31,21 +30,12 @@ func follow(q *request) {
 	e := newEvents(q)
 	next := cursor{}
 	for _, x := range b.parts {
-		bounds, _ := x.Partition().LastBounds()
-		next[x.Partition().Number()] = bounds.Stable
+		next[x.Number()] = x.LastBounds().Stable
 	}
 	newest := &browsing{parts: b.parts, match: b.match, decoder: b.decoder, back: true, from: next}
 	if rows, err := newest.rows(q.Context()); err != nil || !q.sendRows(e, "newest", rows) {
 		return // the rows include records written since the page was rendered
 	}
-	woken := make(chan struct{}, 1)
-	w := q.b.NewWaiter(func() {
-		select {
-		case woken <- struct{}{}:
-		default:
-		}
-	})
-	defer w.Cancel()
 	q.live = true
 	var drawn time.Time
 	for {
@@ -58,17 +48,9 @@ func follow(q *request) {
 		if err != nil || len(rows) > 0 && (!q.stillReads(parts[0].Name()) || !q.sendRows(e, "rows", rows)) {
 			return
 		}
-		var wanted []shard.Interest
-		for _, x := range b.parts {
-			wanted = append(wanted, shard.Interest{Partition: x.Partition(), Seen: next[x.Partition().Number()], Stable: true})
-		}
-		w.Wait(wanted, 1, tailPause)
-		select {
-		case <-q.Context().Done():
+		if q.logs().AwaitRecords(q.Context(), b.parts, next, tailPause) != nil {
 			return
-		case <-woken:
 		}
-		w.Cancel()
 		if !q.pause(tailPause) { // batches records that arrive together
 			return
 		}
@@ -84,11 +66,9 @@ func (q *request) stillReads(name string) bool {
 // newer returns the matching records at or after the given cursor, and advances that cursor.
 func newer(q *request, b *browsing, next cursor) (rows []*message, err error) {
 	for _, x := range b.parts {
-		p := x.Partition()
-		bounds, _ := p.LastBounds() // the waiter renews them
-		end := bounds.Stable
-		from := max(next[p.Number()], end-maxScan/record.Offset(len(b.parts)))
-		err := inspect.Forward(q.Context(), x, from, end, func(rec *record.Record, _ int64) bool {
+		end := x.LastBounds().Stable // AwaitRecords renews them
+		from := max(next[x.Number()], end-maxScan/record.Offset(len(b.parts)))
+		err := x.Forward(q.Context(), from, end, func(rec *record.Record, _ int64) bool {
 			if b.match(rec) {
 				rows = append(rows, b.decoder.apply(newMessage(x, rec, false), rec))
 			}
@@ -97,7 +77,7 @@ func newer(q *request, b *browsing, next cursor) (rows []*message, err error) {
 		if err != nil {
 			return nil, err
 		}
-		next[p.Number()] = end
+		next[x.Number()] = end
 	}
 	return rows[max(len(rows)-pageRows, 0):], nil
 }

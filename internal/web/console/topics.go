@@ -4,17 +4,13 @@ import (
 	"cmp"
 	"fmt"
 	"math"
-	"slices"
 	"strings"
 	"time"
 
-	"github.com/polylog-mq/polylog/internal/broker/metadata"
-	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
-	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/ops/browse"
 	"github.com/polylog-mq/polylog/internal/state/access"
-	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
 // topicRow is a row of the topic list.
@@ -29,17 +25,13 @@ type topicsPage struct {
 }
 
 func topics(q *request) (*view, error) {
-	p := &topicsPage{Partitions: q.b.DefaultPartitions()}
+	p := &topicsPage{Partitions: ops.FactsOf(q.c.node).DefaultPartitions}
 	if err := q.renewBounds(); err != nil {
 		return nil, err
 	}
 	var all []*topicRow
-	if q.vhost == metadata.DefaultTenant {
-		for t := range q.b.Metadata.TopicsOf(q.vhost) {
-			if parts := q.b.QueuesOf(q.vhost, t.Name); t.Definition == nil && len(parts) > 0 && q.mayLook(t.Name) == nil {
-				all = append(all, &topicRow{*q.logRow(parts), q.retention(t)})
-			}
-		}
+	for _, parts := range q.topicLogs() {
+		all = append(all, &topicRow{*q.logRow(parts), q.retention(parts[0])})
 	}
 	p.table = arrange(q, all, columns[*topicRow]{
 		"topic":      func(a, b *topicRow) int { return compareNames(a.Name, b.Name) },
@@ -51,24 +43,37 @@ func topics(q *request) (*view, error) {
 	return &view{page: "topics", Title: "Topics", Data: p}, nil
 }
 
+// topicLogs returns the partitions of each topic that the user may see. Only the default vhost lists topics.
+func (q *request) topicLogs() (all [][]*browse.Log) {
+	if q.vhost != ops.DefaultVhost {
+		return nil
+	}
+	for _, t := range q.logs().ListTopics() {
+		if parts, err := q.logs().Open(access.Describe, t.Name); err == nil { // otherwise it was just deleted
+			all = append(all, parts)
+		}
+	}
+	return all
+}
+
 // hiddenSetting stands for a setting that the user may not see.
 const hiddenSetting = "hidden"
 
 // retention says in a few words how long a topic keeps its records.
-func (q *request) retention(t *shard.Topic) string {
-	if !q.ops.MaySeeSettings(access.Topic, t.Name) {
+func (q *request) retention(x *browse.Log) string {
+	s, visible := q.logs().Retention(x)
+	if !visible {
 		return hiddenSetting
 	}
 	var all []string
-	s := t.Settings
 	if s.Compact {
 		all = append(all, "latest record per key")
 	}
-	if s.Delete && s.RetentionMs >= 0 {
-		all = append(all, millis(s.RetentionMs))
+	if s.Ms >= 0 {
+		all = append(all, millis(s.Ms))
 	}
-	if s.Delete && s.RetentionBytes >= 0 {
-		all = append(all, size(s.RetentionBytes)+" per partition")
+	if s.Bytes >= 0 {
+		all = append(all, size(s.Bytes)+" per partition")
 	}
 	if len(all) == 0 {
 		return "all"
@@ -79,32 +84,13 @@ func (q *request) retention(t *shard.Topic) string {
 // topicPage is one topic.
 type topicPage struct {
 	messagesPage
-	KafkaName      string
-	Keeps          string
-	Partitions     []partitionRow
-	Changed        []configRow // settings that differ from the defaults
-	Others         []configRow
-	Idle           []configRow // stored for Kafka clients, without effect
-	Warnings       []string    // about settings without effect
-	MayAlter       bool
-	MaySeeSettings bool
-	Created        int64
-	Account        *apitypes.Account
-	AsQueue        *apitypes.Backlog
-	Expiry         *apitypes.Expiry
+	*browse.TopicDetails
+	Keeps    string
+	Changed  []configRow // settings that differ from the defaults
+	Others   []configRow
+	Idle     []configRow // stored for Kafka clients, without effect
+	MayAlter bool
 	// TieredBytes and LocalBytes are sums over the partitions.
-	TieredBytes, LocalBytes int64
-}
-
-// partitionRow is a partition of a topic.
-type partitionRow struct {
-	Number     int32
-	Start, End int64
-	Size       int64
-	Shard      record.ShardID
-	Leader     record.NodeID
-	Open       int64 // records from the first open transaction on
-	// TieredBytes are in object storage, and LocalBytes on the disk of one replica.
 	TieredBytes, LocalBytes int64
 }
 
@@ -116,66 +102,29 @@ type configRow struct {
 
 func topicView(q *request) (*view, error) {
 	name := q.FormValue("name")
-	t := q.b.Metadata.TopicOf(q.vhost, name)
-	if t == nil || t.Definition != nil || q.vhost != metadata.DefaultTenant {
-		return nil, missing("topic", name)
-	}
-	if err := q.mayLook(name); err != nil {
-		return nil, err
-	}
-	parts := q.b.QueuesOf(q.vhost, name)
-	if err := ops.FindSilentOf(q.Context(), q.b, t.Partitions...).Err(); err != nil {
-		return nil, err
-	}
-	views, err := q.b.AwaitViews(q.Context(), t.Partitions, shard.Recent)
+	d, err := q.logs().TopicDetails(q.Context(), name)
 	if err != nil {
 		return nil, err
 	}
 	p := &topicPage{
-		messagesPage: messagesPage{logRow: *q.logRow(parts)}, Keeps: q.retention(t), Created: t.Created, KafkaName: cmp.Or(t.Spelled, t).Name,
+		messagesPage: messagesPage{logRow: *q.logRow(d.Logs)}, TopicDetails: d, Keeps: q.retention(d.Logs[0]),
 		MayAlter: q.may(alterQueue.action, alterQueue.on, name) == nil,
 	}
-	p.describe(q, parts)
-	p.Account, p.AsQueue = q.ops.TopicAccount(q.Context(), t), q.ops.TopicBacklog(q.Context(), t)
-	p.Expiry = q.ops.TopicExpiry(q.Context(), t)
-	for i, part := range t.Partitions {
-		v := &views[i]
-		row := partitionRow{
-			Number: part.Number(), Start: int64(v.Start), End: int64(v.High), Size: v.Bytes, Shard: part.Shard(), Leader: part.Leader(),
-			Open: int64(v.High - v.Stable), TieredBytes: v.TieredBytes, LocalBytes: v.LocalBytes,
-		}
-		p.Partitions = append(p.Partitions, row)
-		p.TieredBytes, p.LocalBytes = p.TieredBytes+row.TieredBytes, p.LocalBytes+row.LocalBytes
+	p.describe(q, d.Logs)
+	for _, part := range d.Partitions {
+		p.TieredBytes, p.LocalBytes = p.TieredBytes+part.TieredBytes, p.LocalBytes+part.LocalBytes
 	}
-	if p.MaySeeSettings = q.ops.MaySeeSettings(access.Topic, name); p.MaySeeSettings {
-		p.settings(t, q.b.Metadata)
-	}
-	return &view{page: "topic", Title: name, Data: p}, nil
-}
-
-// settings lists all of a topic's settings.
-func (p *topicPage) settings(t *shard.Topic, meta *metadata.Metadata) {
-	p.Warnings = meta.SettingWarnings(t)
-	brokers := meta.DynamicSettings()
-	for d := range topic.EffectiveConfigDefs(meta.HasObjectStorage()) {
-		row := configRow{Name: d.Name, Value: d.Default, Default: d.Default, Doc: d.Doc}
-		if t.InheritsDefaults() {
-			row.Value, row.Default = brokers.Default(d), brokers.Default(d)
-		}
-		i := slices.IndexFunc(t.Config, func(c metadata.Config) bool { return c.Name == d.Name })
-		if i >= 0 {
-			row.Value = t.Config[i].Value
-		}
-		row.Says = says(d.Name, row.Value)
-		switch {
-		case i >= 0:
+	for _, s := range d.Settings {
+		switch row := (configRow{s.Name, s.Value, s.Default, s.Doc, says(s.Name, s.Value)}); {
+		case s.Changed:
 			p.Changed = append(p.Changed, row)
-		case d.Honoured:
+		case s.Honoured:
 			p.Others = append(p.Others, row)
 		default:
 			p.Idle = append(p.Idle, row)
 		}
 	}
+	return &view{page: "topic", Title: name, Data: p}, nil
 }
 
 // says formats a duration or size setting for humans. It returns "" if the raw value is clear

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/security/audit"
 )
@@ -44,11 +44,11 @@ func trashView(q *request) (*view, error) {
 		"name":    func(a, b *trashRow) int { return compareNames(a.Name, b.Name) },
 		"deleted": func(a, b *trashRow) int { return b.Deleted.Compare(a.Deleted) },
 	}, "deleted", func(r *trashRow) string { return r.Name + " " + r.Tenant })
-	return &view{page: "trash", Title: "Trash", Data: &trashPage{table, q.b.Metadata.TrashRetention()}}, nil
+	return &view{page: "trash", Title: "Trash", Data: &trashPage{table, ops.FactsOf(q.c.node).TrashRetention}}, nil
 }
 
 // trashed returns the object that a form names by its id.
-func (q *request) trashed() (*shard.Topic, error) {
+func (q *request) trashed() (*ops.TrashEntry, error) {
 	id, err := q.number("id", 0, 1, math.MaxInt64)
 	if err != nil {
 		return nil, err

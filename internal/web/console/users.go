@@ -4,10 +4,8 @@ import (
 	"cmp"
 	"strings"
 
-	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
-	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
 // userRow is a user.
@@ -24,7 +22,7 @@ type usersPage struct {
 }
 
 func users(q *request) (*view, error) {
-	p := &usersPage{Guest: q.b.Metadata.Authenticate(access.GuestName, access.GuestName, true)}
+	p := &usersPage{Guest: q.ops.GuestHasDefaultPassword()}
 	list, err := q.ops.Users()
 	if err != nil {
 		return nil, err
@@ -32,7 +30,11 @@ func users(q *request) (*view, error) {
 	var all []*userRow
 	for _, u := range list {
 		r := &userRow{Name: u.Name, Tags: strings.Join(u.Tags, ", "), Permissions: u.Permissions}
-		for _, rule := range q.b.Metadata.RulesOf(u.Name) {
+		rules, err := q.ops.RulesOf(u.Name)
+		if err != nil {
+			return nil, err
+		}
+		for _, rule := range rules {
 			r.Rules = append(r.Rules, rule.String())
 		}
 		all = append(all, r)
@@ -48,7 +50,7 @@ func users(q *request) (*view, error) {
 // existing user's password.
 func putUser(q *request) (*view, error) {
 	name, n := strings.TrimSpace(q.PostFormValue("user")), apitypes.NewUser{}
-	if q.replacesUnseen(name) && q.b.Metadata.User(name) != nil {
+	if q.replacesUnseen(name) && q.users.User(name) != nil {
 		return nil, ops.Errorf(ops.Conflict, "the user %s exists already: choose another name, or press Change in its row", name)
 	}
 	if q.PostFormValue("shown") == name { // an empty field removes the tags only if the form showed them
@@ -61,7 +63,7 @@ func putUser(q *request) (*view, error) {
 	}
 	if password := q.PostFormValue("password"); password != "" {
 		n.Password = &password
-	} else if q.b.Metadata.User(name) == nil {
+	} else if q.users.User(name) == nil {
 		return nil, wrong("a new user needs a password")
 	}
 	created, err := q.ops.PutUser(q.Context(), name, n)
@@ -110,7 +112,7 @@ func permit(q *request) (*view, error) {
 // permissionFields returns the form fields for a permission, or for a new one if p is not a
 // permission.
 func permissionFields(user string, p any) map[string]string {
-	f := map[string]string{"user": user, "in": metadata.DefaultTenant, "configure": "", "write": "", "read": ""}
+	f := map[string]string{"user": user, "in": ops.DefaultVhost, "configure": "", "write": "", "read": ""}
 	if r, ok := p.(apitypes.Permission); ok {
 		f["in"], f["configure"], f["write"], f["read"] = r.Tenant, r.Configure, r.Write, r.Read
 	}

@@ -1,7 +1,7 @@
 package console
 
 import (
-	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 )
 
@@ -64,6 +64,6 @@ func deleteVhost(q *request) (*view, error) {
 	if err := q.ops.DeleteVhost(q.Context(), name); err != nil {
 		return nil, err
 	}
-	q.vhost = metadata.DefaultTenant // the request's vhost may be the deleted one
+	q.vhost = ops.DefaultVhost // the request's vhost may be the deleted one
 	return q.done("vhosts", nil, "The vhost %s was deleted.", name)
 }
