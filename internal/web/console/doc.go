@@ -7,6 +7,8 @@
 //	history.go     the statistics of the last three hours, in bounded memory
 //	other files    one per page (queues.go) or action (redrive.go)
 //
+// The console reads and changes the broker's state only through package ops and its sub-packages.
+//
 // All links are relative, so the console also works under a proxy's path prefix. A view's state
 // is in its URL, so it can be shared. Reading works without JavaScript. User-supplied text is
 // escaped only by html/template: no code here builds HTML from strings.
