@@ -18,6 +18,7 @@ func (w *world) access(era string) {
 	w.cli("permission", "set", user, "--configure", "^$", "--write", "^$", "--read", "^"+era)
 	w.cli("permission", "allow", user, "write", "--topic", era+".", "--prefix")
 	w.cli("permission", "deny", user, "all", "--topic", era+"-sqs-dead")
+	w.cli("permission", "allow", user, "write", "--exchange", era+".", "--prefix")
 	w.cli("token", "create", user, "--note", era)
 
 	w.accessKey(strings.ToUpper(era), user)

@@ -13,12 +13,17 @@ import (
 )
 
 // TestWriteStandby writes the folders of a source and of its standby. The standby has the first set
-// of copies in its checkpoint. Its mirror is paused, since the source's address changes.
+// of copies in its checkpoint. It keeps a query of the source as an inactive job. Its mirror is
+// paused, since the source's address changes.
 func TestWriteStandby(t *testing.T) {
 	t.Parallel()
 	source := begin(t)
 	standby := &world{t: t, ctx: source.ctx, server: harness.Start(t, "--data-shards", "2")}
 	source.fillMirrored("old")
+	_, err := source.server.SQL().Execute(`CREATE STREAM numbers (n INT) WITH (KAFKA_TOPIC='old-sql-numbers', VALUE_FORMAT='JSON', PARTITIONS=1);
+		CREATE TABLE tally WITH (KAFKA_TOPIC='old-sql-tally') AS SELECT n, COUNT(*) AS times FROM numbers GROUP BY n;
+		INSERT INTO numbers VALUES (7); FLUSH;`)
+	source.must(err)
 	standby.cli("mirror", "create", "main", "--from", source.server.HTTP(), "--from-user", guest, "--interval", "1s",
 		"--registry", source.server.HTTP()+"/v1/registry", "--registry-user", guest)
 	standby.awaitCopies("old")
@@ -48,6 +53,6 @@ func (w *world) awaitCopies(era string) {
 	w.until("the records and their state", func() bool {
 		var m apitypes.Mirror
 		w.must(json.Unmarshal([]byte(w.call(guest, "GET /v1/mirrors/main", "")), &m))
-		return m.LagRecords == 0 && m.OffsetsAt != nil && m.OffsetsAt.After(began) && m.Items != nil && m.Items.At != nil && m.Items.At.After(began)
+		return len(m.Jobs) == 2 && m.LagRecords == 0 && m.OffsetsAt != nil && m.OffsetsAt.After(began) && m.Items != nil && m.Items.At != nil && m.Items.At.After(began)
 	})
 }

@@ -97,6 +97,7 @@ func (w *world) fill(era string) {
 	w.fillMirrored(era)
 	w.sql(era)
 	w.connectors(era)
+	w.fillLevel3(era)
 	w.transactions(era)
 }
 
@@ -150,7 +151,7 @@ func (w *world) checkpoint() {
 	for range 90 { // none of this reaches the archive
 		w.must(w.kafka.ProduceSync(w.ctx, &kgo.Record{Topic: "filler", Value: zeros}).FirstErr())
 	}
-	// The command line would keep the topic in the trash, and released binaries lack --permanent.
+	// The command line would keep the topic in the trash.
 	req := kmsg.NewPtrDeleteTopicsRequest()
 	req.TopicNames, req.Topics = []string{"filler"}, []kmsg.DeleteTopicsRequestTopic{{Topic: new("filler")}}
 	resp, err := req.RequestWith(w.ctx, w.kafka)

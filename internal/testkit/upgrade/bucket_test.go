@@ -35,6 +35,7 @@ func TestBucketsOfEarlierReleases(t *testing.T) {
 				n.do("POST /v1/backup/resume", object{}, nil)
 				n.continueWork(release)
 			}
+			n.wantPreviousLevel()
 		})
 		if hasLevel2(release) {
 			t.Run(filepath.Base(release)+"/node", func(t *testing.T) {
@@ -54,4 +55,5 @@ func continueWithBucket(t *testing.T, path string) {
 	})
 	n.until("POST", "/v1/backup/cuts")
 	compare(t, filepath.Join(filepath.Dir(path), "bucket.json"), withoutTransient(n.contents()), false)
+	n.wantPreviousLevel()
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/cli"
 	"github.com/polylog-mq/polylog/internal/lib/clock"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
-	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // skipping is a clock that can skip ahead as if the time had passed.
@@ -62,9 +61,6 @@ func repairYearAhead(t *testing.T, f *folder) {
 	n.wantOutput(1, "polylog clock reset", "check", "clock")
 	n.wantOutput(0, "365 days ahead", "cluster", "status")
 	n.wantOutput(1, "--yes", "clock", "reset")
-	if n.s.Store().Format() >= member.Level3 {
-		t.Error("the release can no longer open its folder, although nothing was confirmed")
-	}
 	n.wantOutput(0, "365 days ahead", "clock", "reset", "--yes")
 	n.wantOutput(0, "not ahead", "clock", "reset", "--yes")
 	n.s.Stop()

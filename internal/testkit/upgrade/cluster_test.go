@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/server"
-	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // TestClustersOfEarlierReleases opens the folders of three nodes, one of which lags. The
@@ -29,14 +28,9 @@ func TestClustersOfEarlierReleases(t *testing.T) { //nolint:tparallel // the cas
 		t.Run(filepath.Base(release), func(t *testing.T) {
 			n, follower := openCluster(t, path, time.Second)
 			compare(t, filepath.Join(release, "contents.json"), withoutTransient(n.contents()), false)
-			if level := n.s.Broker().FeatureLevel(); level >= member.HighestLevel {
-				t.Errorf("the feature level is %d although nobody finished the upgrade", level)
-			}
-			if n.continueWork(release); !hasLevel2(release) {
-				checkPasswordReplacement(t, n.s.Broker(), follower.Broker())
-			} else {
-				n.createBeforeTheUpgradeIsFinal()
-			}
+			n.continueWork(release)
+			n.wantPreviousLevel()
+			wantLevel(t, follower, previousLevel)
 		})
 		t.Run(filepath.Base(release)+"/later", func(t *testing.T) {
 			n, _ := openCluster(t, path, latest)

@@ -19,7 +19,7 @@ func (n *node) contents() object {
 	definitions, queues := n.definitions()
 	transactions, by := n.transactions()
 	return map[string]any{
-		"definitions": definitions, "logins": n.logins(),
+		"definitions": definitions, "logins": n.logins(), "removals": n.removals(),
 		"sqs": n.sqsQueues(), "kinesis": n.kinesisStreams(), "dynamodb": n.tables(), "redis": n.redisKeys(),
 		"share groups": n.shareGroups(), "access": n.access(), "schemas": n.schemas(),
 		"topics": n.topics(func(name string) bool { return !queues[name] && !readElsewhere(name) }, by),

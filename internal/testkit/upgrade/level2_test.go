@@ -76,6 +76,9 @@ func (n *node) continueWork(release string) {
 		n.continueQueries(era)
 		n.continueConnectors(era)
 		n.continueSubscription(era)
+		if hasLevel3(release) {
+			n.continueLevel3(era)
+		}
 		if status := n.call("guest:guest", "POST", "/v1/topics/"+era+".checked/records", "no schema", nil); status != http.StatusBadRequest {
 			n.t.Errorf("a record without a schema gets %d", status)
 		}
@@ -106,7 +109,7 @@ func (n *node) continueQueries(era string) {
 }
 
 // post sends a request with the given headers, which prepare may complete. It must succeed.
-func (n *node) post(url, body string, header http.Header, prepare func(*http.Request)) {
+func (n *node) post(url, body string, header http.Header, prepare func(*http.Request)) (answer []byte) {
 	n.t.Helper()
 	req, err := http.NewRequestWithContext(n.t.Context(), http.MethodPost, url, strings.NewReader(body))
 	if err != nil {
@@ -119,9 +122,10 @@ func (n *node) post(url, body string, header http.Header, prepare func(*http.Req
 		n.t.Fatal(err)
 	}
 	defer resp.Body.Close()
-	if answer, err := io.ReadAll(resp.Body); err != nil || resp.StatusCode != http.StatusOK {
+	if answer, err = io.ReadAll(resp.Body); err != nil || resp.StatusCode != http.StatusOK {
 		n.t.Fatalf("POST %s: %s %s, %v", url, resp.Status, answer, err)
 	}
+	return answer
 }
 
 // continueConnectors checks that the webhook has its secret, and the sink its position.
@@ -154,16 +158,30 @@ func (n *node) continueConnectors(era string) {
 // continueSubscription checks that the SNS topic still filters and delivers.
 func (n *node) continueSubscription(era string) {
 	n.t.Helper()
-	queue := "http://localhost/000000000000/" + era + "-sqs-red"
-	n.aws(sqs+"PurgeQueue", `{"QueueUrl":%q}`, queue)
+	n.aws(sqs+"PurgeQueue", `{"QueueUrl":%q}`, queueURLs+era+"-sqs-red")
 	const wanted = `{"is":"red","n":2}`
 	for _, message := range []string{`{"is":"blue"}`, wanted} {
-		body := "Action=Publish&Version=2010-03-31&TopicArn=arn:aws:sns:us-east-1:000000000000:" + era + "-sns&Message=" + message
-		header := http.Header{"Content-Type": {"application/x-www-form-urlencoded"}, "X-Amz-Target": {""}}
-		n.post("http://"+n.s.Address("aws", false), body, header, func(r *http.Request) { n.sign(r, guestKey, "sns", body) })
+		n.publish(era+"-sns", "&Message="+message)
 	}
-	got, _ := n.aws(sqs+"ReceiveMessage", `{"QueueUrl":%q,"MaxNumberOfMessages":10,"WaitTimeSeconds":20}`, queue)["Messages"].([]any)
-	if len(got) != 1 || got[0].(object)["Body"] != wanted {
-		n.t.Errorf("the subscribed queue has %v", got)
+	n.receives(era+"-sqs-red", wanted)
+}
+
+// queueURLs is the prefix of an SQS queue's URL.
+const queueURLs = "http://localhost/000000000000/"
+
+// publish publishes to an SNS topic, and returns the answer.
+func (n *node) publish(topic, parameters string) []byte {
+	n.t.Helper()
+	body := "Action=Publish&Version=2010-03-31&TopicArn=arn:aws:sns:us-east-1:000000000000:" + topic + parameters
+	header := http.Header{"Content-Type": {"application/x-www-form-urlencoded"}, "X-Amz-Target": {""}}
+	return n.post("http://"+n.s.Address("aws", false), body, header, func(r *http.Request) { n.sign(r, guestKey, "sns", body) })
+}
+
+// receives checks that an SQS queue has one message, with the given body.
+func (n *node) receives(queue, body string) {
+	n.t.Helper()
+	got, _ := n.aws(sqs+"ReceiveMessage", `{"QueueUrl":%q,"MaxNumberOfMessages":10,"WaitTimeSeconds":20}`, queueURLs+queue)["Messages"].([]any)
+	if len(got) != 1 || got[0].(object)["Body"] != body {
+		n.t.Errorf("the queue %s has %v", queue, got)
 	}
 }

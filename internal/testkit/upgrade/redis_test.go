@@ -9,19 +9,25 @@ import (
 	"strings"
 )
 
-// redisKeys returns what is stored under each key that test/stored has written.
-func (n *node) redisKeys() object {
+// redis connects to the Redis port, and returns a function that sends a command and returns its reply.
+func (n *node) redis() func(words ...any) any {
 	n.t.Helper()
 	nc, err := net.Dial("tcp", n.s.Address("redis", false))
 	if err != nil {
 		n.t.Fatal(err)
 	}
-	defer nc.Close()
+	n.t.Cleanup(func() { nc.Close() })
 	in := bufio.NewReader(nc)
-	do := func(words ...any) any {
+	return func(words ...any) any {
 		fmt.Fprintln(nc, words...) // an inline command
 		return n.reply(in)
 	}
+}
+
+// redisKeys returns what is stored under each key that test/stored has written.
+func (n *node) redisKeys() object {
+	n.t.Helper()
+	do := n.redis()
 	keys := names(do("KEYS", "*-redis:*"), "")
 	all := object{"count": len(keys)}
 	for _, key := range keys {

@@ -7,8 +7,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 const semanticsArchive = "semantics.tar.zst"
@@ -27,15 +25,9 @@ func TestStoredQueryKeepsItsSemantics(t *testing.T) {
 	n.execute("INSERT INTO lines VALUES ('inexact', 'x,7,1'); INSERT INTO lines VALUES ('spaced', 'x, 7, 1'); FLUSH;")
 	n.selects("SELECT * FROM totals;", `["x",2,50,4.13,4]`)
 
-	n.warns("CREATE TABLE counts AS SELECT g, COUNT(*) FROM items GROUP BY g;", "")
-	if level := n.s.Broker().FeatureLevel(); level != member.Level2 {
-		t.Errorf("the level is %d, although no query needs standard semantics", level)
-	}
 	n.warns("CREATE TABLE again"+query+"FLUSH; DESCRIBE again;", "")
 	n.selects("SELECT * FROM again;", `["x",8.333333,50,4.13,2]`)
-	if level := n.s.Broker().FeatureLevel(); level != member.Level3 {
-		t.Errorf("the level is %d, although a query has standard semantics", level)
-	}
+	n.wantPreviousLevel()
 }
 
 // TestOlderAvroRecords reads a record whose schema has since gained a default and an alias.
@@ -60,13 +52,6 @@ func TestOlderAvroRecords(t *testing.T) {
 	// The row is retracted as it was read, without the default.
 	n.execute("CREATE OR REPLACE TABLE earlier" + query + "FLUSH; INSERT INTO pay VALUES ('a', 6, 'USD'); FLUSH;")
 	n.selects("SELECT * FROM earlier;", `["?",0] ["USD",1]`)
-}
-
-// createBeforeTheUpgradeIsFinal checks that a new query is one that the release could run.
-func (n *node) createBeforeTheUpgradeIsFinal() {
-	n.t.Helper()
-	n.warns("CREATE STREAM thirds AS SELECT *, CAST(amount AS INT) / 3.0 AS third FROM old_orders;", "finish-upgrade")
-	n.warns("DESCRIBE thirds;", "legacy semantics")
 }
 
 // warns executes a script whose warnings must contain a text. With "" there must be none.

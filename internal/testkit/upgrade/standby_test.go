@@ -35,6 +35,10 @@ func TestStandbysOfEarlierReleases(t *testing.T) {
 			}
 			compare(t, filepath.Join(release, "standby.json"), withoutTransient(n.contents()), *rewrite == filepath.Base(release))
 			n.continueSubscription("old")
+			n.wantPreviousLevel()
+			if hasLevel3(release) {
+				n.startMirroredJobs()
+			}
 		})
 		t.Run(filepath.Base(release)+"/follow", func(t *testing.T) {
 			t.Parallel()
@@ -79,4 +83,6 @@ func (n *node) follow(source *node) {
 		n.await("the end of the copy", fmt.Sprint(source.offset(era+".zstd", 0, -1)), func() string { return fmt.Sprint(n.offset(era+".zstd", 0, -1)) })
 	}
 	n.awaitMirrored("following")
+	n.wantPreviousLevel()
+	source.wantPreviousLevel()
 }

@@ -23,7 +23,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/clock"
 	"github.com/polylog-mq/polylog/internal/server"
 	"github.com/polylog-mq/polylog/internal/server/config"
-	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/testkit/testlog"
 )
 
@@ -51,9 +50,12 @@ func TestStoredByEarlierReleases(t *testing.T) {
 			t.Parallel()
 			n := open(t, path, time.Second)
 			compare(t, filepath.Join(release, "contents.json"), n.contents(), write)
-			if n.continueWork(release); n.s.Store().Format() >= member.HighestLevel {
-				t.Error("the release can no longer open its folder, although nothing new was used")
+			if hasLevel3(release) {
+				n.repeatClaimed("old")
+				n.repeatClaimed("new")
 			}
+			n.continueWork(release)
+			n.wantPreviousLevel()
 		})
 		t.Run(filepath.Base(release)+"/"+strings.TrimSuffix(filepath.Base(path), ".tar.zst")+"/later", func(t *testing.T) {
 			t.Parallel()
@@ -130,6 +132,23 @@ func (f *folder) open(name string, adjust ...func(*config.Config)) *node {
 	n := f.client(f.start(filepath.Join(f.dir, name), adjust...))
 	f.t.Cleanup(n.s.Stop)
 	return n
+}
+
+// previousLevel is the feature level and data format of the previous release.
+const previousLevel = 3
+
+// wantPreviousLevel checks that the node serves at the previous release's level, so that this
+// release can open the folder, however old the folder was.
+func (n *node) wantPreviousLevel() {
+	n.t.Helper()
+	wantLevel(n.t, n.s, previousLevel)
+}
+
+func wantLevel(t *testing.T, s *server.Server, want uint32) {
+	t.Helper()
+	if level, format := s.Broker().FeatureLevel(), s.Store().Format(); level != want || format != want {
+		t.Errorf("the feature level is %d and the data format %d, want %d", level, format, want)
+	}
 }
 
 // shifted is a clock that is ahead of another.
