@@ -12,7 +12,9 @@ MODULES  := . bench test packaging examples
 PACKAGES := ./...
 E2E      := cd test && POLYLOG_BINARY=$(CURDIR)/bin/polylog $(GO) test -count=1 -vet=off
 # The previous release, which upgrades are tested from.
-RELEASED ?= 11a9b49f
+RELEASED ?= 3c981189
+# The release before it, from which no upgrade goes node by node.
+OLDER    ?= 11a9b49f
 LINTVERSION := v2.15.0
 LINTER   := $(CURDIR)/bin/golangci-lint-$(LINTVERSION)
 # The linter takes a third less time if it collects garbage less often.
@@ -100,7 +102,7 @@ lifecycle-test:
 	cd test && $(GO) test -vet=off -tags lifecycle -c -o $(LIFECYCLE)/test ./lifecycle
 	@report=$$($(LIFECYCLE)/test -test.run TestPrograms) || { echo "$$report"; exit 1; }
 
-rolling-upgrade: build released ## a node and a cluster of the previous release go to this build under load, and back; RELEASED=2fcfbc7 chooses another
+rolling-upgrade: build released ## a node and a cluster of the previous release go to this build under load, and back
 	$(E2E) -v ./cluster -run TestUpgrade -released $(CURDIR)/bin/polylog-$(RELEASED)
 
 released: bin/polylog-$(RELEASED)
@@ -119,9 +121,12 @@ examples: build ## the programs of examples/, each against a server of its own
 release-check: ## all of this group, for hours; skips steps whose code has passed; STEPS="sim fuzz" chooses
 	@.ci/release-check $(STEPS)
 
-COMMITS ?= e10f93a 2fcfbc7 11a9b49f
+COMMITS ?= e10f93a 2fcfbc7 11a9b49f 3c981189
 released-tests: build ## each released commit's own end-to-end tests against this build; COMMITS=2fcfbc7 and ONLY=kafka/ choose
 	cd test && $(GO) run ./released -binary $(CURDIR)/bin/polylog -only '$(ONLY)' $(COMMITS)
+
+older-upgrade: build released bin/polylog-$(OLDER) ## a cluster of the release before the previous one refuses a rolling upgrade, and takes both other ways
+	$(E2E) -v ./cluster -run TestOlderRelease -released $(CURDIR)/bin/polylog-$(RELEASED) -older $(CURDIR)/bin/polylog-$(OLDER)
 
 suites: build ## third-party test suites against the binary, compared with test/suites/*.txt; SUITES="kgo java" chooses
 	cd test && $(GO) run ./suites -binary $(CURDIR)/bin/polylog $(SUITES)

@@ -287,8 +287,7 @@ func TestNoGoodCopy(t *testing.T) {
 	readArchive(t, servers[1].Kafka())
 }
 
-// TestUpgradeWithDamage: nodes do not fetch repairs from each other until the upgrade is
-// finalized, so the consumer can continue only because another node takes over the shard.
+// TestUpgradeWithDamage: an upgraded node repairs a damaged record from nodes of the previous release.
 func TestUpgradeWithDamage(t *testing.T) {
 	t.Parallel()
 	servers := threeReleased(t)
@@ -307,17 +306,6 @@ func TestUpgradeWithDamage(t *testing.T) {
 	s := servers[uint64(answer.Topics[0].Partitions[0].Leader)]
 	damageRecord(t, s, 100)
 	readArchive(t, s.Kafka())
-	if releasedLevel(t) >= 2 { // the old nodes can send their records
-		awaitRepair(t, s)
-		return
-	}
-	if storeMetric(t, s, "polylog_damaged_files") != 1 || storeMetric(t, s, "polylog_repair_fetched_bytes_total") != 0 {
-		t.Error("the former leader does not show its damage, or has fetched records")
-	}
-	eventually(t, "the upgrade is finished", func() bool {
-		_, _, code := s.CLI("", "cluster", "finish-upgrade")
-		return code == 0
-	})
 	awaitRepair(t, s)
 }
 

@@ -321,7 +321,7 @@ func TestMoveRate(t *testing.T) {
 }
 
 // TestUpgradeThenFourthNode: a cluster of the previous release is upgraded under load, gets a fourth
-// node once the upgrade is final, and retires its founder.
+// node before the upgrade is final, and retires its founder.
 func TestUpgradeThenFourthNode(t *testing.T) {
 	servers := threeReleased(t, "--data-shards", "4")
 	records := produce(t, servers[2].Kafka(), servers[3].Kafka())
@@ -330,14 +330,7 @@ func TestUpgradeThenFourthNode(t *testing.T) {
 		restartWith(servers[id], "")
 		records.progress(20)
 	}
-	token := invite(t, servers[2])
-	if releasedLevel(t) < 2 {
-		if said := harness.Refuses(t, "--cluster-join", token, "--cluster-listen", harness.Reserve(t)); !strings.Contains(said, "finish-upgrade") {
-			t.Errorf("before the upgrade is final, a fourth node says %s", said)
-		}
-		finishUpgrade(t, servers[1])
-	}
-	servers[4] = join(t, token)
+	servers[4] = join(t, invite(t, servers[2]))
 	messages := startQueues(t, map[uint64]*harness.Server{1: servers[4], 2: servers[2], 3: servers[3]}, false)
 	until(t, servers[4], "spread over four nodes", evenly(4))
 	retire(t, servers, servers[2], 1)

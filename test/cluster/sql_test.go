@@ -148,18 +148,10 @@ func wantOnce(t *testing.T, sink string, got, want []string) {
 	}
 }
 
+// TestUpgradeWithSQL: an aggregate counts each row once while its tasks move between the releases,
+// in both directions.
 func TestUpgradeWithSQL(t *testing.T) {
-	if servers := threeReleased(t, fewShards...); releasedLevel(t) < 2 {
-		upgradeBeforeSQL(t, servers)
-	} else {
-		upgradeUnderQuery(t, servers)
-	}
-}
-
-// upgradeUnderQuery checks that an aggregate counts each row once while its tasks move between
-// the releases, in both directions.
-func upgradeUnderQuery(t *testing.T, servers map[uint64]*harness.Server) {
-	t.Helper()
+	servers := threeReleased(t, fewShards...)
 	execute(t, servers[1], "CREATE STREAM s (k STRING, n INT) WITH (KAFKA_TOPIC='numbers', VALUE_FORMAT='JSON', PARTITIONS=3);"+
 		"CREATE TABLE totals AS SELECT k, SUM(n) AS total FROM s GROUP BY k;")
 	total := 0
@@ -183,28 +175,6 @@ func upgradeUnderQuery(t *testing.T, servers map[uint64]*harness.Server) {
 	}
 	finishUpgrade(t, servers[1])
 	add()
-}
-
-// upgradeBeforeSQL checks that SQL waits for the upgrade: a node of level 1 could not apply the definition of a stream.
-func upgradeBeforeSQL(t *testing.T, servers map[uint64]*harness.Server) {
-	t.Helper()
-	const create = "CREATE STREAM s (n INT) WITH (KAFKA_TOPIC='numbers', VALUE_FORMAT='JSON', PARTITIONS=1);"
-	for id := uint64(1); id <= 3; id++ {
-		safe(t, servers[id%3+1], id)
-		restartWith(servers[id], "")
-		until(t, servers[id], "healthy", healthy)
-		if _, err := servers[id].SQL().Execute(create); err == nil || !strings.Contains(err.Error(), "finish-upgrade") {
-			t.Fatalf("CREATE with %d upgraded nodes must be refused, and say how to finish the upgrade: %v", id, err)
-		}
-	}
-	if out, _, _ := servers[1].CLI("", "topic", "list"); strings.Contains(out, "numbers") {
-		t.Errorf("a refused statement has created its topic:\n%s", out)
-	}
-	finishUpgrade(t, servers[1])
-	execute(t, servers[2], create+"CREATE STREAM twice AS SELECT 2 * n AS n FROM s; INSERT INTO s VALUES (21); FLUSH;")
-	if rows, err := servers[3].SQL().Rows("SELECT n FROM twice;"); err != nil || len(rows) != 1 || rows[0] != "[42]" {
-		t.Errorf("after the upgrade, the query wrote %v, %v", rows, err)
-	}
 }
 
 func TestClientsQueriesAreSeenAndTerminatedAtAnyNode(t *testing.T) {

@@ -13,8 +13,11 @@ import (
 
 var released = flag.String("released", "", "the binary of the previous release, for the tests of upgrades")
 
-// newLevel is the highest feature level of the binary under test.
-const newLevel = 3
+// The highest feature levels of the binary under test and of the previous release.
+const (
+	newLevel      = 4
+	releasedLevel = newLevel - 1
+)
 
 // previousRelease returns a machine that runs the previous release.
 func previousRelease(t *testing.T) harness.Machine {
@@ -25,21 +28,15 @@ func previousRelease(t *testing.T) harness.Machine {
 	return harness.Machine{Binary: *released}
 }
 
-// releasedLevel returns the highest feature level of the previous release.
-func releasedLevel(t *testing.T) int {
-	t.Helper()
-	previousRelease(t)
-	level, known := map[string]int{"polylog-2fcfbc7": 1, "polylog-11a9b49f": 2}[filepath.Base(*released)]
-	if !known {
-		t.Fatalf("%s is not named after a release that has clusters", *released)
-	}
-	return level
-}
-
 // threeReleased starts a cluster of the previous release.
 func threeReleased(t *testing.T, flags ...string) map[uint64]*harness.Server {
 	t.Helper()
-	m := previousRelease(t)
+	return threeOn(t, previousRelease(t), flags...)
+}
+
+// threeOn starts a cluster of a machine's binary.
+func threeOn(t *testing.T, m harness.Machine, flags ...string) map[uint64]*harness.Server {
+	t.Helper()
 	servers := map[uint64]*harness.Server{}
 	for id := uint64(1); id <= 3; id++ {
 		own := append([]string{"--cluster-listen", harness.Reserve(t)}, flags...)
@@ -58,6 +55,17 @@ func wantFormat(t *testing.T, s *harness.Server, format int) {
 	text, err := os.ReadFile(filepath.Join(s.Data(), "FORMAT"))
 	if err != nil || string(text) != fmt.Sprintln("polylog data format", format) {
 		t.Errorf("FORMAT is %q, %v; want format %d", text, err, format)
+	}
+}
+
+// wantLevel waits until all nodes have reached a feature level, and checks that they are no higher.
+func wantLevel(t *testing.T, servers map[uint64]*harness.Server, level int) {
+	t.Helper()
+	for id, s := range servers {
+		if got := until(t, s, fmt.Sprint("level ", level), func(s *status) bool { return s.Level >= level }).Level; got != level {
+			t.Errorf("node %d is at level %d, want %d", id, got, level)
+		}
+		wantFormat(t, s, level)
 	}
 }
 
@@ -84,13 +92,10 @@ const newerFormat = "start the version that wrote it"
 // nothing.
 func TestUpgradeRolling(t *testing.T) {
 	servers := threeReleased(t)
-	oldLevel := releasedLevel(t)
 	if n := roll(t, servers, "", *released, ""); n > 0 {
 		t.Errorf("%d redeliveries or cancellations at nodes that were not restarted", n)
 	}
-	for _, s := range servers {
-		wantFormat(t, s, oldLevel)
-	}
+	wantLevel(t, servers, releasedLevel)
 	if out, errs, code := servers[1].CLI("", "topic", "delete", topic); code != 0 {
 		t.Fatal(out, errs)
 	}
@@ -119,7 +124,6 @@ func TestUpgradeRolling(t *testing.T) {
 // release, and nodes of the old release can then no longer join.
 func TestUpgradeWaitsForAllNodes(t *testing.T) {
 	servers := threeReleased(t, "--cluster-upgrade-after", "1s")
-	oldLevel := releasedLevel(t)
 	for id := uint64(1); id <= 2; id++ {
 		safe(t, servers[3], id)
 		restartWith(servers[id], "")
@@ -133,7 +137,7 @@ func TestUpgradeWaitsForAllNodes(t *testing.T) {
 			}
 			return strings.Contains(errs, reason)
 		})
-		wantFormat(t, servers[1], oldLevel)
+		wantFormat(t, servers[1], releasedLevel)
 	}
 	refused("node 3 runs version")
 	safe(t, servers[1], 3)
@@ -141,10 +145,7 @@ func TestUpgradeWaitsForAllNodes(t *testing.T) {
 	refused("node 3 cannot be reached")
 	servers[3].Machine.Binary = ""
 	servers[3].Restart()
-	for _, s := range servers {
-		until(t, s, "upgraded", func(s *status) bool { return s.Level == newLevel })
-		wantFormat(t, s, newLevel)
-	}
+	wantLevel(t, servers, newLevel)
 
 	servers[3].Kill()
 	said := harness.RefusesOn(t, previousRelease(t), "--cluster-join", invite(t, servers[1]), "--cluster-listen", harness.Reserve(t), "--cluster-replace", "3")
@@ -153,30 +154,25 @@ func TestUpgradeWaitsForAllNodes(t *testing.T) {
 	}
 }
 
-// TestUpgradeSingleNode: a standalone node can be downgraded until it stores data that needs
-// the new feature level.
+// TestUpgradeSingleNode: a standalone node can be downgraded until its upgrade is final.
 func TestUpgradeSingleNode(t *testing.T) {
 	s := harness.StartOn(t, previousRelease(t), t.TempDir())
-	oldLevel := releasedLevel(t)
 	for _, binary := range []string{"", *released, ""} {
 		restartWith(s, binary)
 		records := produce(t, s.Kafka())
 		records.progress(20)
 		records.end(s.Kafka())
-		wantFormat(t, s, 1)
+		wantFormat(t, s, releasedLevel)
 		if out, errs, code := s.CLI("", "topic", "delete", topic); code != 0 {
 			t.Fatal(out, errs)
 		}
 	}
 	execute(t, s, "CREATE STREAM s (n INT) WITH (KAFKA_TOPIC='numbers', VALUE_FORMAT='JSON', PARTITIONS=1); INSERT INTO s VALUES (1);")
-	wantFormat(t, s, 2)
-	if oldLevel >= 2 {
-		restartWith(s, *released)
-		if rows, err := s.SQL().Rows("SELECT n FROM s;"); err != nil || len(rows) != 1 {
-			t.Errorf("the previous release reads %v, %v", rows, err)
-		}
-		restartWith(s, "")
+	restartWith(s, *released)
+	if rows, err := s.SQL().Rows("SELECT n FROM s;"); err != nil || len(rows) != 1 {
+		t.Errorf("the previous release reads %v, %v", rows, err)
 	}
+	restartWith(s, "")
 	if out, errs, code := s.CLI("", "cluster", "finish-upgrade"); code != 0 {
 		t.Fatal(out, errs)
 	}

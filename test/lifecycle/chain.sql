@@ -1,5 +1,4 @@
--- The window of takings, behind the repartition. The released binary would drop its rows, so it starts
--- after the upgrade, with a backfill from the stored query payments_by_order.
+-- The window of takings, behind the repartition. It starts with a backfill from the query payments_by_order.
 SET 'auto.offset.reset'='earliest';
 CREATE TABLE chained_takings WITH (KAFKA_TOPIC='chained_takings', PARTITIONS=1, RETENTION_MS=-1) AS
   SELECT method, COUNT(*) AS n, SUM(cents) AS cents

@@ -55,7 +55,6 @@ func upgrade(w *world) {
 	w.standby.Machine.Binary = ""
 	w.standby.Restart()
 	w.finishUpgrade()
-	w.startChain()
 }
 
 func restart(w *world) {

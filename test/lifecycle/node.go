@@ -69,14 +69,13 @@ func (n *node) install(binary string, more ...string) {
 	if n.w.options.Soak > 0 {
 		cache = "8MiB"
 	}
-	flags := []string{"--data-shards=3", fmt.Sprintf("--memory-refuse-above=%dB", memoryLimit*6/10), "--memory-cache", cache}
+	flags := []string{"--data-shards=3", fmt.Sprintf("--memory-refuse-above=%dB", memoryLimit*6/10), "--memory-cache", cache, "--trash-retention=5m"}
 	for protocol, address := range n.tls {
 		flags = append(flags, n.w.authority.Flags(protocol, false)...)
 		flags = append(flags, "--"+protocol+"-tls-listen="+address)
 	}
 	n.Server = harness.StartOn(n.w, harness.Machine{Binary: binary, Env: []string{
 		fmt.Sprint("GOMEMLIMIT=", memoryLimit*9/10), "CLOCK_SHIFT_FILE=" + n.clockFile, "POLYLOG_FIRST_USER=" + n.administrator + ":" + password,
-		"POLYLOG_TRASH_RETENTION=5m", // an upgraded cluster has no trash by default, and the released binary would refuse the flag
 	}}, n.disk, slices.Concat(flags, more)...)
 }
 

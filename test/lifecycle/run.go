@@ -64,10 +64,7 @@ func Run(t *testing.T, o Options) {
 			w.startCluster(binary)
 			w.openShop()
 			w.startStandby(binary)
-			w.finishUpgrade() // a single node would stay at the lowest feature level that it needs
-			if binary == "" {
-				w.startChain()
-			}
+			w.startChain()
 			for _, e := range schedule {
 				w.apply(e)
 			}

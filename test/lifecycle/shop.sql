@@ -12,7 +12,7 @@ CREATE STREAM clicks (page STRING, millis BIGINT) WITH (KAFKA_TOPIC='clicks', VA
 CREATE STREAM stock (item STRING, delta BIGINT) WITH (KAFKA_TOPIC='stock', VALUE_FORMAT='JSON');
 
 -- The chain: repartition, join, window. Its grace covers the time for which an event can hold up
--- the capture of orders while payments go on, and the disorder that the released binary causes.
+-- the capture of orders while payments go on.
 CREATE STREAM payments_by_order WITH (KAFKA_TOPIC='payments_by_order', PARTITIONS=2, RETENTION_MS=-1) AS
   SELECT id AS k, AS_VALUE(id) AS id, method, cents, paid FROM payments PARTITION BY id;
 

@@ -17,8 +17,7 @@ var teams = []struct{ name, owns, alsoReads string }{
 	{dispatchTeam, "mail|packing", "|notices"},
 }
 
-// createTeams follows docs/guide/teams.md. It gives the rights as permissions, because the released
-// binary has no rules for exchanges.
+// createTeams follows docs/guide/teams.md. It gives the rights as permissions.
 func (w *world) createTeams() {
 	n := w.nodes[0]
 	for _, t := range teams {

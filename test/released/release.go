@@ -23,7 +23,7 @@ type release struct {
 }
 
 // withoutServer are the packages that test the test tools themselves.
-var withoutServer = []string{"harness", "suites"}
+var withoutServer = []string{"harness", "released", "suites", "tooling"}
 
 var testFunction = regexp.MustCompile(`(?m)^func (Test\w*)\(\w+ \*testing\.T\)`)
 

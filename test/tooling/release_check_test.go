@@ -94,7 +94,7 @@ func (r releaseRepository) expect(before, ran, says string, passes bool) {
 func TestReleaseCheckResumes(t *testing.T) {
 	r := newReleaseRepository(t)
 	r.expect("git init -q && mkdir -p bin && touch bin/broken && "+commit, "crash scale chaos new", `3 passed, 1 failed\n.* steps remain: .*scale`, false)
-	r.expect("rm bin/broken", "scale", `crash: passed earlier in \d+ s.*scale: passed in \d+ s.*4 passed, 0 failed\n.*remain: [^\n]*\n +lifecycle \(20\), rolling-upgrade, sim`, true)
+	r.expect("rm bin/broken", "scale", `crash: passed earlier in \d+ s.*scale: passed in \d+ s.*4 passed, 0 failed\n.*remain: [^\n]*\n +lifecycle \(20\), sim`, true)
 	r.expect("touch untracked", "", "commit or remove your changes", false)
 }
 
