@@ -75,7 +75,7 @@ func (n *node) wantOutput(code int, text string, args ...string) {
 	n.t.Helper()
 	var out bytes.Buffer
 	app := &cli.App{In: strings.NewReader(""), Out: &out, Err: &out}
-	if got := app.Run(n.t.Context(), append(args, "--http", n.s.Address("http", false))); got != code || !strings.Contains(out.String(), text) {
+	if got := app.Run(n.t.Context(), append(args, "--http", n.http)); got != code || !strings.Contains(out.String(), text) {
 		n.t.Fatalf("%v: exit code %d, want %d and %q:\n%s", args, got, code, text, &out)
 	}
 }

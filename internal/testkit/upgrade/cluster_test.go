@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/server"
+	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // TestClustersOfEarlierReleases opens the folders of three nodes, one of which lags. The
@@ -37,7 +38,11 @@ func TestClustersOfEarlierReleases(t *testing.T) { //nolint:tparallel // the cas
 			n.until("POST", "/v1/cluster/finish-upgrade")
 			compare(t, filepath.Join(release, "later.json"), n.afterwards(), false)
 			n.continueWork(release)
+			wantLevel(t, n.s, member.HighestLevel)
 		})
+		if !hasLevel3(release) {
+			t.Run(filepath.Base(release)+"/lost node", func(t *testing.T) { replaceLostNode(t, path) })
+		}
 	}
 }
 
@@ -62,21 +67,31 @@ func openCluster(t *testing.T, path string, after time.Duration) (leader *node, 
 		all.Go(func() { servers[i] = f.start(filepath.Join(f.dir, fmt.Sprint("node", i+1))) })
 	}
 	all.Wait()
-	t.Cleanup(func() { // stop concurrently, or each node waits until it is safe to stop
-		for _, s := range servers {
-			if s != nil {
-				all.Go(s.Stop)
-			}
+	t.Cleanup(func() { stopAll(servers) })
+	return f.lead(servers[2]), servers[0]
+}
+
+// stopAll stops the servers that have started. It does so concurrently, or each would wait until it is safe to stop.
+func stopAll(servers []*server.Server) {
+	var all sync.WaitGroup
+	for _, s := range servers {
+		if s != nil {
+			all.Go(s.Stop)
 		}
-		all.Wait()
-	})
-	n := f.client(servers[2])
+	}
+	all.Wait()
+}
+
+// lead connects to a server, and lets it take over all shards from nodes 1 and 2.
+func (f *folder) lead(s *server.Server) *node {
+	f.t.Helper()
+	n := f.client(s)
 	n.until("POST", "/v1/cluster/nodes/1/drain")
 	n.until("POST", "/v1/cluster/nodes/2/drain")
-	if err := n.s.Members().CatchUp(t.Context()); err != nil { // a new leader must catch up before listing
-		t.Fatal(err)
+	if err := s.Members().CatchUp(f.t.Context()); err != nil { // a new leader must catch up before listing
+		f.t.Fatal(err)
 	}
-	return n, servers[0]
+	return n
 }
 
 // until repeats a request until it succeeds.

@@ -60,7 +60,7 @@ func (n *node) call(user, method, path string, body, answer any) (status int) {
 	if err != nil {
 		n.t.Fatal(err)
 	}
-	req, err := http.NewRequestWithContext(n.t.Context(), method, "http://"+n.s.Address("http", false)+path, bytes.NewReader(text))
+	req, err := http.NewRequestWithContext(n.t.Context(), method, "http://"+n.http+path, bytes.NewReader(text))
 	if err != nil {
 		n.t.Fatal(err)
 	}

@@ -140,7 +140,7 @@ func (n *node) continueConnectors(era string) {
 		sent = append(sent, body...)
 	}))
 	n.t.Cleanup(endpoint.Close)
-	n.post("http://"+n.s.Address("http", false)+"/v1/webhooks/"+era+"-hook", "4", http.Header{"X-Github-Delivery": {"4"}}, func(r *http.Request) {
+	n.post("http://"+n.http+"/v1/webhooks/"+era+"-hook", "4", http.Header{"X-Github-Delivery": {"4"}}, func(r *http.Request) {
 		mac := hmac.New(sha256.New, []byte("the secret of the webhook"))
 		mac.Write([]byte("4"))
 		r.Header.Set("X-Hub-Signature-256", fmt.Sprintf("sha256=%x", mac.Sum(nil)))

@@ -73,7 +73,7 @@ func (n *node) follow(source *node) {
 		}
 		source.do("DELETE "+path, nil, nil)
 	}
-	from := []string{"http://" + source.s.Address("http", false)}
+	from := []string{"http://" + source.http}
 	n.do("PUT /v1/mirrors/main", object{"from": from, "user": "guest", "password": "guest", "intervalMs": 1000, "replace": true}, nil)
 	n.do("POST /v1/mirrors/main/resume", object{}, nil)
 	for _, path := range copies {

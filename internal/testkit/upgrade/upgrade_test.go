@@ -88,12 +88,12 @@ func unpacked(t *testing.T, path string, after time.Duration) *folder {
 // start starts a server on a data folder. On an error it fails the test and returns nil.
 func (f *folder) start(dir string, adjust ...func(*config.Config)) *server.Server {
 	c := config.Default()
-	for _, change := range adjust {
-		change(&c)
-	}
 	c.Data.Dir, c.AMQP.Listen = dir, ""
 	for _, listen := range []*string{&c.Kafka.Listen, &c.AWS.Listen, &c.Redis.Listen, &c.Registry.Listen, &c.SQL.Listen, &c.HTTP.Listen} {
 		*listen = "127.0.0.1:0"
+	}
+	for _, change := range adjust {
+		change(&c)
 	}
 	ctx, cancel := context.WithTimeout(f.t.Context(), 2*time.Minute)
 	defer cancel()
@@ -108,6 +108,7 @@ func (f *folder) start(dir string, adjust ...func(*config.Config)) *server.Serve
 type node struct {
 	*folder
 	s     *server.Server
+	http  string // the address of the HTTP port
 	kafka *kafka
 }
 
@@ -117,7 +118,7 @@ func (f *folder) client(s *server.Server) *node {
 	if f.t.Failed() {
 		f.t.FailNow()
 	}
-	return &node{f, s, dial(f.t, s.Address("kafka", false))}
+	return &node{f, s, s.Address("http", false), dial(f.t, s.Address("kafka", false))}
 }
 
 // open starts a single node on an archive, the given time after it was written.
