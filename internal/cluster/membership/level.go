@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 
 	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/record"
@@ -52,17 +53,17 @@ func (m *Manager) FinishUpgrade(ctx context.Context) error {
 	}
 	ctx, cancel := m.env.WithTimeout(ctx, commandTime)
 	defer cancel()
-	if err := m.raise(ctx, m.env.Level); err != nil {
+	if err := m.raise(ctx, m.env.Level, &m.finishing); err != nil {
 		return err
 	}
 	m.o.Logger.Info("the upgrade is final: older versions are refused from now on", "feature_level", m.env.Level)
 	return m.awaitAll(ctx, "applied the new feature level", func(u upgrade) bool { return u.Logged >= m.env.Level })
 }
 
-// raise takes the two steps to the next level.
-func (m *Manager) raise(ctx context.Context, level uint32) error {
-	m.finishing.Add(1)
-	defer m.finishing.Add(-1)
+// raise takes the two steps to the next level. underWay counts the calls for that level, so that the reports name it.
+func (m *Manager) raise(ctx context.Context, level uint32, underWay *atomic.Int32) error {
+	underWay.Add(1)
+	defer underWay.Add(-1)
 	m.again()
 	if !fault.On(fault.LevelBeforeFormat) {
 		if err := m.awaitFormats(ctx, level); err != nil {
@@ -166,9 +167,9 @@ func (m *Manager) followUpgrade(s *member.Snapshot) {
 func (m *Manager) upgrade(s *member.Snapshot) upgrade {
 	u := upgrade{Format: m.o.Data.Format(), Logged: s.FeatureLevel()}
 	if m.finishing.Load() > 0 {
-		if u.Finishing = m.env.Level; s.BelowOldestLevel() {
-			u.Finishing = member.OldestLevel
-		}
+		u.Finishing = m.env.Level
+	} else if m.raisingToOldest.Load() > 0 {
+		u.Finishing = member.OldestLevel
 	}
 	return u
 }

@@ -138,7 +138,8 @@ type Manager struct {
 	watch     watch
 	clocks    clocks
 	waitsFor  atomicptr.Pointer[string] // see NoteWaiting
-	finishing atomic.Int32              // calls of raise under way
+	// finishing and raisingToOldest count the calls of raise under way, for this program's level and for member.OldestLevel.
+	finishing, raisingToOldest atomic.Int32
 	// readReplicas has the followers to which consumers were sent.
 	readReplicas readReplicas
 	// recovering holds the shards that continueRecoveries is working on.

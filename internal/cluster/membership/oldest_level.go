@@ -48,7 +48,7 @@ func (m *Manager) raiseToOldest(ctx context.Context, s *member.Snapshot) {
 		defer m.planning.Store(false)
 		limited, cancel := m.env.WithTimeout(ctx, commandTime)
 		defer cancel()
-		if err := m.raise(limited, member.OldestLevel); err != nil && ctx.Err() == nil {
+		if err := m.raise(limited, member.OldestLevel, &m.raisingToOldest); err != nil && ctx.Err() == nil {
 			m.o.Logger.Warn("cannot raise the feature level yet", "error", err)
 		}
 	})
