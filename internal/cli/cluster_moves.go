@@ -75,7 +75,12 @@ func (r *retirement) run(ctx context.Context, names []string) error {
 
 // resolve returns the ids of the nodes that are named by id or by address.
 func (r *retirement) resolve(s *apitypes.Cluster, names []string) (ids []uint64, _ error) {
-	if s.Health == apitypes.ClusterStarting {
+	// A starting node's list can be stale, so it cannot resolve addresses. But it takes the id of a lost node
+	// that keeps an upgraded cluster from starting.
+	unlisted := func(name string) bool {
+		return !slices.ContainsFunc(s.Nodes, func(n apitypes.ClusterNode) bool { return strconv.FormatUint(n.ID, 10) == name })
+	}
+	if s.Health == apitypes.ClusterStarting && (r.cancel || s.Leader == 0 || slices.ContainsFunc(names, unlisted)) {
 		return nil, hinted{fmt.Errorf("the node is starting: %s", s.Why), "try again when it is ready, or ask another node", exitRefused}
 	}
 	for _, name := range names {
