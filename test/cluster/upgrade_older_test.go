@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
@@ -131,6 +132,46 @@ func TestOlderReleaseWithAllNodesStopped(t *testing.T) {
 	progress()
 	records.end(servers[1].Kafka())
 	messages.end()
+}
+
+// TestOlderReleaseWithALostNode: three nodes with this build wait for a fourth, until it is retired.
+func TestOlderReleaseWithALostNode(t *testing.T) {
+	m := olderRelease(t)
+	servers := threeOn(t, m, fewShards...)
+	lost := harness.StartOn(t, m, t.TempDir(), "--cluster-join", invite(t, servers[1]), "--cluster-listen", harness.Reserve(t))
+	until(t, lost, "spread over four nodes", evenly(4))
+	records := produce(t, servers[1].Kafka())
+	records.progress(20)
+	records.end(servers[1].Kafka())
+	lost.Kill()
+
+	together(t, servers, allThree, (*harness.Server).TryStop)
+	// A starting server may not be used, so the lost one runs the commands, with this build.
+	lost.Machine.Binary = ""
+	at := "--http=" + servers[1].Address("http")
+	var starting sync.WaitGroup
+	defer starting.Wait()
+	starting.Go(func() {
+		together(t, servers, allThree, func(s *harness.Server) error {
+			s.Machine.Binary = ""
+			return s.TryRestart()
+		})
+	})
+	eventually(t, "the status names the lost node", func() bool {
+		out, _, _ := lost.CLI("", "cluster", "status", "--format", "json", at)
+		return strings.Contains(out, "It cannot reach node 4:")
+	})
+	eventually(t, "the retirement is accepted", func() bool {
+		_, errs, code := lost.CLI("", "cluster", "retire", "4", at)
+		if code != 0 {
+			t.Log(errs)
+		}
+		return code == 0
+	})
+	starting.Wait()
+	until(t, servers[1], "three nodes again", evenly(3))
+	wantLevel(t, servers, releasedLevel)
+	records.check(servers[1].Kafka())
 }
 
 // TestOlderReleaseStoredChain: a chain of queries that could drop rows in the older release loses none
