@@ -12,7 +12,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/item"
-	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 func (b *Broker) openPubSub() {
@@ -20,14 +19,11 @@ func (b *Broker) openPubSub() {
 		Clock: b.opts.Clock, Logger: b.opts.Logger, Budget: b.opts.Budget,
 		Authorize: b.Authorize, AccessVersion: b.Metadata.AccessVersion,
 		IsCurrent: func(who access.Principal) bool { return who.Name == "" || b.Metadata.AccessSnapshot().IsCurrent(who) },
-		// Not RequireLevel: nothing is stored, so a single node need not raise its data format.
-		PeersReady: func() bool { return b.FeatureLevel() >= member.Level2 },
-		Alone:      func() bool { return len(b.Nodes()) <= 1 },
 		IsRetired: func(id record.NodeID) bool {
 			n := b.Metadata.Members().Node(id)
 			return n != nil && n.Retired
 		},
-		Others: func() []record.NodeID { return b.cachedNodes(b.Metadata.Members()).others },
+		Others: b.otherNodes,
 		Marks:  channelMarks{b},
 	})
 }
@@ -51,10 +47,6 @@ func decodeMark(i *item.Item) (pubsub.Position, error) {
 	}
 	return p, nil
 }
-
-// Complete implements pubsub.Marks. Nodes write marks at any level, since those are ordinary items, but only level 3
-// shows that no node runs an earlier release.
-func (m channelMarks) Complete() bool { return m.b.FeatureLevel() >= member.Level3 }
 
 // Read implements pubsub.Marks.
 func (m channelMarks) Read(from record.NodeID, done func(pubsub.Position, error)) {

@@ -35,10 +35,6 @@ type QueueSpec struct {
 	// returned unless a queue of this name exists, in which case the
 	// declaration is compared with that queue.
 	Refusal error
-	// NeedsKafkaName refuses the creation with ErrUpgradeUnfinished if the queue's usual Kafka
-	// name is taken and the feature level is too low to give the queue an alias. Without
-	// NeedsKafkaName, such a queue is created without a Kafka name.
-	NeedsKafkaName bool
 }
 
 // Needs returns the rights that declaring the queue needs.
@@ -54,7 +50,7 @@ func (b *Broker) DeclareQueue(client shard.Client, s *QueueSpec, done func(q *qu
 	spec := &metadata.QueueSpec{
 		Tenant: s.Tenant, Name: s.Name, Durable: s.Durable, AutoDelete: s.AutoDelete,
 		Exclusive: s.Exclusive != nil, Session: s.Exclusive.Number(),
-		Arguments: s.Arguments, Settings: s.Settings, ProtocolAttributes: s.ProtocolAttributes, Refusal: s.Refusal, NeedsKafkaName: s.NeedsKafkaName,
+		Arguments: s.Arguments, Settings: s.Settings, ProtocolAttributes: s.ProtocolAttributes, Refusal: s.Refusal,
 	}
 	b.Metadata.DeclareQueue(client, spec, func(t *shard.Topic, created bool, err error) {
 		if err != nil {
@@ -80,8 +76,10 @@ func (b *Broker) DeclareQueue(client shard.Client, s *QueueSpec, done func(q *qu
 // not declared as a queue, ErrNotLeader, ErrBusy.
 func (b *Broker) AlterQueue(client shard.Client, q *queues.Queue, c *metadata.QueueChange, done func(error)) {
 	if s := c.Settings; s != nil && s.Grouped && s.Delay != q.OwnSettings().Delay {
-		b.alterDelay(client, q, c, done)
-		return
+		// As in SQS, the new delay of a queue with message groups also applies to the messages that are still delayed.
+		change, settings := *c, *s
+		settings.RetroactiveDelay = true
+		change.Settings, c = &settings, &change
 	}
 	b.Metadata.AlterQueue(client, q.Topic(), c, done)
 }

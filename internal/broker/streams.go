@@ -21,10 +21,9 @@ func IsPlainStream(t *shard.Topic) bool {
 
 // CreateStream creates a stream with unlimited retention. If a topic or queue of this
 // name exists, it is returned unchanged, and created is false. It answers when the stream can be used.
-// ErrUnknownTenant, ErrInvalidTopic, ErrPolicy, ErrNotLeader, ErrBusy; ErrUpgradeUnfinished
-// if its Kafka name is taken, see QueueSpec.NeedsKafkaName.
+// ErrUnknownTenant, ErrInvalidTopic, ErrPolicy, ErrNotLeader, ErrBusy.
 func (b *Broker) CreateStream(client shard.Client, tenant, name string, done func(t *shard.Topic, created bool, err error)) {
-	spec := &QueueSpec{Tenant: tenant, Name: name, Durable: true, Arguments: streamArguments, NeedsKafkaName: true}
+	spec := &QueueSpec{Tenant: tenant, Name: name, Durable: true, Arguments: streamArguments}
 	b.DeclareQueue(client, spec, func(_ *queues.Queue, created bool, err error) {
 		if t := b.Metadata.TopicOf(tenant, name); t != nil {
 			done(t, created, nil) // may be a queue, in which case the declaration was refused

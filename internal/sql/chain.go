@@ -54,21 +54,6 @@ func waitsForTime(p *plan.Plan) bool {
 	return p != nil && (p.Mode == plan.Persistent || p.Mode == plan.Push) && exec.UsesTime(p)
 }
 
-// upgradeWarning returns a Query.Warning if a query cannot follow the writers of its sources yet, or else "".
-func (e *Engine) upgradeWarning(tenant string, p *plan.Plan) string {
-	if e.opts.Tasks.ChainsAreExact() || !waitsForTime(p) {
-		return ""
-	}
-	d := e.definitions(tenant)
-	for _, s := range p.Sources() {
-		if r := d.relation(s.Relation); len(d.writersOf(s.Topic)) > 0 || r != nil && r.declared != nil && (r.declared.Derived || r.declared.Written != 0) {
-			return fmt.Sprintf("its windows and joins can drop or miss rows of %s, which another query writes, until the cluster's upgrade is finished: "+
-				"run 'polylog cluster finish-upgrade'", syntax.FormatName(s.Relation))
-		}
-	}
-	return ""
-}
-
 // askHeldWarning passes done a Query.Warning if stopped writers hold a query back, or else "". It names only
 // the writers that sees accepts. done is called as by job.Asker.Ask.
 func (e *Engine) askHeldWarning(d *definitions, p *plan.Plan, sources []record.TopicID, sees func(*storedQuery) bool, done func(string)) {
@@ -116,10 +101,8 @@ func (c *caller) chainWarnings(ctx context.Context, d *definitions, p *plan.Plan
 	if warnings = d.orderWarnings(p); !exec.UsesTime(p) && p.Mode != plan.History {
 		return warnings
 	}
-	for _, w := range []string{c.engine.upgradeWarning(c.tenant, p), c.heldWarning(ctx, p)} {
-		if w != "" {
-			warnings = append(warnings, "The query runs, but "+w+".")
-		}
+	if w := c.heldWarning(ctx, p); w != "" {
+		warnings = append(warnings, "The query runs, but "+w+".")
 	}
 	return slices.Compact(slices.Concat(warnings, c.delayWarnings(d, p), c.lagWarnings(ctx, d, p)))
 }

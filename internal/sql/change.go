@@ -30,8 +30,6 @@ type change struct {
 	planned *plan.Result
 	known   *definitions
 	sink    sinkCheck
-	// legacy is set if the cluster's feature level rules out standard semantics.
-	legacy bool
 	// The topics and schemas that any attempt has created.
 	createdTopics  []*shard.Topic
 	createdSchemas []registry.Version
@@ -50,10 +48,6 @@ func (x *execution) change(ctx context.Context) (Answer, error) {
 		case err == nil:
 			x.result.Warnings = slices.Concat(x.result.Warnings, c.warnings(ctx), c.placementWarnings())
 			return command, nil
-		case errors.Is(err, errNeedsLegacy):
-			c.legacy = true
-			c.warn("New queries have legacy semantics until the cluster's upgrade is final: see 'polylog cluster finish-upgrade'.")
-			continue
 		case overtaken && attempt < maxAttempts && x.engine.broker.Metadata.AwaitDefinitions() == nil:
 			continue
 		case !errors.Is(err, broker.ErrUnknownFate):
@@ -67,7 +61,7 @@ func (c *change) attempt(clientCtx context.Context) (_ *Command, err error) {
 	// A disconnect alone must not leave half a statement behind. A step that the cluster holds up
 	// is still dropped, through c.client.
 	ctx := context.WithoutCancel(clientCtx)
-	if err := c.planChange(ctx); err != nil {
+	if c.planned, c.known, err = c.plan(ctx, c.statement); err != nil {
 		return nil, err
 	}
 	p, b := c.planned, c.engine.broker
@@ -83,9 +77,6 @@ func (c *change) attempt(clientCtx context.Context) (_ *Command, err error) {
 		return nil, err
 	}
 	if err := c.check(); err != nil { // a right may have been withdrawn during a long check
-		return nil, err
-	}
-	if err := c.requireLevel(); err != nil {
 		return nil, err
 	}
 	if err := c.createTopics(c.client); err != nil {

@@ -12,7 +12,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/sql/types"
-	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // declare declares streams or tables of keys and numbers, each with one partition and its name as the topic.
@@ -282,7 +281,6 @@ func TestJoinWarnsOfRowsThatLeftNoTraceInACompaction(t *testing.T) {
 	const day = 86_400_000
 	n := startNode(t, plentyOfMemory)
 	n.declare("STREAM", "a")
-	n.await(func(done func(error)) { n.broker.RequireLevel(member.Level3, done) })
 	for _, table := range []string{"compacted", "whole"} { // a topic that a statement creates would keep its tombstones
 		n.createTopic(table, metadata.Config{Name: "cleanup.policy", Value: "compact"})
 		n.declare("TABLE", table)
@@ -316,7 +314,6 @@ func TestJoinWarnsOfRowsThatARecentCompactionHasRemoved(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, plentyOfMemory)
 	n.declare("STREAM", "a")
-	n.await(func(done func(error)) { n.broker.RequireLevel(member.Level3, done) })
 	n.createTopic("t", metadata.Config{Name: "cleanup.policy", Value: "compact"})
 	n.declare("TABLE", "t")
 	now := n.engine.now()

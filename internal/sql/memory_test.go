@@ -35,7 +35,7 @@ func TestQueriesShareTheirBuffers(t *testing.T) {
 	equal(t, n.statusOfFirst().Counters[exec.RecordsOut], "1")
 }
 
-// A single node may be below level 3, and must then raise it to divide the row's step.
+// The row's step is divided, because it would not fit the buffers.
 func TestLargeRowInManyWindows(t *testing.T) {
 	n := startDocuments(t, job.MemoryLimits{Buffers: 16 << 20})
 	n.run("CREATE TABLE o AS SELECT k, LATEST_BY_OFFSET(doc) AS doc FROM s WINDOW HOPPING (SIZE 220 SECONDS, ADVANCE BY 1 SECOND) GROUP BY k")

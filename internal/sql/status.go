@@ -60,8 +60,8 @@ func (q *storedQuery) describe() *Query {
 
 func (e *Engine) describeQuery(q *storedQuery) *Query {
 	d := q.describe()
-	recovered := e.recoveryWarning(q)
-	d.Warning, d.Lost = cmp.Or(recovered, e.upgradeWarning(q.Tenant, q.spec.Plan)), recovered != ""
+	d.Warning = e.recoveryWarning(q)
+	d.Lost = d.Warning != ""
 	if d.State == Running && e.broker.Metadata.Backup().Paused {
 		d.State = Paused
 	}

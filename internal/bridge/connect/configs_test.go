@@ -15,8 +15,6 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/bridge/connect"
 	"github.com/polylog-mq/polylog/internal/bridge/connect/plugin"
-	"github.com/polylog-mq/polylog/internal/broker"
-	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // fakeRegistry is another cluster's registry. Its first id is 1, like that of the built-in one.
@@ -193,7 +191,6 @@ func TestNamesOfDebezium1(t *testing.T) {
 
 func TestLongPositionSurvivesRestarts(t *testing.T) {
 	c := start(t)
-	c.must(broker.AwaitContext(t.Context(), func(done func(error)) { c.broker.RequireLevel(member.Level3, done) }))
 	for _, count := range []string{"3000", "6000", "6001"} {
 		c.await(c.put("Source", "hold=true count="+count+plainJSON), `"records":`+count+",", `"lag":0`, `"healthy":true`)
 	}

@@ -9,12 +9,10 @@ import (
 	"slices"
 
 	"github.com/polylog-mq/polylog/internal/bridge/connect/plugin"
-	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/codec"
 	"github.com/polylog-mq/polylog/internal/record"
 	jobstate "github.com/polylog-mq/polylog/internal/state/job"
-	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // entryIDReadBytes is the size of a read that looks for the entry ids of a queue's messages.
@@ -24,11 +22,11 @@ const entryIDReadBytes = 64 << 10
 // Reading from the shard's leader instead would block in a call that the task's context cannot cancel.
 var errReplicaGone = errors.New("the queue's replica has left this node")
 
-// evidence is the part of a task's position that needs feature level 3 (ADR 76).
+// evidence is the part of a task's position with which it notices a rollback (ADR 76).
 type evidence struct {
 	// accepted is the value of spec.Accepted with which the connector has last worked.
 	accepted uint64
-	// legacy has the ends that the inputs had when the task reached the level.
+	// legacy has the ends that the inputs had when the task began to keep evidence.
 	legacy []legacyEnd
 }
 
@@ -47,15 +45,10 @@ func evidenceFields(f *codec.Fields, e *evidence) {
 	})
 }
 
-// needsEvidence reports whether the cluster has reached level 3, and the task's position has not.
-func (t *task) needsEvidence() bool {
-	return t.position.evidence == nil && t.service.broker.FeatureLevel() >= member.Level3
-}
-
-// openEvidence takes the position to level 3 if that is due. A connector that has run before keeps its inputs'
+// openEvidence adds evidence to a position that has none. A connector that has run before keeps its inputs'
 // present ends. They are committed in the records' shard and after them, so no rollback separates the two.
 func (t *task) openEvidence() {
-	if t.needsEvidence() {
+	if t.position.evidence == nil {
 		e := new(evidence)
 		if hasRun := len(t.env.Position()) > 0; hasRun {
 			for _, in := range t.inputs {
@@ -68,10 +61,8 @@ func (t *task) openEvidence() {
 		}
 		t.position.evidence = e
 	}
-	if e := t.position.evidence; e != nil {
-		t.id.KeepsEvidence, t.legacy = true, e.legacy
-		t.acceptsRollback = t.spec.Accepted != 0 && t.spec.Accepted != e.accepted
-	}
+	t.legacy = t.position.evidence.legacy
+	t.acceptsRollback = t.spec.Accepted != 0 && t.spec.Accepted != t.position.evidence.accepted
 }
 
 func (t *task) queueKey() partitionKey {
@@ -80,9 +71,6 @@ func (t *task) queueKey() partitionKey {
 
 // legacyEnd returns the offset below which a partition's records are plugin.SinkRecord.Legacy.
 func (t *task) legacyEnd(key partitionKey) int64 {
-	if !t.id.KeepsEvidence {
-		return math.MaxInt64
-	}
 	if i := slices.IndexFunc(t.legacy, func(end legacyEnd) bool { return end.partitionKey == key }); i >= 0 {
 		return t.legacy[i].offset
 	}
@@ -90,11 +78,8 @@ func (t *task) legacyEnd(key partitionKey) int64 {
 }
 
 // AcceptRollback resumes a connector, and lets each task continue once although its outside system and the
-// cluster no longer have the same history. Errors: ErrChanged, broker.ErrUpgradeUnfinished.
+// cluster no longer have the same history. Errors: ErrChanged.
 func (s *Service) AcceptRollback(ctx context.Context, c *Connector) error {
-	if err := broker.AwaitContext(ctx, func(done func(error)) { s.broker.RequireLevel(member.Level3, done) }); err != nil {
-		return err
-	}
 	_, err := s.update(ctx, c, func(c *Connector, next *jobstate.Update) error {
 		c.spec.Accepted, c.spec.Stopped, next.Paused = c.job.Revision, false, false
 		return nil

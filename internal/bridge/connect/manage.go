@@ -66,9 +66,6 @@ func (s *Service) Put(ctx context.Context, r *Request) (Stored, error) {
 	if err := cmp.Or(ctx.Err(), u.err()); err != nil {
 		return Stored{}, err
 	}
-	if err := s.allowRegistries(ctx, u); err != nil {
-		return Stored{}, err
-	}
 	if old != nil && (s.Class(old.spec.Config[className]) != u.class || !exists && s.keptFor(old) <= 0) {
 		if exists {
 			return Stored{}, fmt.Errorf("%w: the class of a connector cannot change: delete it first, or choose another name", ErrInvalid)

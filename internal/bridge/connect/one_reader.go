@@ -26,10 +26,10 @@ func (s *sinkRun) Warn(problem error) {
 	s.task.update(func(sh *shared) { sh.omission = text })
 }
 
-func (s *sinkRun) ReadAll(ctx context.Context) (bool, error) {
+func (s *sinkRun) ReadAll(ctx context.Context) error {
 	t, j := s.task, s.task.job
-	if hasAll := t.spec.Reader != 0 || len(t.inputs) == len(t.service.inputsOf(j.Tenant, t.spec)); hasAll || !t.id.KeepsEvidence {
-		return hasAll, nil
+	if t.spec.Reader != 0 || len(t.inputs) == len(t.service.inputsOf(j.Tenant, t.spec)) {
+		return nil
 	}
 	next := *t.spec // unlike a user's change, this one keeps an accepted rollback
 	next.Reader = j.Tasks[t.id.Task].Home
@@ -40,7 +40,7 @@ func (s *sinkRun) ReadAll(ctx context.Context) (bool, error) {
 	if err == nil && (refusal == nil || errors.Is(refusal, jobstate.ErrStale)) { // the new revision closes the task
 		_, err = s.await(ctx, forever, func(*shared) bool { return false })
 	}
-	return false, plugin.Temporary(fmt.Errorf("giving all partitions to one task: %w", cmp.Or(err, refusal)))
+	return plugin.Temporary(fmt.Errorf("giving all partitions to one task: %w", cmp.Or(err, refusal)))
 }
 
 // renewEnd makes this node know all that a partition of another shard has committed. Its former reader may have

@@ -29,7 +29,7 @@ type position struct {
 	inputs []inputPosition
 	// recoveries is the number of the shard's recoveries that the sink's offsets have been checked against.
 	recoveries uint32
-	// evidence is nil below feature level 3.
+	// evidence is nil if a release before 1.0.0 has stored the position, or no task has opened it yet.
 	evidence *evidence
 
 	// revision and epoch identify the job and the claim under which the rest was committed.

@@ -3,15 +3,12 @@ package connect
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/polylog-mq/polylog/internal/bridge/connect/convert"
 	"github.com/polylog-mq/polylog/internal/bridge/connect/plugin"
 	"github.com/polylog-mq/polylog/internal/bridge/connect/rest"
-	"github.com/polylog-mq/polylog/internal/broker"
-	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // This file decides whether a converter uses the built-in registry or the one at its schema.registry.url. The
@@ -61,17 +58,6 @@ func (s *Service) chooseRegistries(ctx context.Context, u *setup, tenant string,
 			u.warn(setting, "has no effect, and the built-in registry is used: %s", u.redact(err.Error()))
 		}
 	}
-}
-
-// allowRegistries fails while the cluster may have a node that would ignore a choice of outside registries.
-func (s *Service) allowRegistries(ctx context.Context, u *setup) error {
-	if u.outsideRegistries == nil {
-		return nil
-	}
-	if err := broker.AwaitContext(ctx, func(done func(error)) { s.broker.RequireLevel(member.Level3, done) }); err != nil {
-		return fmt.Errorf("using the outside registry at %s: %w", convert.RegistryURLName, err)
-	}
-	return nil
 }
 
 // registryProblem returns why this node cannot resolve the settings of a connector's outside registries.

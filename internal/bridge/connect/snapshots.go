@@ -5,9 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/polylog-mq/polylog/internal/broker"
 	jobstate "github.com/polylog-mq/polylog/internal/state/job"
-	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // snapshotRequest is a user's request that a source reads a table again.
@@ -18,14 +16,11 @@ type snapshotRequest struct {
 }
 
 // RequestSnapshot makes a source write all rows of one of its tables again. A running or failed connector restarts
-// for that, and a paused one does it when it is resumed. Errors: ErrInvalid, ErrChanged, broker.ErrUpgradeUnfinished.
+// for that, and a paused one does it when it is resumed. Errors: ErrInvalid, ErrChanged.
 func (s *Service) RequestSnapshot(ctx context.Context, c *Connector, table string) error {
 	class := s.Class(c.spec.Config[className])
 	if class == nil || class.RequestSnapshot == nil {
 		return fmt.Errorf("%w: the connector %q is not a source that takes snapshots", ErrInvalid, c.Name())
-	}
-	if err := broker.AwaitContext(ctx, func(done func(error)) { s.broker.RequireLevel(member.Level3, done) }); err != nil {
-		return err
 	}
 	_, err := s.update(ctx, c, func(c *Connector, next *jobstate.Update) error {
 		p, err := s.wholeProgressOf(ctx, c)

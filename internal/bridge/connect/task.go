@@ -180,9 +180,6 @@ func (t *task) notify() {
 
 // Step implements job.Task.
 func (t *task) Step(now time.Time, budget job.Budget) (more bool, err error) {
-	if t.needsEvidence() {
-		return false, job.ErrReopen
-	}
 	if err := t.checkAccess(); err != nil {
 		return false, err
 	}
@@ -277,8 +274,8 @@ func (t *task) takeChanges(now time.Time) {
 	}
 	if s.reportChanged {
 		t.position.report, s.reportChanged = s.report, false
-		if e := t.position.evidence; e != nil && s.report.started && s.report.problem == "" {
-			e.accepted = t.spec.Accepted
+		if s.report.started && s.report.problem == "" {
+			t.position.evidence.accepted = t.spec.Accepted
 		}
 		t.env.Hold(0)
 	}

@@ -14,12 +14,10 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
-	memberstate "github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
-// LedgerComponent is the component of the parameters that hold the ledger. They need feature level 3, because earlier
-// releases would export them.
+// LedgerComponent is the component of the parameters that hold the ledger.
 const LedgerComponent = "federation-queues"
 
 // ledger lists the upstream queues that may hold messages for federated exchanges. Only the node that has seen an
@@ -98,9 +96,6 @@ func (l *ledger) update(running []*member, wanted map[key]terms) {
 
 // save makes the parameters agree with the entries.
 func (l *ledger) save(ctx context.Context, b *broker.Broker, parameters []metadata.Parameter) error {
-	if b.FeatureLevel() < memberstate.Level3 {
-		return nil
-	}
 	changes := map[string][]byte{} // nil deletes the parameter
 	l.mu.Lock()
 	for name, e := range l.entries {

@@ -10,7 +10,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 	jobstate "github.com/polylog-mq/polylog/internal/state/job"
-	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // gathering is the part of an Env that builds and proposes commits.
@@ -168,11 +167,9 @@ func (e *Env) encode() (err error) {
 	if len(c.Position) > jobstate.MaxPositionBytes {
 		return fmt.Errorf("the position has %d bytes, and may have %d", len(c.Position), jobstate.MaxPositionBytes)
 	}
-	if c.Kept = (jobstate.Kept{}); e.runner.rt.broker.FeatureLevel() >= member.Level3 {
-		whole := append(e.spare[:0], c.Position...)
-		c.Position, c.Kept = jobstate.Shorten(c.Position, e.lastPosition)
-		e.lastPosition, e.spare = whole, e.lastPosition
-	}
+	whole := append(e.spare[:0], c.Position...)
+	c.Position, c.Kept = jobstate.Shorten(c.Position, e.lastPosition)
+	e.lastPosition, e.spare = whole, e.lastPosition
 	c.Sequence++
 	c.Offsets, c.Consumed, c.Outputs = c.Offsets[:0], c.Consumed[:0], c.Outputs[:0]
 	for _, in := range e.inputs {

@@ -9,7 +9,6 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/bridge/job"
 	jobstate "github.com/polylog-mq/polylog/internal/state/job"
-	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/testkit/brokertest"
 	"github.com/polylog-mq/polylog/internal/testkit/jobtest"
 )
@@ -170,9 +169,6 @@ func TestSuspension(t *testing.T) {
 func TestOtherNodesAreAsked(t *testing.T) {
 	peers := echo{}
 	r := hogs{"a": {held: job.TaskMemory{State: 100}}}.start(t, job.MemoryLimits{Fixed: 1 << 20}, peers)
-	if err := r.Ask(func(done func(error)) { r.RequireLevel(member.Level3, done) }); err != nil {
-		t.Fatal(err)
-	}
 	j := r.rt.LocalUsage()[0].Job
 	if u := r.rt.Usage(t.Context(), j.ID, j.ID+1); u[0].State != 200 || u[1].Total() != 0 {
 		t.Errorf("the usage is %+v", u)

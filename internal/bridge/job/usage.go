@@ -9,7 +9,6 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/record"
 	jobstate "github.com/polylog-mq/polylog/internal/state/job"
-	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // ErrNoMemory refuses a new job.
@@ -160,7 +159,7 @@ func (rt *Runtime) objection(costs fixedCosts) []byte {
 }
 
 func (rt *Runtime) askPeers(ctx context.Context, service string, request any) [][]byte {
-	if rt.opts.Peers == nil || rt.broker.FeatureLevel() < member.Level3 {
+	if rt.opts.Peers == nil {
 		return nil
 	}
 	ctx, cancel := context.WithCancel(ctx)

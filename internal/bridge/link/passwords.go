@@ -29,8 +29,7 @@ func parseURI(text, vhost string) (*client.URI, error) {
 // Passwords reports how the value of a shovel or upstream keeps its passwords: whether one is in
 // the value itself, and whether one is a reference. Invalid URIs are skipped.
 //
-// Only an administrator may store a reference (see package secret), and only at feature level 3,
-// because earlier releases cannot read the URI.
+// Only an administrator may store a reference (see package secret).
 func Passwords(value []byte) (stored, referenced bool) {
 	fields, _ := ReadFields(value) // a value that is no object has no URIs
 	for _, name := range [...]string{"uri", "src-uri", "dest-uri"} {

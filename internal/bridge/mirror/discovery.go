@@ -14,7 +14,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/kafkaconfig"
-	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
@@ -224,15 +223,10 @@ var errNoSettings = errors.New("its settings cannot be read: the mirror's user n
 // that the source keeps, such as those of a compacted topic.
 var unknownSettings = []kafkaconfig.Pair{{Name: retentionMs, Value: "-1"}, {Name: "retention.bytes", Value: "-1"}}
 
-// withoutSettings returns nil if a topic that Settings has left out can be copied nevertheless.
-func withoutSettings(b *broker.Broker, from source.Source, name source.Name) error {
-	if w, ok := from.(source.Withholder); !ok || !w.Withholds(name) {
-		return errNoSettings
-	}
-	if b.FeatureLevel() < member.Level3 {
-		return fmt.Errorf("%w; after 'polylog cluster finish-upgrade' here, it is copied without them", errNoSettings)
-	}
-	return nil
+// withholds reports whether a topic that Settings has left out can be copied nevertheless.
+func withholds(from source.Source, name source.Name) bool {
+	w, ok := from.(source.Withholder)
+	return ok && w.Withholds(name)
 }
 
 // create creates topics, and passes done those that were refused.
@@ -248,8 +242,8 @@ func (c *controller) create(topics []*source.Topic, settings map[source.Name][]k
 		n := t.Definition
 		own, ok := settings[t.Name]
 		if !ok {
-			if err := withoutSettings(c.broker, c.source, t.Name); err != nil {
-				created(err)
+			if !withholds(c.source, t.Name) {
+				created(errNoSettings)
 				return
 			}
 			own, n.Mirror.Note = unknownSettings, Note{UnknownSettings: true}.encode()

@@ -76,7 +76,7 @@ func (k *Kind) Plan(ctx context.Context, spec *Spec, replaced *job.Job) (*Plan, 
 		}
 	}
 	p := &Plan{Skipped: skipped, Cluster: from.Cluster()}
-	if err := p.addTopics(ctx, k.Broker, from, created); err != nil {
+	if err := p.addTopics(ctx, from, created); err != nil {
 		return nil, err
 	}
 	if spec.Groups != "" {
@@ -188,7 +188,7 @@ func checkSameSource(replaced *job.Job, own []Topic, cluster string, listed []so
 }
 
 // addTopics reads the settings and ends of topics, and tries to fetch from them.
-func (p *Plan) addTopics(ctx context.Context, b *broker.Broker, from source.Source, topics []*source.Topic) error {
+func (p *Plan) addTopics(ctx context.Context, from source.Source, topics []*source.Topic) error {
 	var names []source.Name
 	var partitions []source.Partition
 	for _, t := range topics {
@@ -209,8 +209,8 @@ func (p *Plan) addTopics(ctx context.Context, b *broker.Broker, from source.Sour
 	for _, t := range topics {
 		planned := PlannedTopic{Name: shownName(t.Name), Partitions: len(t.Partitions)}
 		if _, ok := settings[t.Name]; !ok {
-			if err := withoutSettings(b, from, t.Name); err != nil {
-				return fmt.Errorf("topic %q: %w", t.Topic, err)
+			if !withholds(from, t.Name) {
+				return fmt.Errorf("topic %q: %w", t.Topic, errNoSettings)
 			}
 			withheld = append(withheld, t.Topic)
 		}

@@ -7,15 +7,12 @@ import (
 
 // MarkReferences moves the passwords of a new definition that are references into fields of their
 // own. A password that an earlier release has stored thus stays a password, whatever it looks like.
-// It reports whether the definition has a reference, which needs feature level 3.
-func (s *Spec) MarkReferences() (found bool) {
-	s.logins(func(password, from *string, tls *source.TLS) {
+func (s *Spec) MarkReferences() {
+	s.logins(func(password, from *string, _ *source.TLS) {
 		if secret.IsReference(*password) {
 			*password, *from = "", *password
 		}
-		found = found || *from != "" || tls != nil && secret.IsReference(tls.Key)
 	})
-	return found
 }
 
 // StoresSecret reports whether the definition has a password or key that is not a reference.

@@ -24,7 +24,8 @@ func TestReferencesAreResolvedForDialOnly(t *testing.T) {
 	if _, _ = k.dial(spec); got.Password != "${env:S_A}" || !spec.StoresSecret() {
 		t.Errorf("a password that an earlier release has stored becomes %q", got.Password)
 	}
-	if spec.Source.TLS.Key = "${env:S_A}"; !spec.MarkReferences() || spec.StoresSecret() {
+	spec.Source.TLS.Key = "${env:S_A}"
+	if spec.MarkReferences(); spec.StoresSecret() {
 		t.Errorf("the references are not recognized: %s", spec.Encode())
 	}
 	if _, _ = k.dial(spec); got.Password != "resolved" || got.TLS.Key != "resolved" || strings.Contains(string(spec.Encode()), "resolved") {

@@ -38,7 +38,6 @@ type Status struct {
 	// them. It has "*" if the grants to all users are copied only for the matching ones.
 	HeldBack []string
 	// Discovered means that the mirror has created the source's topics here. Until then, Topics may be incomplete.
-	// A controller of a release before feature level 3 never sets it.
 	Discovered bool
 	// Finished means that a switch of the whole mirror has opened all topics.
 	Finished bool

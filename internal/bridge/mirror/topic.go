@@ -37,7 +37,7 @@ type Note struct {
 	Save int `json:"save,omitempty"`
 	// Whole is set in NAME.diverged if it gets all of the source's topic, which no longer continues NAME.
 	Whole bool `json:"whole,omitempty"`
-	// UnknownSettings is set if the source has withheld the topic's settings so far. It needs feature level 3.
+	// UnknownSettings is set if the source has withheld the topic's settings so far.
 	UnknownSettings bool `json:"unknown_settings,omitempty"`
 }
 

@@ -63,7 +63,6 @@ type Coordinator struct {
 func New(n *shard.Node, catalog Catalog, d Definitions, s group.Settings) (*Coordinator, Hooks) {
 	c := &Coordinator{node: n, catalog: catalog, definitions: d, settings: s}
 	n.RegisterQuery(func() shard.Query { return &surveyQuery{co: c} })
-	n.RegisterQuery(func() shard.Query { return &surveyQuery{co: c, withMissed: true} })
 	n.RegisterQuery(func() shard.Query { return new(logStartsQuery) })
 	n.RegisterQuery(func() shard.Query { return &summaryQuery{co: c} })
 	n.RegisterQuery(func() shard.Query { return new(outcomesQuery) })

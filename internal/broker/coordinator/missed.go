@@ -8,7 +8,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/state/group"
-	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // A committed offset below the log start offset shows that the group has missed records, until a commit
@@ -40,7 +39,7 @@ type remoteCommit struct {
 
 // watchesMissed is false for an earlier leader's entries, because their partitions may have lost records since.
 func (g *groups) watchesMissed(e *replica.Entry) bool {
-	return g.s.Leads() && e.Term == g.s.Term() && g.all.node.FeatureLevel() >= member.Level3
+	return g.s.Leads() && e.Term == g.s.Term()
 }
 
 // watchMissed must be called before a command is applied.
@@ -122,13 +121,9 @@ func (g *groups) logRemoteMissed(commits []remoteCommit, q *logStartsQuery) {
 	}
 }
 
-// RemovedEnd passes done a partition's shard.Replica.RemovedEnd, at any node. Below feature level 3 it passes
-// the given log start offset. done and the errors are as for shard.Node.Query.
+// RemovedEnd passes done a partition's shard.Replica.RemovedEnd, at any node. start is the result if the shard's
+// reply lacks the partition. done and the errors are as for shard.Node.Query.
 func (co *Coordinator) RemovedEnd(p *shard.Partition, start record.Offset, done func(record.Offset, error)) {
-	if co.node.FeatureLevel() < member.Level3 {
-		done(start, nil)
-		return
-	}
 	if r := p.Replica(); r != nil {
 		done(r.RemovedEnd(), nil)
 		return
@@ -142,7 +137,7 @@ func (co *Coordinator) RemovedEnd(p *shard.Partition, start record.Offset, done 
 	})
 }
 
-// logStartsQuery asks where the removed records of some partitions of a shard end. It needs feature level 3.
+// logStartsQuery asks where the removed records of some partitions of a shard end.
 type logStartsQuery struct {
 	ids    []record.PartitionID // sorted
 	starts []logStart           // zero for a partition that the shard does not have

@@ -8,7 +8,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/state/group"
-	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // GroupSurvey is a copy of a consumer group, without its members' Metadata. The caller owns it.
@@ -24,7 +23,7 @@ const surveyBatch = 64
 // that is not "". It is for monitoring: it works at any node, and the answer may be slightly
 // out of date. Errors are those of shard.Node.Query.
 func (co *Coordinator) SurveyGroups(id record.ShardID, name string, done func([]GroupSurvey, error)) {
-	q := &surveyQuery{co: co, name: name, withMissed: co.node.FeatureLevel() >= member.Level3}
+	q := &surveyQuery{co: co, name: name}
 	co.node.Query(id, q, shard.Recent, func(err error) {
 		for i := range q.found {
 			q.found[i].Offsets = co.visibleOffsets(q.found[i].Offsets)
@@ -41,25 +40,17 @@ type surveyQuery struct {
 	co    *Coordinator
 	name  string
 	found []GroupSurvey
-	// withMissed selects the kind of feature level 3, whose reply has Description.Missed and Tracked.
-	withMissed bool
 }
 
-func (q *surveyQuery) Kind() shard.QueryKind {
-	if q.withMissed {
-		return shard.QueryGroupsWithMissed
-	}
-	return shard.QueryGroups
-}
+func (q *surveyQuery) Kind() shard.QueryKind { return shard.QueryGroups }
 
 func (q *surveyQuery) Request(f *codec.Fields) { f.String(&q.name) }
 
 func (q *surveyQuery) Reply(f *codec.Fields) {
 	codec.List(f, &q.found, shard.AnyLength, func(f *codec.Fields, s *GroupSurvey) {
-		if surveyFields(f, s); q.withMissed {
-			codec.List(f, &s.Missed, shard.AnyLength, missedFields)
-			codec.List(f, &s.Tracked, shard.AnyLength, trackedFields)
-		}
+		surveyFields(f, s)
+		codec.List(f, &s.Missed, shard.AnyLength, missedFields)
+		codec.List(f, &s.Tracked, shard.AnyLength, trackedFields)
 	})
 }
 

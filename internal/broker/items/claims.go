@@ -10,17 +10,16 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/state/item"
-	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // This file keeps a stream and a value from being created under one Redis key at the same time (ADR 29).
 
-// WithClaim runs create, which creates the topic named as the key, while no item can get that key. Below feature
-// level 2 it only runs create. Both functions run on any goroutine, and must not block. Errors: those of create and
-// shard.Proposer, and item.ErrWrongType if the key has an item.
+// WithClaim runs create, which creates the topic named as the key, while no item can get that key. Both functions
+// run on any goroutine, and must not block. Errors: those of create and shard.Proposer, and
+// item.ErrWrongType if the key has an item.
 func (x *Items) WithClaim(client shard.Client, k item.Key, create func(done func(error)), done func(error)) {
 	home, began := x.home(k, true), x.node.Clock.Mono()
-	if x.node.FeatureLevel() < member.Level2 || home == record.MetadataShard || len(k.Name) > item.MaxNameLen {
+	if home == record.MetadataShard || len(k.Name) > item.MaxNameLen {
 		create(done)
 		return
 	}

@@ -6,12 +6,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/item"
-	"github.com/polylog-mq/polylog/internal/state/member"
 )
-
-// CanHold reports whether the feature level allows holds. They do not raise it: the transactions that use them also
-// ran in earlier releases, and must not end the way back.
-func (x *Items) CanHold() bool { return x.node.FeatureLevel() >= member.Level3 }
 
 // EndHold ends a hold of RunWithHold. done runs on any goroutine, and must not block. Errors: those of
 // shard.Proposer; the hold may then expire, which restores its members.

@@ -7,13 +7,12 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/state/item"
-	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // Increment adds to the number in an item that is spread by name, and passes done the item once it is durable. was
 // is the item as the caller last read it, or nil. done runs on any goroutine, and must not block.
 //
-// Errors: those of item.State.ApplyAddition, shard.Node.RequireLevel and PutItem. Other clients' increments cause
+// Errors: those of item.State.ApplyAddition and PutItem. Other clients' increments cause
 // none of them. After item.ErrChanged the item has become a mirror's copy: read it again, and retry.
 func (x *Items) Increment(client shard.Client, c item.Addition, was *item.Item, done func(*item.Item, error)) {
 	home, began := x.home(c.Key, true), x.node.Clock.Mono()
@@ -37,7 +36,7 @@ func (x *Items) Increment(client shard.Client, c item.Addition, was *item.Item, 
 			i, _ := r.(*item.Item)
 			done(i, err)
 		}
-		x.submitAtLevel(member.Level3, &proposal{client: client, home: home, key: c.Key, command: c.AppendTo(nil), began: began, done: finish}, err)
+		x.submitReserved(&proposal{client: client, home: home, key: c.Key, command: c.AppendTo(nil), began: began, done: finish}, err)
 	}
 	switch size := item.SizeOf(c.Key, likely.Value); {
 	case was != nil && size <= was.Size(c.Key):
@@ -48,9 +47,6 @@ func (x *Items) Increment(client shard.Client, c item.Addition, was *item.Item, 
 		x.askForRoom(home, c.Key, size, func(err error) { reserved(0, err) })
 	}
 }
-
-// CanOverwrite reports whether the feature level allows item.Put.Overwrite. Below it there are no counters that need it.
-func (x *Items) CanOverwrite() bool { return x.node.FeatureLevel() >= member.Level3 }
 
 // applyAddition is Apply for an item.Addition.
 func (c *component) applyAddition(now record.LogTime, payload []byte, local *shard.Command) error {

@@ -15,9 +15,6 @@ import (
 
 // This file has the sorted sets (ADR 29). They are spread over the shards by name, as Redis strings are.
 
-// setsLevel is the feature level of sorted sets.
-const setsLevel = 2
-
 // ErrNameTooLong refuses a sorted set's key or member that is over its limit.
 var ErrNameTooLong = fmt.Errorf("a sorted set's key may have %d bytes, and a member %d", item.MaxNameLen, item.MaxValue)
 
@@ -25,14 +22,14 @@ var ErrNameTooLong = fmt.Errorf("a sorted set's key may have %d bytes, and a mem
 // that only read are not logged, and are as fresh as Item. was is the set as the caller last read it, or nil, and
 // maxResult bounds the results as in item.SetCommand. done runs on any goroutine, and must not block.
 //
-// Errors: ErrNameTooLong, and those of item.State.ApplySet, shard.Node.RequireLevel and PutItem. Other clients'
+// Errors: ErrNameTooLong, and those of item.State.ApplySet and PutItem. Other clients'
 // writes cause none of them. After item.ErrChanged the set has become a mirror's copy: read it again, and retry.
 func (x *Items) RunOnSet(client shard.Client, k item.Key, was *item.Item, operations []item.Operation, maxResult int64, done func([]item.Result, error)) {
 	x.RunWithHold(client, 0, k, was, operations, maxResult, done)
 }
 
 // RunWithHold is RunOnSet, but the removed members return to the set unless EndHold follows. hold is as in
-// item.SetCommand, and must be 0 unless CanHold is true.
+// item.SetCommand.
 func (x *Items) RunWithHold(client shard.Client, hold uint64, k item.Key, was *item.Item, operations []item.Operation, maxResult int64, done func([]item.Result, error)) {
 	c := &item.SetCommand{Key: k, MaxResult: min(max(maxResult, 0), item.MaxResultBytes), Operations: operations, Hold: hold}
 	if !slices.ContainsFunc(operations, func(op item.Operation) bool { return op.Kind.Writes() }) {
@@ -62,7 +59,7 @@ func (x *Items) readSet(c *item.SetCommand, done func([]item.Result, error)) {
 	x.node.Query(x.home(c.Key, true), q, shard.Recent, func(err error) { done(q.results, err) })
 }
 
-// writeSet proposes a command if the feature level and the memory allow it.
+// writeSet proposes a command if the memory allows it.
 func (x *Items) writeSet(client shard.Client, c *item.SetCommand, done func([]item.Result, error)) {
 	home, began := x.home(c.Key, true), x.node.Clock.Mono()
 	added, size, err := additions(c)
@@ -79,26 +76,7 @@ func (x *Items) writeSet(client shard.Client, c *item.SetCommand, done func([]it
 			results, _ := r.([]item.Result)
 			done(results, err)
 		}
-		x.submitAtLevel(setsLevel, &proposal{client: client, home: home, key: c.Key, command: c.AppendTo(nil), began: began, done: finish}, err)
-	})
-}
-
-// submitAtLevel submits a proposal once the feature level allows it, unless it is refused. The level comes last, so
-// that a refused write does not prevent a downgrade.
-func (x *Items) submitAtLevel(level uint32, p *proposal, refusal error) {
-	if refusal != nil {
-		p.done(nil, refusal)
-		return
-	}
-	x.node.RequireLevel(level, func(err error) {
-		if err == nil && x.node.Abandoned(p.client, p.began) {
-			err = shard.UnavailableError(false)
-		}
-		if err != nil {
-			p.done(nil, err)
-			return
-		}
-		x.submit(p)
+		x.submitReserved(&proposal{client: client, home: home, key: c.Key, command: c.AppendTo(nil), began: began, done: finish}, err)
 	})
 }
 
@@ -284,4 +262,17 @@ func (q *setsQuery) Reply(f *codec.Fields) {
 func (q *setsQuery) Answer(s *shard.Shard, done func(error)) {
 	q.found = q.items.component(s.ID()).sets(q.items.now())
 	done(nil)
+}
+
+// submitReserved submits a proposal after the reservation of its memory, unless that has ended with a refusal, or the
+// client has gone meanwhile.
+func (x *Items) submitReserved(p *proposal, refusal error) {
+	switch {
+	case refusal != nil:
+		p.done(nil, refusal)
+	case x.node.Abandoned(p.client, p.began):
+		p.done(nil, shard.UnavailableError(false))
+	default:
+		x.submit(p)
+	}
 }

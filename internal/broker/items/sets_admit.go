@@ -6,11 +6,11 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/item"
 )
 
-// AdmitToSets checks that the limits and the feature level allow writes to several sorted sets, and stores nothing.
+// AdmitToSets checks that the limits allow writes to several sorted sets, and stores nothing.
 // The memory for new members stays reserved until release is called, so the caller may add them with the flag
 // item.PutBack. It blocks. Errors: those of RunOnSet, except item.ErrWrongType. After an error nothing is reserved.
 func (x *Items) AdmitToSets(writes map[item.Key][]item.Operation) (release func(), err error) {
-	reserved, creates := int64(0), false
+	var reserved int64
 	release = func() { x.growing.Add(-reserved) }
 	for k, operations := range writes {
 		growth, err := x.admitToSet(k, operations)
@@ -18,15 +18,7 @@ func (x *Items) AdmitToSets(writes map[item.Key][]item.Operation) (release func(
 			release()
 			return nil, err
 		}
-		reserved, creates = reserved+growth, creates || err == nil && item.Creates(operations)
-	}
-	if creates {
-		raised := make(chan error, 1)
-		x.node.RequireLevel(setsLevel, func(err error) { raised <- err })
-		if err := <-raised; err != nil {
-			release()
-			return nil, err
-		}
+		reserved += growth
 	}
 	return release, nil
 }

@@ -19,7 +19,7 @@ const (
 	never = time.Duration(math.MaxInt64)
 )
 
-// The kinds of messages, since feature level 3.
+// The kinds of messages.
 const (
 	msgLock    byte = 56 + iota // asks for exclusive locks
 	msgGranted                  // the sender holds them for the receiver

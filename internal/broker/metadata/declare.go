@@ -245,16 +245,13 @@ type QueueSpec struct {
 	// Refusal, if not nil, is returned instead of creating the queue. If a queue of this
 	// name exists, the declaration is compared with it as usual.
 	Refusal error
-	// NeedsKafkaName refuses the creation with ErrUpgradeUnfinished if the queue's usual Kafka
-	// name is taken and the feature level is too low to give the queue an alias.
-	NeedsKafkaName bool
 }
 
 // DeclareQueue creates a queue, or a stream if the arguments say so, unless it
 // exists; see broker.Broker.DeclareQueue.
 func (x *Metadata) DeclareQueue(client shard.Client, s *QueueSpec, done func(t *shard.Topic, created bool, err error)) {
 	d := &declaration{tenant: shard.TenantKey(s.Tenant), name: s.Name, settings: s.Settings, protocolAttributes: s.ProtocolAttributes, refusal: s.Refusal, done: done}
-	d.client, d.needsKafkaName = client, s.NeedsKafkaName
+	d.client = client
 	d.queue = route.Queue{
 		Durable: s.Durable && !s.Exclusive, AutoDelete: s.AutoDelete, Exclusive: s.Exclusive, Arguments: s.Arguments,
 	}
@@ -310,8 +307,6 @@ type declaration struct {
 	refusal            error         // why it cannot be created
 	waited             time.Duration // see retryIfOwnerUnreachable
 	done               func(t *shard.Topic, created bool, err error)
-
-	needsKafkaName bool // see QueueSpec
 }
 
 func (m *machine) finishDeclaration(d *declaration, created bool, t *topic.Topic, err error) {
@@ -400,7 +395,9 @@ func (m *machine) createQueue(d *declaration) {
 		m.finishDeclaration(d, false, nil, err)
 		return
 	}
-	m.nameAndPropose(d, cmd)
+	// topic.Spelling can map two objects to one Kafka name. The later one gets an alias, if Kafka clients see it.
+	cmd.Distinct = cmd.KafkaName() != "" && !d.queue.Exclusive
+	m.proposeQueue(d, cmd)
 }
 
 func (m *machine) proposeQueue(d *declaration, cmd *topic.CreateTopic) {

@@ -5,12 +5,10 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/codec"
 	"github.com/polylog-mq/polylog/internal/record"
-	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/route"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
@@ -31,8 +29,6 @@ type definition struct {
 	trusts Trust
 	// propose is Proposer.Propose, or Member.ProposeAdmitted for a request that has been admitted.
 	propose func(shard.Client, shard.Kind, []byte, func(any, error))
-	// waited is how long the definition has waited for the upgrade to become final.
-	waited time.Duration
 }
 
 // proposeDefinition proposes d unless a denial forbids it at its place in the log. Only the group's loop calls it.
@@ -41,43 +37,18 @@ func (m *machine) proposeDefinition(d definition, done func(result any, err erro
 		d.propose(d.client, d.kind, d.cmd.AppendTo(nil), done)
 		return
 	}
-	retry := func() { m.Post(func() { m.proposeDefinition(d, done) }) }
-	node, on := m.meta.node, m.dependenciesOf(d.cmd)
-	switch err := m.meta.checkDenials(&d, &on); {
-	case err != nil:
+	on := m.dependenciesOf(d.cmd)
+	if err := m.meta.checkDenials(&d, &on); err != nil {
 		done(nil, err)
-	case node.FeatureLevel() >= member.Level2:
-		d.propose(d.client, shard.KindGuarded, d.cmd.AppendTo(append(on.digest(), byte(d.kind))), func(result any, err error) {
-			if errors.Is(err, errGuardFailed) {
-				retry()
-				return
-			}
-			done(result, err)
-		})
-	case node.Store.Format() < member.Level2 || !m.members.Snapshot().Founded():
-		// No SNS topic can overtake the command: a single node keeps the order, and a cluster calls FlushUnguarded.
-		d.propose(d.client, d.kind, d.cmd.AppendTo(nil), done)
-	case d.waited < changeTimeout:
-		d.waited += changeRetryDelay
-		node.Clock.AfterFunc(changeRetryDelay, retry)
-	default:
-		done(nil, shard.ErrUpgradeUnfinished)
+		return
 	}
-}
-
-// FlushUnguarded reports whether every definition that this node has proposed without a guard is in the log, or never
-// will be. If not, it starts a flush, and the caller asks again later. A member of a cluster calls it after raising its
-// data format, and feature level 2 must wait for it. Safe from any goroutine.
-func (x *Metadata) FlushUnguarded() bool {
-	if x.flushing.CompareAndSwap(false, true) {
-		// A node's commands are applied in order, so any command will do. This one changes nothing.
-		x.DeletePolicy(shard.NoClient, DefaultTenant, "", false, func(err error) {
-			applied := err == nil || errors.Is(err, route.ErrUnknownPolicy)
-			x.flushed.Store(applied)
-			x.flushing.Store(applied)
-		})
-	}
-	return x.flushed.Load()
+	d.propose(d.client, shard.KindGuarded, d.cmd.AppendTo(append(on.digest(), byte(d.kind))), func(result any, err error) {
+		if errors.Is(err, errGuardFailed) {
+			m.Post(func() { m.proposeDefinition(d, done) })
+			return
+		}
+		done(result, err)
+	})
 }
 
 // applyGuarded applies the command in a guarded command, if its dependencies have the expected digest.

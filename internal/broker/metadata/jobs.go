@@ -9,7 +9,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/job"
-	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/relation"
 	"github.com/polylog-mq/polylog/internal/state/route"
 	"github.com/polylog-mq/polylog/internal/state/topic"
@@ -31,8 +30,8 @@ func (x *Metadata) Jobs() *JobsAndRelations { return atomicptr.Load(&x.jobs) }
 // reachable nodes have applied it, with the job after the change (nil after job.Delete). A commit
 // that a task has already proposed may still be applied afterwards. done must not block.
 //
-// Errors: those of package job, ErrUnknownTenant, ErrUnknownUser, relation.ErrUnknown,
-// ErrUpgradeUnfinished, and those of shard.Proposer.
+// Errors: those of package job, ErrUnknownTenant, ErrUnknownUser, relation.ErrUnknown, and
+// those of shard.Proposer.
 func (x *Metadata) ChangeJob(client shard.Client, cmd job.Command, done func(*job.Job, error)) {
 	x.proposeAboutJobs(client, shard.KindJob, cmd.AppendTo(nil), done)
 }
@@ -50,7 +49,7 @@ func (x *Metadata) ChangeRelations(client shard.Client, change *relation.Change,
 
 func (x *Metadata) proposeAboutJobs(client shard.Client, kind shard.Kind, body []byte, done func(*job.Job, error)) {
 	m := x.machine
-	propose := func(err error) {
+	m.changeBarrier(client, func(err error) {
 		if err != nil {
 			done(nil, err)
 			return
@@ -63,13 +62,6 @@ func (x *Metadata) proposeAboutJobs(client shard.Client, kind shard.Kind, body [
 			}
 			m.awaitReplicas(func() { done(j, nil) })
 		})
-	}
-	x.node.RequireLevel(member.Level2, func(err error) {
-		if err != nil {
-			done(nil, err)
-			return
-		}
-		m.changeBarrier(client, propose)
 	})
 }
 

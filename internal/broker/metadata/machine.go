@@ -274,9 +274,6 @@ func (m *machine) afterCatalogCommand(cmd topic.CatalogCommand, result *topic.Re
 		m.meta.node.PublishSlots(m.catalog)
 	}
 	if t := result.Topic; t != nil {
-		if own && t.Deleted {
-			m.logEndedSubscriptions(t)
-		}
 		m.updateIndexes(cmd, t)
 		if own && !t.Deleted {
 			m.logIgnoredOfTopic(t)

@@ -59,7 +59,6 @@ type Metadata struct {
 	machine *machine
 	frozen  *frozen.Protections
 	deleted deletions
-	claims  claims
 	users   atomicptr.Pointer[access.Snapshot]
 
 	accessChanged shard.Signal
@@ -77,8 +76,6 @@ type Metadata struct {
 	partitionGuard atomicptr.Pointer[PartitionGuard]
 	// copyGuard is nil until GuardCopies is called.
 	copyGuard atomicptr.Pointer[CopyGuard]
-	// flushing is set once FlushUnguarded has proposed its command, and flushed once that is applied.
-	flushing, flushed atomic.Bool
 	// queuesCreated and queuesDeleted count the creations and deletions that this node has
 	// applied.
 	queuesCreated, queuesDeleted atomic.Int64
@@ -88,11 +85,9 @@ type Metadata struct {
 	// incarnation is the number of times that this node has started. It is 0 until the current
 	// start is registered.
 	incarnation atomic.Uint64
-	// verifierChanges orders this node's changes of SCRAM credentials below feature level 2.
-	verifierChanges serialQueue
-	contact         contact
-	unroutable      unroutableCounts
-	ignored         ignored.Log
+	contact     contact
+	unroutable  unroutableCounts
+	ignored     ignored.Log
 }
 
 // New returns a node's Metadata and its internal API.

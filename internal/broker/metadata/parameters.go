@@ -57,7 +57,7 @@ func (x *Metadata) WatchParameters() (all []Parameter, changed <-chan struct{}) 
 // ErrUnknownTenant, ErrUnknownUser, ErrPolicy.
 func (x *Metadata) PutParameter(client shard.Client, p *Parameter, done func(created bool, err error)) {
 	cmd := &parameter.Put{Parameter: Parameter{Key: keyOf(p.Key), Value: p.Value, Author: p.Author}}
-	x.withAuthor(&cmd.Author, func() { x.machine.proposeParameter(client, cmd, done) }, func(err error) { done(false, err) })
+	x.machine.proposeParameter(client, cmd, done)
 }
 
 // DeleteParameter deletes a parameter. Error: ErrUnknownParameter.

@@ -27,9 +27,7 @@ func (x *Metadata) PutPolicy(client shard.Client, p *Policy, done func(created b
 	}
 	cmd := &route.PutPolicy{Policy: *p}
 	cmd.Tenant = shard.TenantKey(p.Tenant)
-	x.withAuthor(&cmd.Author, func() {
-		x.machine.proposeRoute(client, cmd, func(r routeResult, err error) { done(r.Created, err) })
-	}, func(err error) { done(false, err) })
+	x.machine.proposeRoute(client, cmd, func(r routeResult, err error) { done(r.Created, err) })
 }
 
 // DeletePolicy deletes a policy. ErrUnknownPolicy.

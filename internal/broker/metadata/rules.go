@@ -1,13 +1,11 @@
 package metadata
 
 import (
-	"errors"
 	"slices"
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/atomicptr"
 	"github.com/polylog-mq/polylog/internal/state/access"
-	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // Rules returns all rights in the default tenant as sorted ACL rules.
@@ -20,14 +18,11 @@ func (x *Metadata) OwnRules() []access.Rule { return atomicptr.Load(&x.users).Ow
 func (x *Metadata) RulesOf(user string) []access.Rule { return atomicptr.Load(&x.users).RulesOf(user) }
 
 // PutRules adds rules, all or none. If a rule is already stored with its host address written
-// in another form, the stored form is kept. Until an upgrade is final, addresses are stored in
-// canonical form. Errors: ErrInvalidRule, ErrInvalidPattern, ErrPolicy, and
-// ErrUpgradeUnfinished for a rule that is for an exchange or has no effect (access.Rule.CheckEffective).
+// in another form, the stored form is kept. Errors: ErrInvalidRule, ErrInvalidPattern, ErrPolicy.
 func (x *Metadata) PutRules(client shard.Client, list []access.Rule, done func(error)) {
-	finish := func(_ bool, err error) { done(err) }
 	list = slices.Clone(list)
 	for i, r := range list {
-		if err := r.Check(); err != nil { // checked first, so that an invalid rule does not raise the feature level
+		if err := r.Check(); err != nil {
 			done(err)
 			return
 		}
@@ -35,34 +30,7 @@ func (x *Metadata) PutRules(client shard.Client, list []access.Rule, done func(e
 			list[i] = stored[0]
 		}
 	}
-	if slices.ContainsFunc(list, func(r access.Rule) bool { return r.Type == access.Exchange }) {
-		x.node.RequireLevel(member.Level3, func(err error) {
-			if err != nil {
-				done(err)
-				return
-			}
-			x.machine.proposeAccess(client, &access.PutExchangeRules{Rules: list}, finish)
-		})
-		return
-	}
-	if !slices.ContainsFunc(list, access.Rule.Extended) {
-		x.machine.proposeAccess(client, &access.PutRules{Rules: list}, finish)
-		return
-	}
-	x.node.RequireLevel(member.Level2, func(err error) {
-		if err == nil {
-			x.machine.proposeAccess(client, &access.PutExtendedRules{Rules: list}, finish)
-			return
-		}
-		for i := range list {
-			list[i].Host = access.CanonicalHost(list[i].Host)
-		}
-		if !errors.Is(err, shard.ErrUpgradeUnfinished) || slices.ContainsFunc(list, access.Rule.Extended) {
-			done(err)
-			return
-		}
-		x.machine.proposeAccess(client, &access.PutRules{Rules: list}, finish)
-	})
+	x.machine.proposeAccess(client, &access.PutExchangeRules{Rules: list}, func(_ bool, err error) { done(err) })
 }
 
 // DeleteRules deletes rules, in whichever form their host addresses are written, and ignores
@@ -73,10 +41,6 @@ func (x *Metadata) DeleteRules(client shard.Client, list []access.Rule, done fun
 		for _, r := range list {
 			found = append(found, atomicptr.Load(&x.users).Spellings(r)...)
 		}
-		var cmd access.Command = &access.DeleteRules{Rules: found}
-		if slices.ContainsFunc(found, func(r access.Rule) bool { return r.PrincipalType != "" }) {
-			cmd = &access.DeleteExtendedRules{Rules: found} // storing such a rule already raised the feature level
-		}
-		x.machine.proposeUnless(client, err, cmd, func(_ bool, err error) { done(err) })
+		x.machine.proposeUnless(client, err, &access.DeleteExtendedRules{Rules: found}, func(_ bool, err error) { done(err) })
 	})
 }

@@ -6,7 +6,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/atomicptr"
 	"github.com/polylog-mq/polylog/internal/record"
-	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/route"
 	"github.com/polylog-mq/polylog/internal/state/subject"
 )
@@ -16,10 +15,10 @@ func (x *Metadata) Schemas() *subject.Snapshot { return atomicptr.Load(&x.schema
 
 // ChangeSchemas proposes a command of the schema registry, and calls done once all reachable
 // nodes have applied it. done must not block. Errors: those of package subject,
-// ErrUnknownTenant, ErrUpgradeUnfinished.
+// ErrUnknownTenant.
 func (x *Metadata) ChangeSchemas(client shard.Client, cmd *subject.Command, done func(subject.Result, error)) {
 	m, body := x.machine, cmd.AppendTo(nil)
-	propose := func(err error) {
+	m.changeBarrier(client, func(err error) {
 		if err != nil {
 			done(subject.Result{}, err)
 			return
@@ -28,13 +27,6 @@ func (x *Metadata) ChangeSchemas(client shard.Client, cmd *subject.Command, done
 			r, _ := result.(subject.Result)
 			m.awaitReplicas(func() { done(r, err) })
 		})
-	}
-	x.node.RequireLevel(max(member.Level2, cmd.Level), func(err error) {
-		if err != nil {
-			done(subject.Result{}, err)
-			return
-		}
-		m.changeBarrier(client, propose)
 	})
 }
 

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
-	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
@@ -27,9 +26,6 @@ type subscribing struct {
 	repeats func(*route.Binding) error
 }
 
-// errNeedsLevel3 makes subscribe raise the feature level and start again.
-var errNeedsLevel3 = errors.New("the subscription needs feature level 3")
-
 // authorOf returns the user for whom a client acts, or "".
 func authorOf(client shard.Client) string {
 	if c, ok := client.(UserClient); ok {
@@ -41,22 +37,13 @@ func authorOf(client shard.Client) string {
 // subscribe checks a subscription, and creates it unless it exists. done gets the existing or the new binding.
 func (x *Metadata) subscribe(client shard.Client, r *subscribing, done func(*route.Binding, error)) {
 	var existing *route.Binding
-	again := func(err error) {
-		if err != nil {
-			done(nil, err)
-			return
-		}
-		x.subscribe(client, r, done)
-	}
 	x.proposeBuilt(client, nil, func() (cmd route.Command, err error) {
 		cmd, existing, err = x.subscribeCommand(client, r)
 		return cmd, wrapLimitError(err)
 	}, func(result routeResult, err error) {
 		switch b := cmp.Or(result.Binding, existing); {
-		case errors.Is(err, errNeedsLevel3):
-			x.node.RequireLevel(member.Level3, again)
 		case errors.Is(err, route.ErrStale), errors.Is(err, route.ErrUnknownBinding):
-			again(nil)
+			x.subscribe(client, r, done)
 		case err != nil:
 			done(nil, err)
 		default:
@@ -88,16 +75,10 @@ func (x *Metadata) subscribeCommand(client shard.Client, r *subscribing) (route.
 			old = candidates[0]
 		}
 	}
-	switch {
-	case old != nil:
+	if old != nil {
 		return x.takeOver(client, old, &c), old, r.repeats(old)
-	case x.node.FeatureLevel() >= member.Level3:
-		return &c, nil, nil
-	case c.ByName:
-		return nil, nil, errNeedsLevel3
 	}
-	_, err := m.routes.CheckSubscribe(&c.Ends, m)
-	return &route.Subscribe{Ends: c.Ends}, nil, err
+	return &c, nil, nil
 }
 
 // takeOver returns the command for a request that repeats a subscription, or nil. The caller, whose rights have just
@@ -108,18 +89,13 @@ func (x *Metadata) takeOver(client shard.Client, old *route.Binding, c *route.Pu
 	if isPlainBinding || old.HasAuthor && old.Queue == "" || x.CopyRefusal(client, &route.Unbind{Ends: c.Ends}) != nil {
 		return nil
 	}
-	return x.replacement(old, c)
+	return replacement(old, c)
 }
 
-// replacement returns the command that replaces a binding by c, or nil if that would change nothing. Below feature
-// level 3, only the arguments can change.
-func (x *Metadata) replacement(old *route.Binding, c *route.PutSubscription) route.Command {
-	sameArguments, hasAuthors := bytes.Equal(old.Arguments, c.Arguments), x.node.FeatureLevel() >= member.Level3
-	switch {
-	case sameArguments && (!hasAuthors || old.HasAuthor && old.Author == c.Author && c.ByName == (old.Queue != "")):
+// replacement returns the command that replaces a binding by c, or nil if that would change nothing.
+func replacement(old *route.Binding, c *route.PutSubscription) route.Command {
+	if bytes.Equal(old.Arguments, c.Arguments) && old.HasAuthor && old.Author == c.Author && c.ByName == (old.Queue != "") {
 		return nil
-	case !hasAuthors:
-		return &route.AlterBinding{Number: old.Number, Was: old.Arguments, Arguments: c.Arguments}
 	}
 	c.Number, c.Was = old.Number, old.Arguments
 	return c

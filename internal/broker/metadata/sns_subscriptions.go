@@ -14,7 +14,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/sqsmessage"
 	"github.com/polylog-mq/polylog/internal/lib/immutable/btree"
 	"github.com/polylog-mq/polylog/internal/state/lease"
-	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/route"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
@@ -75,12 +74,12 @@ func (x *Metadata) Subscription(t *SNSTopic, id string) *Subscription {
 // Subscribe subscribes an SQS queue of the topic's tenant. Delivery is wrapped unless the attributes,
 // which have Amazon's names, say otherwise. An existing subscription stays as it is, and must have
 // the given attributes, or the error wraps ErrNotEquivalent. Other errors: ErrUnknownExchange,
-// ErrUnknownQueue, ErrInvalidArgument, ErrLocked, ErrPolicy, ErrUpgradeUnfinished.
+// ErrUnknownQueue, ErrInvalidArgument, ErrLocked, ErrPolicy.
 func (x *Metadata) Subscribe(client shard.Client, t *SNSTopic, queue string, attributes map[string]string, done func(*Subscription, error)) {
 	x.subscribeQueue(client, t, queue, attributes, false, done)
 }
 
-// SubscribeEndpoint is Subscribe, except that the queue need not exist yet. Such a subscription needs feature level 3.
+// SubscribeEndpoint is Subscribe, except that the queue need not exist yet.
 func (x *Metadata) SubscribeEndpoint(client shard.Client, t *SNSTopic, queue string, attributes map[string]string, done func(*Subscription, error)) {
 	x.subscribeQueue(client, t, queue, attributes, true, done)
 }
@@ -148,7 +147,7 @@ func (x *Metadata) bindWithAttributes(client shard.Client, b *Binding, by uint64
 // whose attributes have been changed. Only the group's loop calls it.
 func (m *machine) forSubscription(cmd route.Command, b *Binding) (proposed, guarded route.Command) {
 	e := b.ends()
-	if e.ToExchange || m.meta.node.FeatureLevel() < member.Level2 || asSNSTopic(m.routes.Snapshot().Exchange(e.Tenant, e.Source)) == nil {
+	if e.ToExchange || asSNSTopic(m.routes.Snapshot().Exchange(e.Tenant, e.Source)) == nil {
 		return cmd, cmd
 	}
 	if _, binds := cmd.(*route.Bind); binds {
@@ -236,7 +235,7 @@ func (m *machine) roomInTopic(t *Exchange, own []*route.Binding, filtered bool) 
 
 // AlterSubscription replaces the given attributes of a subscription; the value "" resets one. Every
 // message is routed by either the old or the new attributes. Errors: ErrUnknownSubscription,
-// ErrInvalidArgument, ErrLocked, ErrTooManyFilters, ErrMirrored, ErrUpgradeUnfinished.
+// ErrInvalidArgument, ErrLocked, ErrTooManyFilters, ErrMirrored.
 func (x *Metadata) AlterSubscription(client shard.Client, s *Subscription, attributes map[string]string, done func(error)) {
 	changed, err := subscriptionRules.parse(attributes)
 	if err != nil {
@@ -258,7 +257,7 @@ func (x *Metadata) AlterSubscription(client shard.Client, s *Subscription, attri
 			return nil, nil //nolint:nilnil // no command is no error
 		}
 		c := &route.PutSubscription{Ends: e, Author: authorOf(client), ByName: b.Queue != ""}
-		return x.replacement(b, c), x.checkSubscription(c, b, 0)
+		return replacement(b, c), x.checkSubscription(c, b, 0)
 	}, done)
 }
 
@@ -278,12 +277,11 @@ func (x *Metadata) CopySubscription(b *Binding, done func(error)) {
 		if to := x.machine.catalog.Lookup(c.Tenant, c.Destination); old.Queue != "" && (to == nil || to.Mirror.Job == 0) {
 			c.ByName = true // the source's queue has no copy here
 		}
-		return x.replacement(old, c), x.checkSubscription(c, old, 0)
+		return replacement(old, c), x.checkSubscription(c, old, 0)
 	}, done)
 }
 
-// Unsubscribe deletes a subscription. Errors: ErrUnknownSubscription, ErrLocked, ErrMirrored,
-// ErrUpgradeUnfinished.
+// Unsubscribe deletes a subscription. Errors: ErrUnknownSubscription, ErrLocked, ErrMirrored.
 func (x *Metadata) Unsubscribe(client shard.Client, s *Subscription, done func(error)) {
 	x.alterRoute(client, func() (route.Command, error) {
 		_, _, err := x.changeable(client, s)

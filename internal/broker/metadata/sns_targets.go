@@ -5,7 +5,6 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/broker/sqsmessage"
-	"github.com/polylog-mq/polylog/internal/lib/immutable/btree"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/route"
@@ -18,28 +17,11 @@ import (
 // keepsSubscriptions reports whether the SNS subscriptions of a topic outlive it. Those of temporary queues do not.
 // It is a part of Apply, so its answer for a given state must never change.
 func (m *machine) keepsSubscriptions(t *topic.Topic) bool {
-	return t != nil && KeepsSubscriptions(m.members.Snapshot().FeatureLevel(), definitionOf(t))
+	return t != nil && m.members.Snapshot().FeatureLevel() >= member.Level3 && KeepsSubscriptions(definitionOf(t))
 }
 
-// KeepsSubscriptions reports whether the SNS subscriptions of a queue outlive it at a feature level.
-func KeepsSubscriptions(level uint32, q *route.Queue) bool {
-	return level >= member.Level3 && q.Durable && !q.AutoDelete && !q.IsStream()
-}
-
-// logEndedSubscriptions warns if a deleted queue takes SNS subscriptions with it only because of the feature level.
-func (m *machine) logEndedSubscriptions(t *topic.Topic) {
-	if m.keepsSubscriptions(t) || !KeepsSubscriptions(member.Level3, definitionOf(t)) {
-		return
-	}
-	bindings := m.routes.BindingsTo(route.Dest{Topic: t.ID})
-	for b := range btree.All(bindings) {
-		if b.Arguments.SNSAttribute(route.RawMessageDelivery) != "" {
-			m.meta.node.Log.Warn("a deleted queue's SNS subscriptions have ended; after 'polylog cluster finish-upgrade' they outlive their queues",
-				"queue", t.Name, "vhost", route.TenantName(t.Tenant))
-			return
-		}
-	}
-}
+// KeepsSubscriptions reports whether the SNS subscriptions of a queue outlive it.
+func KeepsSubscriptions(q *route.Queue) bool { return q.Durable && !q.AutoDelete && !q.IsStream() }
 
 // SubscriptionTarget implements queues.Definitions.
 func (h Hooks) SubscriptionTarget(source *route.Exchange, b *route.Binding) *shard.Topic {

@@ -4,13 +4,11 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"maps"
 	"strings"
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/broker/sqsmessage"
-	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
@@ -98,7 +96,7 @@ func (x *Metadata) SNSTopics(tenant string) (all []*SNSTopic) {
 
 // CreateSNSTopic creates an SNS topic. An existing one stays as it is, and must have the attributes
 // and tags that s names, or the error wraps ErrNotEquivalent. Other errors: ErrUnknownTenant,
-// ErrInvalidArgument (also for a topic that a denial would not protect), ErrPolicy, ErrUpgradeUnfinished.
+// ErrInvalidArgument (also for a topic that a denial would not protect), ErrPolicy.
 func (x *Metadata) CreateSNSTopic(client shard.Client, s *SNSTopicSpec, done func(created bool, err error)) {
 	cmd, err := s.declaration()
 	if err != nil {
@@ -164,8 +162,7 @@ func checkFIFOAttributes(all map[string]string, fifo bool) error {
 	return nil
 }
 
-// declareSNSTopic checks and proposes a declaration. A new topic waits for feature level 2 because
-// older nodes would ignore the attributes.
+// declareSNSTopic checks and proposes a declaration.
 func (x *Metadata) declareSNSTopic(client shard.Client, cmd *route.DeclareExchange, trusts Trust, done func(created bool, err error)) {
 	asked, err := checkSNSDeclaration(cmd)
 	if err != nil {
@@ -210,7 +207,7 @@ func (x *Metadata) sameTopic(asked map[string]string, exchange *Exchange) error 
 }
 
 // AlterSNSTopic changes a topic's attributes and tags. c must not be modified until done is called.
-// Errors: ErrUnknownExchange, ErrInvalidArgument, ErrTooManyTags, ErrMirrored, ErrUpgradeUnfinished.
+// Errors: ErrUnknownExchange, ErrInvalidArgument, ErrTooManyTags, ErrMirrored.
 func (x *Metadata) AlterSNSTopic(client shard.Client, t *SNSTopic, c *SNSTopicChange, done func(error)) {
 	x.alterRoute(client, func() (route.Command, error) {
 		now := x.machine.routes.ExchangeByID(t.ID)
@@ -221,9 +218,6 @@ func (x *Metadata) AlterSNSTopic(client shard.Client, t *SNSTopic, c *SNSTopicCh
 			return nil, err
 		}
 		all, err := c.appliedTo(&SNSTopic{now})
-		if err == nil {
-			err = x.checkScopeChange(&SNSTopic{now}, all[route.FIFOThroughputScope])
-		}
 		if err != nil {
 			return nil, err
 		}
@@ -231,19 +225,9 @@ func (x *Metadata) AlterSNSTopic(client shard.Client, t *SNSTopic, c *SNSTopicCh
 	}, done)
 }
 
-// checkScopeChange refuses a new scope of deduplication that would let repeats through. Below feature level 3 the
-// subscribed queues cannot look for an id under its former scope.
-func (x *Metadata) checkScopeChange(t *SNSTopic, scope string) error {
-	if scope != route.ScopeMessageGroup || scope == t.Arguments.SNSAttribute(route.FIFOThroughputScope) ||
-		x.node.FeatureLevel() >= member.Level3 || len(x.Subscriptions(t)) == 0 {
-		return nil
-	}
-	return fmt.Errorf("changing %s of %q: %w", route.FIFOThroughputScope, t.Name, shard.ErrUpgradeUnfinished)
-}
-
 // CopySNSTopic gives an existing exchange the SNS attributes in the arguments of s and no others, and
 // keeps its bindings. It is for mirrors, whose source has allowed the change. Errors:
-// ErrUnknownExchange, ErrInvalidArgument, ErrUpgradeUnfinished.
+// ErrUnknownExchange, ErrInvalidArgument.
 func (x *Metadata) CopySNSTopic(s *ExchangeSpec, done func(error)) {
 	x.alterRoute(shard.NoClient, func() (route.Command, error) {
 		now := x.machine.routes.Snapshot().Exchange(shard.TenantKey(s.Tenant), s.Name)
@@ -302,7 +286,7 @@ func (x *Metadata) DeleteSNSTopic(client shard.Client, t *SNSTopic, done func(er
 	x.DeleteExchange(client, t.Tenant, t.Name, false, done)
 }
 
-// alterRoute proposes the command of feature level 2 that build returns. build runs on the group's
+// alterRoute proposes the command that build returns. build runs on the group's
 // loop, and again if the arguments that it read have changed before the command is applied. It
 // returns no command if there is nothing to change.
 func (x *Metadata) alterRoute(client shard.Client, build func() (route.Command, error), done func(error)) {
@@ -317,13 +301,6 @@ func (x *Metadata) alterRoute(client shard.Client, build func() (route.Command, 
 
 // proposeBuilt is alterRoute without the retry. Without a command, done gets an empty result.
 func (x *Metadata) proposeBuilt(client shard.Client, trusts Trust, build func() (route.Command, error), done func(routeResult, error)) {
-	x.proposeAtLevel(client, trusts, x.node.FeatureLevel() >= member.Level2, build, done)
-}
-
-// proposeAtLevel is proposeBuilt, given whether feature level 2 is reached. Raising the level ends the
-// way back to the previous version, so only a command that has passed its checks does that. The
-// command is then built again.
-func (x *Metadata) proposeAtLevel(client shard.Client, trusts Trust, reached bool, build func() (route.Command, error), done func(routeResult, error)) {
 	m := x.machine
 	m.changeBarrier(client, func(err error) {
 		var cmd route.Command
@@ -335,14 +312,6 @@ func (x *Metadata) proposeAtLevel(client shard.Client, trusts Trust, reached boo
 			done(routeResult{}, err)
 		case cmd == nil: // a concurrent request may have made the change, and not be answered yet
 			m.awaitReplicas(func() { done(routeResult{}, nil) })
-		case !reached:
-			x.node.RequireLevel(member.Level2, func(err error) {
-				if err != nil {
-					done(routeResult{}, err)
-					return
-				}
-				x.proposeAtLevel(client, trusts, true, build, done)
-			})
 		default:
 			m.commitRoute(client, cmd, trusts, done)
 		}

@@ -1,9 +1,6 @@
 package metadata
 
-import (
-	"github.com/polylog-mq/polylog/internal/state/member"
-	"github.com/polylog-mq/polylog/internal/state/topic"
-)
+import "github.com/polylog-mq/polylog/internal/state/topic"
 
 // spread makes a command that adds partitions keep them apart from the topic's others (ADR 55). It leaves
 // a new topic alone if its shards are given, or if it has one partition, which goes to the emptiest shard
@@ -25,12 +22,9 @@ func (m *machine) spread(cmd topic.CatalogCommand) {
 	}
 }
 
-// shardNodes returns the data shards with their nodes, or nil below feature level 3.
+// shardNodes returns the data shards with their nodes.
 func (m *machine) shardNodes() (all topic.Spread) {
 	members := m.members.Snapshot()
-	if members.FeatureLevel() < member.Level3 {
-		return nil
-	}
 	for _, id := range m.catalog.Shards() {
 		p := members.Placement(id)
 		all = append(all, topic.ShardNodes{Shard: id, Leader: p.Preferred(id), Voters: p.Voters})

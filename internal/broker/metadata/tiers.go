@@ -4,7 +4,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/atomicptr"
 	"github.com/polylog-mq/polylog/internal/record"
-	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/tier"
 )
 
@@ -22,20 +21,14 @@ func (x *Metadata) HasObjectStorage() bool {
 func (x *Metadata) WatchTierSetting(changed func()) { atomicptr.Store(&x.tierWatcher, &changed) }
 
 // ChangeTierSetting proposes a command, and calls done once this node has applied it. done must
-// not block. Errors: tier.ErrStale, ErrUpgradeUnfinished, and those of shard.Proposer.
+// not block. Errors: tier.ErrStale, and those of shard.Proposer.
 func (x *Metadata) ChangeTierSetting(cmd tier.LocationCommand, done func(error)) {
 	body := cmd.AppendTo(nil)
 	if _, err := tier.DecodeLocationCommand(body); err != nil { // logging it would stop every node
 		done(err)
 		return
 	}
-	x.node.RequireLevel(member.Level2, func(err error) {
-		if err != nil {
-			done(err)
-			return
-		}
-		x.machine.Proposer().Propose(shard.NoClient, shard.KindTierLocation, body, func(_ any, err error) { done(err) })
-	})
+	x.machine.Proposer().Propose(shard.NoClient, shard.KindTierLocation, body, func(_ any, err error) { done(err) })
 }
 
 func (m *machine) applyTierLocation(now record.LogTime, payload []byte) error {

@@ -93,13 +93,12 @@ type NewTopic struct {
 	Queue      *lease.Settings
 	Attributes []byte
 	// AnyKafkaName is for protocols other than Kafka: a name that Kafka clients would confuse
-	// with another is not refused. The caller calls PrepareKafkaName first.
+	// with another is not refused.
 	AnyKafkaName bool
 	// Beside, if not nil, places partition i in the shard of Beside's partition i, starting
-	// again at Beside's first partition after its last. It is ignored below feature level 2, so
-	// the caller calls RequireLevel first.
+	// again at Beside's first partition after its last.
 	Beside *shard.Topic
-	// Mirror, if not zero, makes the topic a mirror. Its job exists, so the feature level is 2.
+	// Mirror, if not zero, makes the topic a mirror.
 	Mirror topic.Mirror
 }
 
@@ -133,13 +132,12 @@ func (x *Metadata) CreateTopics(client shard.Client, topics []NewTopic, validate
 			r.finishOne()
 			continue
 		}
-		r.changeConfig(i, topic.NamesValidation(cmd), func(c *topic.Catalog) (topic.CatalogCommand, error) {
-			cmd.Distinct = t.AnyKafkaName && x.node.FeatureLevel() >= member.Level2
-			switch {
-			case !cmd.Distinct && cmd.Tenant == "" && c.Lookup("", t.Name) == nil && c.KafkaNameTaken(t.Name):
-				return nil, fmt.Errorf("%w: %q is the Kafka name of a stream or queue", topic.ErrTopicExists, t.Name)
-			case t.AnyKafkaName:
+		r.change(i, func(c *topic.Catalog) (topic.CatalogCommand, error) {
+			switch cmd.Distinct = t.AnyKafkaName; {
+			case cmd.Distinct:
 				return cmd, nil
+			case cmd.Tenant == "" && c.Lookup("", t.Name) == nil && c.KafkaNameTaken(t.Name):
+				return nil, fmt.Errorf("%w: %q is the Kafka name of a stream or queue", topic.ErrTopicExists, t.Name)
 			}
 			return cmd, c.CheckDistinct(cmd)
 		})
@@ -166,7 +164,7 @@ func (x *Metadata) newTopic(t *NewTopic) (*topic.CreateTopic, error) {
 		}
 		cmd.Partitions, cmd.Lease, cmd.Attributes = 1, t.Queue.AppendTo(nil), t.Attributes
 	}
-	if t.Beside != nil && x.node.FeatureLevel() >= member.Level2 {
+	if t.Beside != nil {
 		for _, p := range t.Beside.Partitions {
 			cmd.Shards = append(cmd.Shards, p.Shard())
 		}
@@ -283,7 +281,7 @@ func (x *Metadata) AlterTopics(client shard.Client, topics []AlterTopic, validat
 	r := x.newRequest(client, len(topics), validateOnly, done)
 	for i, a := range topics {
 		r.results[i].Name = a.Name
-		r.changeConfig(i, topic.NamesValidation(&topic.AlterConfigs{Changes: a.Changes}), func(c *topic.Catalog) (topic.CatalogCommand, error) {
+		r.change(i, func(c *topic.Catalog) (topic.CatalogCommand, error) {
 			t, err := x.lookup(c, TopicRef{Name: a.Name, UUID: a.UUID})
 			if err == nil {
 				err = cmp.Or(x.configRefusal(client, t, &a), checkAlterable(t, &a))
@@ -315,24 +313,6 @@ func (x *Metadata) newRequest(client shard.Client, n int, validateOnly bool, don
 		done(r.results)
 	}
 	return r
-}
-
-// changeConfig is like r.change, for a command that contains topic settings. Settings for
-// schema validation need feature level 2, so changeConfig raises the level first, unless the
-// request only validates.
-func (r *request) changeConfig(i int, namesValidation bool, command func(*topic.Catalog) (topic.CatalogCommand, error)) {
-	if !namesValidation || r.validateOnly {
-		r.change(i, command)
-		return
-	}
-	r.meta.node.RequireLevel(member.Level2, func(err error) {
-		if err != nil {
-			r.results[i].Err = fmt.Errorf("%w: schema validation: %w", topic.ErrInvalidConfig, err)
-			r.finishOne()
-			return
-		}
-		r.change(i, command)
-	})
 }
 
 // change applies or validates a change of topic i and records the result. The callback

@@ -8,7 +8,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/lease"
-	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/route"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
@@ -18,7 +17,7 @@ import (
 // TrashOptions configures the trash. The zero value is the default.
 type TrashOptions struct {
 	// Retention is how long the objects that this node deletes are kept. If it is nil, that is
-	// DefaultTrashRetention, or 0 in a cluster that had topics before feature level 3.
+	// DefaultTrashRetention, or 0 in a cluster that had topics before it had a trash.
 	Retention *time.Duration
 	// AnyAge also keeps the objects that clients delete soon after their creation. It is for tests.
 	AnyAge bool
@@ -79,12 +78,9 @@ func deleterOf(client shard.Client) Deleter {
 	return Deleter{Client: client}
 }
 
-// TrashRetention returns how long the objects that this node deletes are kept, 0 if there is no trash. It never
-// raises the feature level, because a deletion must not end the way back to the previous release.
+// TrashRetention returns how long the objects that this node deletes are kept, 0 if there is no trash.
 func (x *Metadata) TrashRetention() time.Duration {
 	switch chosen := x.opts.Trash.Retention; {
-	case x.node.FeatureLevel() < member.Level3:
-		return 0
 	case chosen != nil:
 		return min(*chosen, topic.MaxTrashMs*time.Millisecond)
 	case x.trashByDefault.Load():
@@ -100,10 +96,7 @@ func (x *Metadata) WhyPermanent(t *shard.Topic) string {
 
 // whyPermanent is WhyPermanent for an object's declaration, which may be nil, and its settings.
 func (x *Metadata) whyPermanent(q *route.Queue, s *topic.Settings) string {
-	switch {
-	case x.node.FeatureLevel() < member.Level3:
-		return "the trash needs 'polylog cluster finish-upgrade'"
-	case x.TrashRetention() <= 0:
+	if x.TrashRetention() <= 0 {
 		return "trash.retention is 0"
 	}
 	return whyUnkept(q, s)

@@ -7,7 +7,6 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
-	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
@@ -42,7 +41,7 @@ func (m *machine) steer(cmd *topic.CreateTopic) error {
 		return m.checkShards(m.catalog.SlotShard(topic.SlotOf("", cmd.Affinity)))
 	}
 	usable := slices.DeleteFunc(m.catalog.EmptiestShards(), func(id record.ShardID) bool { return m.meta.node.Shard(id).Unavailable() })
-	if len(usable) == 0 || m.meta.node.FeatureLevel() < member.Level2 {
+	if len(usable) == 0 {
 		return unavailable
 	}
 	cmd.Shards = usable

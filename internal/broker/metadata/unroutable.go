@@ -10,7 +10,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/atomicptr"
 	"github.com/polylog-mq/polylog/internal/record"
-	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/route"
 	"github.com/polylog-mq/polylog/internal/state/unroutable"
 )
@@ -63,8 +62,7 @@ func (x *Metadata) unroutableID(tenant, name string) (id unroutable.Exchange, ok
 }
 
 // CountUnroutable counts a client's message that no queue has received. key is not retained. The
-// count is logged within unroutableInterval, and lost if the node crashes before that. Below feature
-// level 3 it stays in memory: counting never raises the level.
+// count is logged within unroutableInterval, and lost if the node crashes before that.
 func (x *Metadata) CountUnroutable(tenant, exchange string, key []byte, outcome unroutable.Outcome) {
 	id, ok := x.unroutableID(tenant, exchange)
 	if !ok {
@@ -179,7 +177,7 @@ func (x *Metadata) LogUnroutable() {
 func (x *Metadata) nextUnroutable() *unroutable.Add {
 	u, routes := &x.unroutable, x.node.Routes.Snapshot()
 	maps.DeleteFunc(u.unsent, func(id unroutable.Exchange, _ *unsentCounts) bool { return routes.ExchangeByID(route.ID(id.ID)) == nil })
-	if u.proposing || x.node.FeatureLevel() < member.Level3 || x.machine.Leader() == 0 {
+	if u.proposing || x.machine.Leader() == 0 {
 		return nil
 	}
 	if u.sent == nil || atomicptr.Load(&u.logged).Includes(u.sent) {

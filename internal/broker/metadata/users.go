@@ -1,16 +1,12 @@
 package metadata
 
 import (
-	"errors"
 	"fmt"
-	"sync"
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/atomicptr"
 	"github.com/polylog-mq/polylog/internal/record"
-	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/state/access"
-	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
@@ -129,122 +125,19 @@ func (x *Metadata) hash(cmd *access.PutUser, password string) error {
 
 // PutVerifier sets a user's password from a SCRAM verifier, and creates the user if necessary.
 // It invalidates a password set with PutUser, for every mechanism. A verifier that PutVerifier
-// set for the other mechanism stays, as in Kafka. Errors: ErrInvalidUser, ErrPolicy, and below
-// feature level 2 ErrNotLeader.
+// set for the other mechanism stays, as in Kafka. Errors: ErrInvalidUser, ErrPolicy.
 func (x *Metadata) PutVerifier(client shard.Client, user string, v access.Verifier, done func(error)) {
 	if err := v.Check(); err != nil {
 		done(err)
 		return
 	}
-	if x.node.FeatureLevel() >= member.Level2 {
-		x.machine.proposeAccess(client, &access.ReplaceVerifier{User: user, Verifier: v}, func(_ bool, err error) { done(err) })
-		return
-	}
-	x.changeUser(client, user, &access.PutVerifier{User: user, Verifier: v}, done, func(u *User) access.Command {
-		for _, old := range u.Verifiers {
-			if old.Mechanism != v.Mechanism {
-				return &access.DeleteVerifier{User: user, Mechanism: old.Mechanism}
-			}
-		}
-		return nil
-	})
+	x.machine.proposeAccess(client, &access.ReplaceVerifier{User: user, Verifier: v}, func(_ bool, err error) { done(err) })
 }
 
 // DeleteVerifier removes a user's SCRAM verifier. Removing the last one removes the user's
-// password for every protocol. Error: ErrUnknownUser, also if there is no such verifier,
-// and below feature level 2 ErrNotLeader.
+// password for every protocol. Error: ErrUnknownUser, also if there is no such verifier.
 func (x *Metadata) DeleteVerifier(client shard.Client, user string, m access.Mechanism, done func(error)) {
-	if x.node.FeatureLevel() >= member.Level2 {
-		x.machine.proposeAccess(client, &access.RevokeVerifier{User: user, Mechanism: m}, func(_ bool, err error) { done(err) })
-		return
-	}
-	x.changeUser(client, user, &access.DeleteVerifier{User: user, Mechanism: m}, done, func(u *User) access.Command {
-		if len(u.Verifiers) == 1 && u.Verifiers[0].Mechanism == m {
-			return &access.PutVerifier{User: user, Verifier: u.Verifiers[0]} // this drops the hash
-		}
-		return nil
-	})
-}
-
-// changeUser changes a user's verifiers below feature level 2, where a change may take two
-// commands. This node runs one such change at a time, so that no change is based on an outdated
-// copy of the user.
-func (x *Metadata) changeUser(client shard.Client, name string, cmd access.Command, done func(error), before func(*User) access.Command) {
-	x.verifierChanges.add(func() {
-		x.changeInTwoSteps(client, name, cmd, func(err error) {
-			x.verifierChanges.finish()
-			done(err)
-		}, before)
-	})
-}
-
-// serialQueue runs asynchronous operations one at a time. It is safe for concurrent use.
-type serialQueue struct {
-	mu     sync.Mutex
-	starts []func() // starts[0] is the running operation
-}
-
-// add calls start once all earlier operations have called finish.
-func (q *serialQueue) add(start func()) {
-	q.mu.Lock()
-	q.starts = append(q.starts, start)
-	idle := len(q.starts) == 1
-	q.mu.Unlock()
-	if idle {
-		start()
-	}
-}
-
-func (q *serialQueue) finish() {
-	q.mu.Lock()
-	q.starts = q.starts[1:]
-	waiting := q.starts
-	q.mu.Unlock()
-	if len(waiting) > 0 {
-		waiting[0]()
-	}
-}
-
-// changeInTwoSteps proposes cmd. If the user has a password hash, all its verifiers derive from
-// that password, and the command that before() returns, if any, is applied first. If only that
-// first command is applied, the old password still works and the request can be repeated.
-//
-// Only the metadata leader changes a user that has a hash, and it never forwards the commands:
-// two nodes could otherwise decide on the same copy of the user. Others fail with ErrNotLeader.
-func (x *Metadata) changeInTwoSteps(client shard.Client, name string, cmd access.Command, done func(error), before func(*User) access.Command) {
-	m := x.machine
-	term := m.Term()
-	m.changeBarrier(client, func(err error) {
-		u := x.User(name)
-		if err != nil || u == nil || len(u.Hash) == 0 {
-			m.proposeUnless(client, err, cmd, func(_ bool, err error) { done(err) })
-			return
-		}
-		first := before(u)
-		if first == nil {
-			m.proposeInTerm(term, cmd, done)
-			return
-		}
-		m.proposeInTerm(term, first, func(err error) {
-			if err != nil && !errors.Is(err, access.ErrUnknownUser) { // ErrUnknownUser: another request was faster
-				done(err)
-				return
-			}
-			m.proposeInTerm(term, cmd, done)
-		})
-	})
-}
-
-// proposeInTerm proposes an access command if this node leads the metadata group in the given
-// term, and otherwise fails with ErrNotLeader.
-func (m *machine) proposeInTerm(term record.Term, cmd access.Command, done func(error)) {
-	if !m.Leads() || m.Term() != term {
-		done(fmt.Errorf("%w: until the upgrade is final, only the controller changes this user's credentials", replica.ErrNotLeader))
-		return
-	}
-	m.Propose(shard.KindAccess, cmd.AppendTo(nil), func(_ any, err error) {
-		m.awaitReplicas(func() { done(wrapLimitError(err)) })
-	})
+	x.machine.proposeAccess(client, &access.RevokeVerifier{User: user, Mechanism: m}, func(_ bool, err error) { done(err) })
 }
 
 // AccessKey returns the access key of an id, nil if there is none. It takes no lock.

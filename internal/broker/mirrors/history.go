@@ -1,8 +1,6 @@
 package mirrors
 
 import (
-	"fmt"
-
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/codec"
 	"github.com/polylog-mq/polylog/internal/record"
@@ -35,17 +33,10 @@ func (l *Log) Fields(f *codec.Fields) {
 	f.Require(l.Continuity <= replica.Forgotten, "continuity")
 }
 
-// historyLevel is the feature level from which a group's history survives a restart.
-const historyLevel = 2
-
 // Logs passes done the metadata log and each shard's log, compared with what an earlier call at any node has
-// returned. They include every entry that was committed before the call. Errors: shard.ErrUpgradeUnfinished, and
-// those of shard.Node.Query. If the node closes meanwhile, done may not be called.
+// returned. They include every entry that was committed before the call. Errors: those of
+// shard.Node.Query. If the node closes meanwhile, done may not be called.
 func (x *Mirrors) Logs(seen []Log, done func([]Log, error)) {
-	if x.node.FeatureLevel() < historyLevel {
-		done(nil, fmt.Errorf("this cluster cannot be mirrored yet: %w", shard.ErrUpgradeUnfinished))
-		return
-	}
 	points := map[record.ShardID]replica.Point{}
 	for _, l := range seen {
 		points[l.Shard] = l.Point

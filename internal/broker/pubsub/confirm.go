@@ -30,8 +30,6 @@ type Marks interface {
 	Raise(to record.NodeID, p Position, done func(error))
 	// Read returns another node's mark for this one, with every acknowledged Raise, or the zero value if it has none.
 	Read(from record.NodeID, done func(Position, error))
-	// Complete reports whether all nodes are known to write marks. It is called with the hub's lock.
-	Complete() bool
 }
 
 // marking is one call of Marks.Raise. Hub.mu guards it, and ended is closed once err is set.
@@ -112,8 +110,8 @@ func (h *Hub) mark(node record.NodeID, cancel <-chan struct{}) error {
 // checkMark calls then with whether a node may have confirmed messages that this node has neither received nor heard
 // of. The caller holds h.mu, and so does then.
 func (h *Hub) checkMark(node record.NodeID, then func(missed bool)) {
-	if complete := h.o.Marks.Complete(); !complete || h.stats.Subscribers == 0 {
-		then(!complete)
+	if h.stats.Subscribers == 0 {
+		then(false)
 		return
 	}
 	reported := h.incarnationOf(node).reported

@@ -9,8 +9,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/replica"
 )
 
-func (p port) Complete() bool { return p.level3 }
-
 func (p port) Raise(to record.NodeID, at Position, done func(error)) {
 	if pair := [2]record.NodeID{p.id, to}; p.markErr == nil && p.marks[pair].Before(at) {
 		p.marks[pair] = at
@@ -50,7 +48,6 @@ func TestACrashDropsSubscribersOnlyIfAMessageMayBeLost(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			n := newNetwork(t, 2)
-			n.level3 = true
 			subscriber := n.subscribe(2, "", Channel, "a")
 			n.play("settle " + c.steps + " settle")
 			n.expect(subscriber, strings.Fields(c.want)...)
@@ -61,7 +58,6 @@ func TestACrashDropsSubscribersOnlyIfAMessageMayBeLost(t *testing.T) {
 func TestAMarkIsValidForOneAbsence(t *testing.T) {
 	for second, want := range map[string]string{"": "", "publish confirm": "node_restarted:1"} {
 		n := newNetwork(t, 2)
-		n.level3 = true
 		n.play("down publish confirm up settle")
 		subscriber := n.subscribe(2, "", Channel, "a")
 		n.play("settle down " + second + " restart up settle wait")

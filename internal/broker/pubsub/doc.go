@@ -15,7 +15,7 @@
 //     node or a node connected to it, or else it is dropped. After a connection has failed, it is dropped
 //     when the publishing node reconnects, even after a restart, or has stayed away for absenceTimeout.
 //   - A crash loses only messages for which Confirm has not returned. It costs another node its subscribers only if
-//     the crashed node had published while the two were disconnected, or below feature level 3 (ADR 63).
+//     the crashed node had published while the two were disconnected (ADR 63).
 //   - A node that stops after Leave has reached a peer costs that peer no subscriber, nor does a node's first start.
 //   - Messages that are published through one node arrive in that order.
 //   - Publish never waits for a subscriber or a peer, and queues a bounded number of bytes.

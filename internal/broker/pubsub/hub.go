@@ -17,7 +17,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
-// Errors. The hub also returns shard.ErrUpgradeUnfinished in a cluster below feature level 2.
+// Errors.
 var (
 	// ErrLimit is wrapped by the refusal of a name that is too long, or of too many subscriptions.
 	ErrLimit = errors.New("limit exceeded")
@@ -68,9 +68,6 @@ type Options struct {
 	AccessVersion func() uint64
 	// IsCurrent returns false if the user that a client logged in as was deleted.
 	IsCurrent func(access.Principal) bool
-	// PeersReady reports whether the cluster's feature level allows this package's messages, and
-	// Alone whether there is no other node.
-	PeersReady, Alone func() bool
 	// IsRetired reports whether a node has been removed permanently.
 	IsRetired func(record.NodeID) bool
 	// Others returns the cluster's other nodes, without the retired ones. The result is read only.
@@ -177,13 +174,10 @@ func (h *Hub) Close() {
 	h.memory.Close()
 }
 
-// admit refuses a client's request if it could not cover the whole cluster. The caller holds h.mu.
+// admit refuses a client's request while the node leaves, and otherwise puts the hub in use. The caller holds h.mu.
 func (h *Hub) admit() error {
 	if h.leaving {
 		return replica.ErrStopped
-	}
-	if !h.o.PeersReady() && !h.o.Alone() {
-		return shard.ErrUpgradeUnfinished
 	}
 	if !h.active {
 		h.active = true

@@ -10,7 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/budget"
 	"github.com/polylog-mq/polylog/internal/lib/clock"
 	"github.com/polylog-mq/polylog/internal/record"
@@ -22,14 +21,12 @@ type network struct {
 	t       *testing.T
 	clock   *clock.Virtual
 	hubs    map[record.NodeID]*Hub
-	level2  bool
 	packets []packet
 	// sent counts the bytes for each node. frozen is a node that receives nothing.
 	sent   map[record.NodeID]int
 	frozen record.NodeID
-	// marks holds the marks by sender and receiver. With level3 the hubs rely on them, and markErr fails their use.
+	// marks holds the marks by sender and receiver. markErr fails their use.
 	marks   map[[2]record.NodeID]Position
-	level3  bool
 	markErr error
 }
 
@@ -52,7 +49,7 @@ func (p port) Work(to record.NodeID, _ uint64, _ uint32, body []byte) bool {
 const testBudget = 32 << 20
 
 func newNetwork(t *testing.T, nodes record.NodeID) *network {
-	n := &network{t: t, clock: clock.NewVirtual(time.Unix(0, 0)), hubs: map[record.NodeID]*Hub{}, level2: true, sent: map[record.NodeID]int{}}
+	n := &network{t: t, clock: clock.NewVirtual(time.Unix(0, 0)), hubs: map[record.NodeID]*Hub{}, sent: map[record.NodeID]int{}}
 	n.marks = map[[2]record.NodeID]Position{}
 	log := slog.New(slog.DiscardHandler)
 	for id := record.NodeID(1); id <= nodes; id++ {
@@ -60,7 +57,6 @@ func newNetwork(t *testing.T, nodes record.NodeID) *network {
 			Clock: n.clock, Logger: log, Budget: budget.New(testBudget, log),
 			Authorize:     func(access.Principal, access.Action, access.Resource) error { return nil },
 			AccessVersion: func() uint64 { return 0 }, IsCurrent: func(access.Principal) bool { return true },
-			PeersReady: func() bool { return n.level2 }, Alone: func() bool { return nodes == 1 },
 			IsRetired: func(record.NodeID) bool { return false },
 			Others: func() []record.NodeID {
 				return slices.DeleteFunc(slices.Sorted(maps.Keys(n.hubs)), func(other record.NodeID) bool { return other == id })
@@ -286,24 +282,6 @@ func TestSubscribersOfASlowNodeAreDropped(t *testing.T) {
 		if _, used = n.hubs[1].o.Budget.Usage(); used.Reserved != 0 {
 			t.Errorf("%d bytes stay reserved", used.Reserved)
 		}
-	}
-}
-
-func TestFeatureLevel(t *testing.T) {
-	n := newNetwork(t, 2)
-	n.level2 = false
-	_, published := n.hubs[1].Publish(&Message{Channel: "a"})
-	_, subscribed := n.hubs[1].NewSubscriber("", access.Principal{}, &client{}).Subscribe(Channel, []string{"a"})
-	if !errors.Is(published, shard.ErrUpgradeUnfinished) || !errors.Is(subscribed, shard.ErrUpgradeUnfinished) || len(n.sent) > 0 {
-		t.Errorf("a cluster at level 1: %v, %v, sent %v", published, subscribed, n.sent)
-	}
-	n = newNetwork(t, 1)
-	n.level2 = false
-	c := n.subscribe(1, "", Channel, "a")
-	n.publish(1, "a", "alone")
-	n.expect(c, "alone")
-	if n.hubs[1].Linked(2, true); len(n.sent) > 0 {
-		t.Error("a node that has joined at level 1 gets messages")
 	}
 }
 

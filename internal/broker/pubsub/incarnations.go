@@ -77,7 +77,7 @@ func (h *Hub) appendStops(batch []byte, to record.NodeID) []byte {
 // subscribers once they may have missed a message.
 func (h *Hub) startAbsence(node record.NodeID) {
 	last := h.incarnationOf(node)
-	if last.absence != nil || !h.maySend() {
+	if last.absence != nil || !h.active {
 		return
 	}
 	var timer clock.Timer

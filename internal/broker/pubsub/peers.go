@@ -174,9 +174,6 @@ func (h *Hub) flushAll() {
 	}
 }
 
-// maySend reports whether the hub is in use, and all nodes understand its messages.
-func (h *Hub) maySend() bool { return h.active && h.o.PeersReady() }
-
 func (p *peer) needsControl() bool {
 	return p.askTable || p.sendTable || !p.lost.empty() || len(p.changed) > 0
 }
@@ -187,7 +184,7 @@ func (h *Hub) flush(p *peer) {
 	if !h.active {
 		return
 	}
-	for h.maySend() && len(p.inFlight) < windowBatches && p.inFlightBytes < windowBytes {
+	for len(p.inFlight) < windowBatches && p.inFlightBytes < windowBytes {
 		if p.needsControl() {
 			control := batch{body: h.controlBatch(p), version: h.version}
 			if len(p.backlog) == 0 {
@@ -257,7 +254,7 @@ func (h *Hub) send(p *peer, b batch) bool {
 	return true
 }
 
-// probe retries what the transport or the feature level has held back, and sends an empty batch to
+// probe retries what the transport has held back, and sends an empty batch to
 // each peer that has stopped acknowledging: a peer cannot send its acknowledgement if it learns of a
 // connection later than this node does.
 func (h *Hub) probe() {
@@ -329,5 +326,5 @@ func (h *Hub) await(timeout time.Duration, cancel <-chan struct{}, done func() b
 }
 
 func (h *Hub) allPeers(done func(*peer) bool) bool {
-	return !h.maySend() || !slices.ContainsFunc(h.peers, func(p *peer) bool { return !done(p) })
+	return !h.active || !slices.ContainsFunc(h.peers, func(p *peer) bool { return !done(p) })
 }

@@ -18,7 +18,7 @@ const (
 	headerSize = 9
 )
 
-// The kinds of peer messages, since feature level 2.
+// The kinds of peer messages.
 const (
 	msgBatch byte = 48 + iota // operations
 	msgAck                    // the batch with this sequence number and all before it were handled

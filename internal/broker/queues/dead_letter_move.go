@@ -23,7 +23,7 @@ type move struct {
 	// settles is set if the move also settles the dead letters in the source;
 	// it then skips those that are no longer pending there.
 	settles bool
-	// counted makes it a shard.KindCountedMove, which needs feature level 3.
+	// counted makes it a shard.KindCountedMove.
 	counted bool
 	letters []movedLetter
 }

@@ -89,7 +89,7 @@ const (
 	reservationTimeout = 30 * time.Second
 )
 
-// Limits of SNS. All but the last two are Amazon's.
+// Limits of SNS. All but the last are Amazon's.
 const (
 	// MaxNotification bounds a message that is published through SNS or wrapped in its envelope, in
 	// bytes: the body, and the names, types and values of the attributes.
@@ -101,6 +101,4 @@ const (
 	// maxFederatedHeaders bounds the headers of a message for a federation link, in bytes. They must fit in one AMQP frame
 	// of 128 KiB, together with those that each link adds.
 	maxFederatedHeaders = 120 << 10
-	// topicSequencers is how many FIFO topics can submit messages at the same time.
-	topicSequencers = 16
 )

@@ -10,7 +10,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/record/removal"
 	"github.com/polylog-mq/polylog/internal/replica"
-	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // This file holds the clients' queue operations. They run locally if this node leads the shard,
@@ -211,9 +210,7 @@ func (q *Queue) discardAs(client shard.Client, why removal.Reason, offsets []rec
 	for i, o := range offsets {
 		body = codec.AppendVarint(codec.AppendVarint(body, o), sizes[i])
 	}
-	if q.owner.all.node.FeatureLevel() >= member.Level3 {
-		body = append(body, byte(why))
-	}
+	body = append(body, byte(why))
 	local := func(done func(int64, error)) { q.discard(why, offsets, sizes, done) }
 	forwardChange(q, client, &call{typ: reqDiscard, body: body, done: countReply(done)}, local, done)
 }

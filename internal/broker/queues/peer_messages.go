@@ -43,15 +43,15 @@ const (
 	reqClock    // a reading of the node's clock; see clock_stamp.go
 	reqAttach   // starts a round: lists the consumers and the sessions' leases
 	reqAttached // all consumers of the round have been sent
-	reqInFlight // since feature level 2
-	reqReserve  // since feature level 2
+	reqInFlight
+	reqReserve
 
 	// Only a node without a replica sends the remaining requests.
 	reqRefresh // asks again for the counts and settings of all queues
 	reqScheduled
 	reqAttempts
 
-	reqStatuses // since feature level 3
+	reqStatuses // any node sends it
 )
 
 // Responses from the leader to the client's node.
@@ -89,7 +89,7 @@ var wireErrors = [...]error{
 	ErrLeaseLost, ErrTooLong, shard.ErrStorage, errStalled,
 }
 
-// These errors keep their identity and their text. An older version takes them for ErrStorage.
+// These errors keep their identity and their text.
 const (
 	wireMalformed = 252
 	wireBucket    = 253

@@ -500,16 +500,13 @@ const (
 	reattachDelay = 100 * time.Millisecond
 )
 
-// discard handles a reqDiscard, which from feature level 3 ends with a reason.
+// discard handles a reqDiscard.
 func (p *proxy) discard(q *Queue, number uint64, r *codec.Reader) {
 	offsets := make([]record.Offset, r.Count(math.MaxInt32, 2))
 	sizes := make([]int, len(offsets))
 	for i := range offsets {
 		offsets[i], sizes[i] = record.Offset(r.Varint(0, math.MaxInt64)), int(r.Varint(0, math.MaxInt32))
 	}
-	why := removal.Deleted
-	if r.Len() > 0 {
-		why = removal.ReadReason(r)
-	}
+	why := removal.ReadReason(r)
 	q.discard(why, offsets, sizes, func(n int64, err error) { p.reply(number, err, codec.AppendVarint(nil, n)) })
 }

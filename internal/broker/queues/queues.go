@@ -18,9 +18,6 @@ type Queues struct {
 	budget          *budget.Budget // nil: deliveries reserve no memory
 	// opened counts the sessions that were opened.
 	opened atomic.Uint64
-	// sequencers order the messages of SNS FIFO topics, each of which uses the one at its id modulo
-	// their number.
-	sequencers [topicSequencers]sequencer
 	// NotifyCounts is for metrics.
 	NotifyCounts NotifyCounts
 }

@@ -7,7 +7,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/codec"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
-	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // This file lets operators see which records are in flight, and take records out of a queue
@@ -16,17 +15,10 @@ import (
 // reservation suspends a dispatcher's deliveries; see Queue.Reserve.
 type reservation struct{ owner uint64 }
 
-// leaderMayBeOlder reports whether another node may lead that knows only the requests of feature
-// level 1.
-func (q *Queue) leaderMayBeOlder() bool {
-	return q.owner.shard.Shared() && q.owner.all.node.FeatureLevel() < member.Level2
-}
-
 // InFlight returns, in order, the records in [from, to) that a consumer or a receiver holds. It
-// examines at most maxWaiting offsets, and changes nothing. During an upgrade from feature
-// level 1 only the leader's node finds any. Errors as for Discard.
+// examines at most maxWaiting offsets, and changes nothing. Errors as for Discard.
 func (q *Queue) InFlight(from, to record.Offset, done func([]Span, error)) {
-	if !q.owner.shard.Shared() || q.leaderMayBeOlder() {
+	if !q.owner.shard.Shared() {
 		q.inFlight(from, to, done)
 		return
 	}
@@ -52,22 +44,18 @@ func (q *Queue) inFlight(from, to record.Offset, done func([]Span, error)) {
 // records elsewhere first. A reservation also ends after reservationTimeout, and when the leader
 // changes. owner identifies the caller. The slice must not change until done is called.
 //
-// During an upgrade from feature level 1 a follower reserves nothing, and returns all offsets.
 // Errors: ErrBusy while another owner has a reservation, and those of Discard.
 func (q *Queue) Reserve(owner uint64, offsets []record.Offset, done func([]Span, error)) {
-	switch {
-	case !q.owner.shard.Shared():
+	if !q.owner.shard.Shared() {
 		q.reserve(owner, offsets, done)
-	case q.leaderMayBeOlder():
-		q.reserve(owner, offsets, retryIfNotLeader(done, func() { done(spansOf(offsets), nil) }))
-	default:
-		body := codec.AppendUvarint(codec.AppendUvarint(nil, owner), uint(len(offsets)))
-		for _, o := range offsets {
-			body = codec.AppendVarint(body, o)
-		}
-		local := func() { q.reserve(owner, offsets, retryIfNotLeader(done, func() { q.Reserve(owner, offsets, done) })) }
-		q.forward(&call{typ: reqReserve, body: body, local: local, done: spansReply(done)})
+		return
 	}
+	body := codec.AppendUvarint(codec.AppendUvarint(nil, owner), uint(len(offsets)))
+	for _, o := range offsets {
+		body = codec.AppendVarint(body, o)
+	}
+	local := func() { q.reserve(owner, offsets, retryIfNotLeader(done, func() { q.Reserve(owner, offsets, done) })) }
+	q.forward(&call{typ: reqReserve, body: body, local: local, done: spansReply(done)})
 }
 
 // reserve is Reserve at the leader.

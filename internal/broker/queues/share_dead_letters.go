@@ -36,8 +36,7 @@ func (h Hooks) checkLetter(l *shard.Letter) (*checkedLetter, error) {
 // SendLetters appends up to shard.MaxLetters dead letters of one source to their target
 // partitions. After an error the caller must resend them before any later ones; each then
 // arrives exactly once. None is sent if CheckLetter fails for one. done receives each letter's
-// delivery, which is zero if no target has it. Deleted targets are noticed only if counted is set, which
-// needs feature level 3.
+// delivery, which is zero if no target has it. Deleted targets are noticed only if counted is set.
 func (h Hooks) SendLetters(source record.PartitionID, letters []shard.Letter, counted bool, done func([]lease.Delivery, error)) {
 	moves := map[record.ShardID]*move{}
 	for i, l := range letters {

@@ -4,7 +4,6 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"strconv"
-	"sync"
 
 	"github.com/google/uuid"
 
@@ -12,38 +11,32 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/sqsmessage"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/dedup"
-	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
 // A FIFO topic has no log in which to recognize a repeat. A message therefore first claims its deduplication key in
 // the shard that the topic's name hashes to, and takes its id and sequence number from that claim (ADR 62).
 
-// sequencer numbers the messages of FIFO topics below feature level 3. It is locked while a message is submitted,
-// so that the messages published through one node have the same order in all queues.
-type sequencer struct {
-	sync.Mutex
-	last uint64
-}
-
 // sequenceNumber returns 20 digits for a time in ns since the Unix epoch.
 func sequenceNumber(ns uint64) string { return strconv.FormatUint(1e19+ns, 10) }
 
 // PublishingNode reports whether another node must publish a topic's messages, so that they have one order in all queues.
-// From feature level 3, that is the leader of a FIFO topic's home shard, which is 0 during an election.
+// That is the leader of a FIFO topic's home shard, which is 0 during an election.
 func (x *Queues) PublishingNode(topic *route.Exchange) (home record.ShardID, leader record.NodeID, elsewhere bool) {
 	home = x.node.Home(topic.Name)
 	s := x.node.Shard(home)
-	if !topic.FIFO || s == nil || !s.Shared() || x.node.FeatureLevel() < member.Level3 {
+	if !topic.FIFO || s == nil || !s.Shared() {
 		return home, x.node.ID, false
 	}
 	leader = s.Leader()
 	return home, leader, leader != x.node.ID
 }
 
-// publishInOrder is publish for a FIFO topic.
+// publishInOrder is publish for a FIFO topic: it publishes the message under the claim of its key, or of its former
+// key. The checks that may block come first, with a provisional id and number, because the claim is answered on a
+// shard's loop. That loop also gives the messages of one node the same order in all queues.
 func (o *outgoing) publishInOrder(done func(Notified, error)) {
-	x, m := o.queues, &o.message
+	m := &o.message
 	if m.Deduplication == nil {
 		m.Deduplication = sqsmessage.ContentID(m.Body)
 	}
@@ -53,22 +46,6 @@ func (o *outgoing) publishInOrder(done func(Notified, error)) {
 		// The original may have been published while the scope was still the topic.
 		former, o.dedupKey = o.dedupKey, deduplicationKey(o.topic, m.Group, m.Deduplication)
 	}
-	if x.node.FeatureLevel() >= member.Level3 {
-		o.claim(former, done)
-		return
-	}
-	s := &x.sequencers[o.topic.ID%topicSequencers]
-	s.Lock()
-	defer s.Unlock()
-	s.last = max(s.last+1, uint64(max(0, x.node.Clock.Now().UnixNano())))
-	o.envelope.SequenceNumber = sequenceNumber(s.last)
-	o.publish(done)
-}
-
-// claim publishes the message under the claim of its key, or of its former key, which may be zero. The checks that may
-// block come first, with a provisional id and number, because the claim is answered on a shard's loop. That loop also
-// gives the messages of one node the same order in all queues.
-func (o *outgoing) claim(former [16]byte, done func(Notified, error)) {
 	o.envelope.SequenceNumber = sequenceNumber(0)
 	forms, _, err := o.build()
 	if err == nil {
@@ -86,7 +63,7 @@ func (o *outgoing) claim(former [16]byte, done func(Notified, error)) {
 		if c.Former {
 			o.dedupKey = former
 		} else {
-			o.formerKey = former // an original from below feature level 3 has no claim
+			o.formerKey = former // the original has no claim if a release before 1.0.0 has published it
 		}
 		o.publishClaimed(c, done)
 	})

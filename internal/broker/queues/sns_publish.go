@@ -34,8 +34,7 @@ type Notification struct {
 // Notified is the result of publishing a Notification.
 type Notified struct {
 	MessageID string
-	// SequenceNumber is set for a FIFO topic. Its 20 digits grow with each of the topic's messages;
-	// below feature level 3, only with those that this node publishes.
+	// SequenceNumber is set for a FIFO topic. Its 20 digits grow with each of the topic's messages.
 	SequenceNumber string
 	// Queues is the number of queues that the message was for. It is also set if a queue is full.
 	Queues int

@@ -9,7 +9,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/record/removal"
 	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/state/lease"
-	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
@@ -31,31 +30,28 @@ type SessionID struct {
 
 // Statuses passes done the states of the records at some offsets, in their order. Each was true at some
 // moment during the call, and a majority has confirmed the leader that gave it. All are unknown for a
-// topic that is not consumed as a queue, and below feature level 3 at a node that does not lead. It changes
-// nothing. The slice must not change until done is called. Errors are as for Discard.
+// topic that is not consumed as a queue. It changes nothing. The slice must not change until done is called.
+// Errors are as for Discard.
 func (q *Queue) Statuses(offsets []record.Offset, done func([]Status, error)) {
-	switch {
-	case !q.owner.shard.Shared():
+	if !q.owner.shard.Shared() {
 		q.statuses(offsets, done)
-	case q.owner.all.node.FeatureLevel() < member.Level3:
-		q.statuses(offsets, retryIfNotLeader(done, func() { done(make([]Status, len(offsets)), nil) }))
-	default:
-		q.forward(&call{
-			typ: reqStatuses, body: shard.AppendList(nil, offsets, codec.AppendVarint[record.Offset]),
-			local: func() { q.statuses(offsets, retryIfNotLeader(done, func() { q.Statuses(offsets, done) })) },
-			done: func(r *codec.Reader, err error) {
-				if err != nil {
-					done(nil, err)
-					return
-				}
-				list := shard.ReadList(r, readStatus)
-				if len(list) != len(offsets) {
-					r.Fail("%d states for %d offsets", len(list), len(offsets))
-				}
-				done(list, r.Err())
-			},
-		})
+		return
 	}
+	q.forward(&call{
+		typ: reqStatuses, body: shard.AppendList(nil, offsets, codec.AppendVarint[record.Offset]),
+		local: func() { q.statuses(offsets, retryIfNotLeader(done, func() { q.Statuses(offsets, done) })) },
+		done: func(r *codec.Reader, err error) {
+			if err != nil {
+				done(nil, err)
+				return
+			}
+			list := shard.ReadList(r, readStatus)
+			if len(list) != len(offsets) {
+				r.Fail("%d states for %d offsets", len(list), len(offsets))
+			}
+			done(list, r.Err())
+		},
+	})
 }
 
 // statuses is Statuses at the leader.

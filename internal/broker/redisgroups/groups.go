@@ -8,7 +8,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/atomicptr"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
-	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/redisstream"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
@@ -34,7 +33,6 @@ type key struct {
 func New(n *shard.Node, keys Keys) (*Groups, func(*shard.Shard) shard.Component) {
 	x := &Groups{node: n, keys: keys, groups: map[key]*Group{}}
 	n.RegisterQuery(func() shard.Query { return new(inspectQuery) })
-	n.RegisterQuery(func() shard.Query { return &inspectQuery{withMissed: true} })
 	n.RegisterQuery(func() shard.Query { return new(streamsQuery) })
 	return x, func(s *shard.Shard) shard.Component {
 		return &component{x: x, shard: s, state: redisstream.New(), expiredAt: map[record.PartitionID]topic.TrashCount{}}
@@ -196,10 +194,9 @@ func (c *component) Tick(e *replica.Entry) {
 	}
 }
 
-// startCounting has the groups count missed entries once the feature level allows it. After a failure
-// the next entry tries again.
+// startCounting has the groups count missed entries. After a failure the next entry tries again.
 func (c *component) startCounting() {
-	if !c.state.NeedsCountMissed() || c.startingCount || !c.shard.Leads() || c.x.node.FeatureLevel() < member.Level3 {
+	if !c.state.NeedsCountMissed() || c.startingCount || !c.shard.Leads() {
 		return
 	}
 	c.startingCount = true

@@ -4,7 +4,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/codec"
 	"github.com/polylog-mq/polylog/internal/record"
-	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/redisstream"
 )
 
@@ -68,7 +67,7 @@ type PendingEntry struct {
 // Inspect passes done a copy of a stream's state, at any node. done is called as by
 // shard.Node.Query. Errors: redisstream.ErrUnknown if the partition is deleted, and those of that method.
 func (x *Groups) Inspect(p *shard.Partition, s Selection, done func(*StreamInfo, error)) {
-	q := &inspectQuery{id: p.ID(), Selection: s, withMissed: x.node.FeatureLevel() >= member.Level3}
+	q := &inspectQuery{id: p.ID(), Selection: s}
 	x.node.Query(p.Shard(), q, shard.Recent, func(err error) { done(&q.info, err) })
 }
 
@@ -77,16 +76,9 @@ type inspectQuery struct {
 	id record.PartitionID
 	Selection
 	info StreamInfo
-	// withMissed selects the kind of feature level 3, whose reply has GroupInfo.Missed.
-	withMissed bool
 }
 
-func (q *inspectQuery) Kind() shard.QueryKind {
-	if q.withMissed {
-		return shard.QueryRedisGroupsWithMissed
-	}
-	return shard.QueryRedisGroups
-}
+func (q *inspectQuery) Kind() shard.QueryKind { return shard.QueryRedisGroups }
 
 func (q *inspectQuery) Answer(s *shard.Shard, done func(error)) {
 	onLoop(s, done, func(c *component) error {
@@ -176,11 +168,10 @@ func (q *inspectQuery) Reply(f *codec.Fields) {
 	codec.Int(f, &s.Expires)
 	f.Bool(&s.Expired)
 	codec.List(f, &q.info.Groups, redisstream.MaxGroups, func(f *codec.Fields, g *GroupInfo) {
-		if groupFields(f, g); q.withMissed {
-			codec.Int(f, &g.Missed.Count)
-			codec.Int(f, &g.Missed.CountedTo)
-			codec.Int(f, &g.Missed.At)
-		}
+		groupFields(f, g)
+		codec.Int(f, &g.Missed.Count)
+		codec.Int(f, &g.Missed.CountedTo)
+		codec.Int(f, &g.Missed.At)
 	})
 }
 

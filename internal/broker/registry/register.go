@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/polylog-mq/polylog/internal/record/schema"
-	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/subject"
 )
 
@@ -94,9 +93,6 @@ func (t Tenant) planRegister(ctx context.Context, c *candidate, req Request) (*s
 	name := c.subject.Name
 	change := &subject.Register{Content: c.stored(req.GUID), ID: max(req.ID, 0), Copied: t.mirror}
 	cmd := &subject.Command{Name: name, Reads: c.reads(), Change: change}
-	if c.compiled.HasUndeclaredOptions() {
-		cmd.Level = member.Level3
-	}
 	if c.importing {
 		change.Version = max(req.Version, 0)
 		return cmd, nil

@@ -72,8 +72,7 @@ func (r *Registry) Tenant(name string) Tenant { return Tenant{registry: r, key: 
 
 // Tenant is one tenant's registry. It is safe for concurrent use. Its methods block unless they
 // say otherwise, so they must not be called on a loop. Besides the errors that they list, they
-// return the broker's ErrUnavailable and ErrClosed, and changes return ErrUpgradeUnfinished and
-// ErrUnknownFate.
+// return the broker's ErrUnavailable and ErrClosed, and changes return ErrUnknownFate.
 type Tenant struct {
 	registry *Registry
 	key      string

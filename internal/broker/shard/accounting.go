@@ -5,10 +5,8 @@ import (
 	"sync/atomic"
 
 	"github.com/polylog-mq/polylog/internal/lib/codec"
-	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/record/removal"
-	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
@@ -57,11 +55,8 @@ type accounting struct {
 	proposed bool
 }
 
-// wantsAccounting reports whether the shard's leader is to log topic.StartAccounting. Counting never raises the
-// feature level, because that would end the way back to the previous release.
-func (s *Shard) wantsAccounting() bool {
-	return !s.accounting.started.Load() && (s.node.FeatureLevel() >= member.Level3 || fault.On(fault.CountBeforeStart))
-}
+// wantsAccounting reports whether the shard's leader is to log topic.StartAccounting.
+func (s *Shard) wantsAccounting() bool { return !s.accounting.started.Load() }
 
 // startAccounting proposes topic.StartAccounting if it is due. It is called on the shard's loop.
 func (s *Shard) startAccounting() {
@@ -113,14 +108,10 @@ func (s *Shard) AccountsOf(id record.PartitionID) (a Accounts) {
 }
 
 // Accounts calls done with the accounts of partitions, in their order. It works on any node. A queue's leader logs
-// acknowledgements a moment after it gets them, and they count from then on. Below feature level 3 all accounts
-// are empty. done and the errors are as for Query; after an error, the accounts of the shards that did answer are set.
+// acknowledgements a moment after it gets them, and they count from then on. done and the errors are as for Query;
+// after an error, the accounts of the shards that did answer are set.
 func (n *Node) Accounts(parts []*Partition, d Detail, f Freshness, done func([]Accounts, error)) {
 	all := make([]Accounts, len(parts))
-	if n.FeatureLevel() < member.Level3 {
-		done(all, nil)
-		return
-	}
 	byShard := map[record.ShardID][]int{}
 	for i, p := range parts {
 		byShard[p.Shard()] = append(byShard[p.Shard()], i)

@@ -9,9 +9,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/dedup"
 )
 
-// Claim logs dedup.Keys.Claim in the shard of the given home key, or ClaimEither unless former is zero. It needs
-// feature level 3. done must not block.
-// A node's successful claims in one shard are answered in the order of the log, on the shard's loop. Errors are
+// Claim logs dedup.Keys.Claim in the shard of the given home key, or ClaimEither unless former is zero. done must
+// not block. A node's successful claims in one shard are answered in the order of the log, on the shard's loop. Errors are
 // those of Proposer.Propose, and ErrBusy if the node has too many deduplication keys.
 func (n *Node) Claim(client Client, home string, key, former dedup.Key, done func(dedup.Claim, error)) {
 	if n.lacksDedupKeys(&Conditions{DedupKey: key}) {

@@ -20,9 +20,9 @@ type Conditions struct {
 	// this key within dedup.KeyWindowMs, this one is skipped and gets that batch's result.
 	DedupKey dedup.Key
 	// FormerKey, if not zero, is the DedupKey that the batch had under earlier settings. It makes
-	// the batch a duplicate too, but is not stored. It needs a DedupKey, and feature level 3.
+	// the batch a duplicate too, but is not stored. It needs a DedupKey.
 	FormerKey dedup.Key
-	// Order, if not nil, places the batch in its message group. It needs a DedupKey, and feature level 3.
+	// Order, if not nil, places the batch in its message group. It needs a DedupKey.
 	Order *Order
 	// ID, if not zero, is the first record's entry id. With AnySeq only its time is
 	// used, with the next free sequence. ErrIDOrder if it is not above all earlier ids.

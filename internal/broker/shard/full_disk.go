@@ -6,7 +6,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/atomicptr"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
-	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/tier"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 	"github.com/polylog-mq/polylog/internal/store"
@@ -76,7 +75,7 @@ func (s *Shard) MayEvict(id record.PartitionID) bool {
 // repeatLostDeletions is called when this node begins to lead. If the shard was recovered from a starved
 // replica, its log lacks the deletions that the replica has already carried out, so they are logged again.
 func (s *Shard) repeatLostDeletions() {
-	if s.Shared() || s.node.Store.Format() < member.Level3 {
+	if s.Shared() {
 		return
 	}
 	for _, p := range s.topics.All() {

@@ -184,8 +184,8 @@ func (p *Replica) eachAborted(from, to record.Offset, fn func(h *record.Header, 
 // Exclude.
 func (p *Replica) LoggedGaps() *topic.Gaps { return atomicptr.Load(&p.gaps.logged) }
 
-// Exclude writes gaps of the partition to the Raft log; see topic.Exclude. The caller must
-// first obtain feature level 2 with RequireLevel. done is called as by Proposer.Propose.
+// Exclude writes gaps of the partition to the Raft log; see topic.Exclude. done
+// is called as by Proposer.Propose.
 func (p *Partition) Exclude(client Client, c *topic.Exclude, done func(error)) {
 	c.Partition = p.id
 	p.shard.Member.Proposer().Propose(client, KindTopic, c.AppendTo(nil), func(_ any, err error) { done(err) })

@@ -5,7 +5,6 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/lib/atomicptr"
 	"github.com/polylog-mq/polylog/internal/record"
-	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 	"github.com/polylog-mq/polylog/internal/store"
 )
@@ -231,11 +230,8 @@ func (p *Partition) CountEntries(request CountRequest, prepare func()) (EntryCou
 		}
 	}
 	prepare()
-	q := &countQuery{id: p.id, request: request, withCompaction: p.shard.node.FeatureLevel() >= member.Level3}
+	q := &countQuery{id: p.id, request: request}
 	err := p.shard.node.AwaitQuery(p.shard.id, q, Recent)
-	if t := p.Topic(); !q.withCompaction && t != nil && t.Settings.Compact {
-		q.count.CompactedBelow = q.count.End
-	}
 	return q.count, err
 }
 

@@ -24,7 +24,6 @@ func (n *Node) registerLogQueries() {
 	n.RegisterQuery(func() Query { return new(recordsQuery) })
 	n.RegisterQuery(func() Query { return new(searchQuery) })
 	n.RegisterQuery(func() Query { return new(countQuery) })
-	n.RegisterQuery(func() Query { return &countQuery{withCompaction: true} })
 	n.RegisterQuery(func() Query { return new(extentQuery) })
 	n.RegisterQuery(func() Query { return new(RecoveredEndsQuery) })
 	n.RegisterQuery(func() Query { return new(accountsQuery) })
@@ -225,16 +224,9 @@ type countQuery struct {
 	id      record.PartitionID
 	request CountRequest
 	count   EntryCount
-	// withCompaction selects the kind of feature level 3, whose reply has EntryCount.CompactedBelow.
-	withCompaction bool
 }
 
-func (q *countQuery) Kind() QueryKind {
-	if q.withCompaction {
-		return queryCountWithCompaction
-	}
-	return queryCount
-}
+func (q *countQuery) Kind() QueryKind { return queryCount }
 
 func (q *countQuery) Request(f *codec.Fields) {
 	codec.Uint(f, &q.id)
@@ -259,9 +251,7 @@ func (q *countQuery) Reply(f *codec.Fields) {
 		codec.Int(f, &x.Total)
 	})
 	f.Bool(&c.Logged)
-	if q.withCompaction {
-		offsetField(f, &c.CompactedBelow)
-	}
+	offsetField(f, &c.CompactedBelow)
 }
 
 func (q *countQuery) Answer(s *Shard, done func(error)) {

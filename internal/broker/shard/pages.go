@@ -27,7 +27,7 @@ const (
 	PageSchedule  = KindSchedule
 
 	PageDedupKeys    PageKind = 10
-	PageGroupNumbers          = KindClaim // feature level 3
+	PageGroupNumbers          = KindClaim
 	PageSenders               = KindSequenced
 )
 

@@ -306,8 +306,7 @@ func (p *Partition) DeleteRecords(client Client, before record.Offset, done func
 	p.deleteRecords(client, &topic.DeleteRecords{Partition: p.id, Before: before}, done)
 }
 
-// DeleteRecordsIgnoringPolicy is DeleteRecords, also for a topic that is only compacted. The caller has
-// required feature level 2.
+// DeleteRecordsIgnoringPolicy is DeleteRecords, also for a topic that is only compacted.
 func (p *Partition) DeleteRecordsIgnoringPolicy(client Client, before record.Offset, done func(logStart record.Offset, err error)) {
 	p.deleteRecords(client, &topic.DeleteRecords{Partition: p.id, Before: before, IgnorePolicy: true}, done)
 }

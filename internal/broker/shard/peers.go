@@ -204,7 +204,7 @@ const (
 	// Package pubsub uses the kinds 48 and 49.
 )
 
-// The kinds of messages between a shard's replicas and the nodes without one, since feature level 2.
+// The kinds of messages between a shard's replicas and the nodes without one.
 const (
 	msgLeader    byte = 40 + iota // announces whether the sender leads, and its term
 	msgResults                    // the results of commands, from a sequence number on

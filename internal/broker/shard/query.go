@@ -29,22 +29,23 @@ type Query interface {
 // between nodes (docs/format/queries.md); a change needs a new kind and a new feature level.
 type QueryKind uint8
 
-// The kinds of queries. Each part of the broker registers its own.
+// The kinds of queries. Each part of the broker registers its own. The unnamed numbers were those of
+// earlier releases, and must not be used again.
 const (
 	queryViews QueryKind = iota + 1
 	queryRecords
 	querySearch
 	queryWatch
-	queryCount
+	_
 	queryExtent
-	QueryRedisGroups
+	_
 	QueryRedisStreams
 	QueryItem
 	QueryTable
 	QueryItemOrder
 	QueryItemRoom
 	QueryTenantItems
-	QueryGroups
+	_
 	QueryGroupSummary
 	QueryShares
 	QueryShareRefusals
@@ -67,10 +68,10 @@ const (
 	QuerySortedSetSize
 	QueryItemHistory
 	queryAccounts
-	QueryGroupsWithMissed
-	QueryRedisGroupsWithMissed
+	QueryGroups
+	QueryRedisGroups
 	QueryLogStarts
-	queryCountWithCompaction
+	queryCount
 	numQueryKinds
 )
 

@@ -9,7 +9,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/codec"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
-	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // sequencedCommand is a command sent through a proposal queue. One instance exists on the
@@ -57,7 +56,7 @@ const (
 	refusedSize
 	refusedRoom
 	refusedLate
-	refusedFull // needs feature level 2
+	refusedFull
 	numRefusals
 )
 
@@ -92,7 +91,10 @@ func (p *sequencedCommand) AppendTo(dst []byte) []byte {
 	dst = codec.AppendUvarint(dst, p.from)
 	dst = codec.AppendUvarint(dst, p.incarnation)
 	dst = codec.AppendUvarint(dst, p.seq)
-	refusal := p.loggedRefusal()
+	refusal := p.refusal
+	if refusal == accepted && p.gated.isRefused() {
+		refusal = refusedFull
+	}
 	dst = append(dst, byte(refusal))
 	EndCommand(dst, start)
 	switch {
@@ -105,18 +107,6 @@ func (p *sequencedCommand) AppendTo(dst []byte) []byte {
 	dst = append(BeginCommand(dst, p.kind), p.body...)
 	EndCommand(dst, start)
 	return dst
-}
-
-// loggedRefusal returns the refusal to log. While nodes of an earlier release may read the log, a
-// bundle for a full queue fails as if the broker were busy.
-func (p *sequencedCommand) loggedRefusal() refusal {
-	switch {
-	case p.refusal != accepted || !p.gated.isRefused():
-		return p.refusal
-	case p.m.node.FeatureLevel() >= member.Level2:
-		return refusedFull
-	}
-	return refusedLate
 }
 
 // encodeSequencedPublish appends the command of a publish.

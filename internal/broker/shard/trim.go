@@ -2,7 +2,6 @@ package shard
 
 import (
 	"github.com/polylog-mq/polylog/internal/record"
-	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
@@ -10,7 +9,7 @@ import (
 // the log right below the offset, so it may block, and must not be used on a shard's loop.
 func (p *Partition) DeleteRecordsExactly(client Client, before record.Offset, done func(logStart record.Offset, err error)) {
 	c := &topic.DeleteRecords{Partition: p.id, Before: before}
-	if before > 0 && p.shard.node.FeatureLevel() >= member.Level3 {
+	if before > 0 {
 		if log, err := p.Log(); err == nil && before <= log.LastStable() {
 			c.Gaps = log.gapsBelow(before)
 		}

@@ -2,7 +2,6 @@ package sharegroups
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"sync/atomic"
 
@@ -10,7 +9,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/codec"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/lease"
-	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // Offset is a share group's progress in a partition.
@@ -111,53 +109,14 @@ func (q *offsetsQuery) Answer(s *shard.Shard, done func(error)) {
 // SetShareOffset restarts a share group in a partition at the given offset, or the nearest
 // offset in the log, and discards its locks and delivery counts there. The caller must ensure that the
 // group exists and has no members. It fails with ErrMirrored if a mirror copies the partition's share
-// groups, and as lease.SeekShare does. If it could skip archived records or waiting dead letters, it
-// needs feature level 3, and fails as shard.Node.RequireLevel does.
+// groups, and as lease.SeekShare does.
 func (x *Shares) SetShareOffset(client shard.Client, group string, p *shard.Partition, start record.Offset, done func(error)) {
 	if err := x.opts.Definitions.ShareRefusal(group, p.Topic()); err != nil {
 		done(err)
 		return
 	}
-	n, key := x.opts.Node, lease.ShareKey{Group: group, Partition: p.ID()}
-	since := n.Clock.Mono()
-	x.prepareSeek(group, p, start, func(err error) {
-		var cmd lease.ShareCommand = &lease.SeekShare{ShareKey: key, To: start}
-		if n.FeatureLevel() < member.Level3 {
-			cmd = &lease.OpenShare{ShareKey: key, From: start, Reset: true}
-		}
-		switch {
-		case err != nil:
-			done(err)
-		case n.Abandoned(client, since):
-			done(shard.UnavailableError(false))
-		default:
-			x.propose(client, p.Shard(), group, cmd, func(_ any, err error) { done(err) })
-		}
-	})
-}
-
-// prepareSeek requires feature level 3 if a seek could lose dead letters without it: the older command
-// discards the archived records and the waiting dead letters. A seek to the log start offset delivers them again.
-func (x *Shares) prepareSeek(group string, p *shard.Partition, start record.Offset, done func(error)) {
-	n := x.opts.Node
-	if bounds, _ := p.LastBounds(); n.FeatureLevel() >= member.Level3 || start <= bounds.Start {
-		done(nil)
-		return
-	}
-	q := &offsetsQuery{shares: x, group: &group}
-	n.Query(p.Shard(), q, shard.Fresh, func(err error) {
-		hasLetters := func(s shareProgress) bool { return s.key.Partition == p.ID() && s.Archived+s.DeadLettering > 0 }
-		if err != nil || !slices.ContainsFunc(q.found, hasLetters) {
-			done(n.Explain(err))
-			return
-		}
-		n.RequireLevel(member.Level3, func(err error) {
-			if err != nil {
-				err = fmt.Errorf("a seek that keeps the group's archived records and dead letters: %w", err)
-			}
-			done(err)
-		})
-	})
+	cmd := &lease.SeekShare{ShareKey: lease.ShareKey{Group: group, Partition: p.ID()}, To: start}
+	x.propose(client, p.Shard(), group, cmd, func(_ any, err error) { done(err) })
 }
 
 // DeleteShareOffsets deletes a share group's state for a topic, or for all topics if t is nil.

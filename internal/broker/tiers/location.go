@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/tier"
 	"github.com/polylog-mq/polylog/internal/store/bucket"
 )
@@ -185,17 +184,15 @@ func (t *Tiers) nextStep(s *tier.Setting) func(done func(error)) {
 
 // propose writes a marker to this node's URL and proposes that place, if it has all objects.
 func (t *Tiers) propose(s *tier.Setting, done func(error)) {
-	t.node.RequireLevel(member.Level2, unlessFailed(done, func() {
-		t.requireObjects(t.opts.URL, unlessFailed(done, func() {
-			t.background(requestTimeout, func(ctx context.Context) {
-				place, err := t.newPlace(ctx, s)
-				if err != nil {
-					done(err)
-					return
-				}
-				t.metadata.ChangeTierSetting(&tier.Propose{Place: place, Node: t.node.ID}, done)
-			})
-		}))
+	t.requireObjects(t.opts.URL, unlessFailed(done, func() {
+		t.background(requestTimeout, func(ctx context.Context) {
+			place, err := t.newPlace(ctx, s)
+			if err != nil {
+				done(err)
+				return
+			}
+			t.metadata.ChangeTierSetting(&tier.Propose{Place: place, Node: t.node.ID}, done)
+		})
 	}))
 }
 

@@ -353,8 +353,6 @@ const (
 	CreateShardTwice
 	// PurgeCountsAsAck reports purged records as acknowledged (state/lease).
 	PurgeCountsAsAck
-	// CountBeforeStart starts accounting below feature level 3 (broker).
-	CountBeforeStart
 	// UnroutableCountsAsDelivered counts a dead letter without a target as dead-lettered (broker).
 	UnroutableCountsAsDelivered
 	// UnsearchedMeansAbsent does not report the offsets that a search could not read (ops/inspect).
@@ -412,7 +410,7 @@ var names = [...]string{
 	"discard-before-mark", "marked-replica-serves", "full-stays-local", "repair-fills-target", "slow-leader-flaps",
 	"unknown-load-is-zero", "balance-without-margin",
 	"tombstone-on-return", "create-shard-twice",
-	"purge-counts-as-ack", "count-before-start", "unroutable-counts-as-delivered",
+	"purge-counts-as-ack", "unroutable-counts-as-delivered",
 	"unsearched-means-absent", "evicted-means-acknowledged",
 	FollowerOutOfRange: "follower-out-of-range", RedirectToLagging: "redirect-to-lagging",
 }

@@ -59,7 +59,7 @@ func DescribeQueue(queue *queues.Queue) (info Queue, exclusive, declared bool) {
 	}, d.Exclusive, true
 }
 
-// declare creates the queue. It fails if the queue cannot get its Kafka name.
+// declare creates the queue.
 func (x *Queue) declare(ctx context.Context, d *ops.Definer) error {
 	args, err := wire.FromJSON(x.Arguments)
 	if err != nil {
@@ -69,7 +69,6 @@ func (x *Queue) declare(ctx context.Context, d *ops.Definer) error {
 	if err != nil {
 		return err
 	}
-	spec.NeedsKafkaName = true
 	_, _, err = d.DeclareQueue(ctx, spec)
 	return err
 }

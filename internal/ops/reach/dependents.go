@@ -23,7 +23,7 @@ var effects = map[string]string{
 // Dependents returns the routes that the deletion of a topic, queue or stream would break, by kind and name.
 func (g *Graph) Dependents(x Object) (all []apitypes.Dependent) {
 	t := g.broker.Metadata.TopicOf(x.Tenant, x.Name)
-	keepsSubscriptions := t != nil && t.Definition != nil && metadata.KeepsSubscriptions(g.broker.FeatureLevel(), t.Definition)
+	keepsSubscriptions := t != nil && t.Definition != nil && metadata.KeepsSubscriptions(t.Definition)
 	add := func(kind, name string) {
 		effect := effects[kind]
 		if kind == bySubscription && keepsSubscriptions {

@@ -108,7 +108,6 @@ var codes = []struct {
 	{broker.ErrUnknownPartition, codeNotFound},
 	{broker.ErrInvalidConfig, codePreconditionFailed},
 	{broker.ErrPolicy, codePreconditionFailed},
-	{broker.ErrUpgradeUnfinished, codePreconditionFailed},
 	{broker.ErrReplyTooLarge, codePreconditionFailed},
 	{broker.ErrResting, codePreconditionFailed},
 	{broker.ErrMirrored, codePreconditionFailed},

@@ -100,20 +100,12 @@ func RuleOf(a *kmsg.CreateACLsRequestCreation) (r access.Rule, err error) {
 	return r, r.Check()
 }
 
-// aclBatch holds ACLs that are stored together, and their results in the response.
-type aclBatch struct {
-	rules   []access.Rule
-	results []*kmsg.CreateACLsResponseResult
-}
-
 func createACLs(c *call, req *kmsg.CreateACLsRequest) {
 	resp := kmsg.NewPtrCreateACLsResponse()
 	resp.Results = make([]kmsg.CreateACLsResponseResult, len(req.Creations))
 	allowed := c.allows(access.Admin, access.Cluster, "")
-	// ACLs that have no effect on this server are refused until the cluster's upgrade is
-	// finalized. They are stored in a separate batch, so that their refusal does not fail the
-	// other ACLs.
-	var effective, inert aclBatch
+	var rules []access.Rule
+	var results []*kmsg.CreateACLsResponseResult
 	for i := range req.Creations {
 		result := &resp.Results[i]
 		rule, err := RuleOf(&req.Creations[i])
@@ -123,27 +115,19 @@ func createACLs(c *call, req *kmsg.CreateACLsRequest) {
 		case err != nil:
 			result.ErrorCode, result.ErrorMessage = controllerCode(err), messageOf(err)
 		default:
-			b := &effective
-			if rule.CheckEffective() != nil {
-				b = &inert
-			}
-			b.rules, b.results = append(b.rules, rule), append(b.results, result)
+			rules, results = append(rules, rule), append(results, result)
 			c.changes(rule.String())
 		}
 	}
-	c.putACLs(&effective, func() { c.putACLs(&inert, func() { c.reply(resp) }) })
-}
-
-func (c *call) putACLs(b *aclBatch, done func()) {
-	if len(b.rules) == 0 {
-		done()
+	if len(rules) == 0 {
+		c.reply(resp)
 		return
 	}
-	c.server.opts.Broker.Metadata.PutRules(c.session, b.rules, func(err error) {
-		for _, r := range b.results {
+	c.server.opts.Broker.Metadata.PutRules(c.session, rules, func(err error) {
+		for _, r := range results {
 			r.ErrorCode, r.ErrorMessage = controllerCode(err), messageOf(err)
 		}
-		done()
+		c.reply(resp)
 	})
 }
 

@@ -9,7 +9,6 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/state/access"
-	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // creation returns an ACL that allows ann to read a topic.
@@ -116,9 +115,7 @@ func TestACLs(t *testing.T) {
 func TestImportedACLs(t *testing.T) {
 	r := newRig(t)
 	type acl = kmsg.CreateACLsRequestCreation
-	if r.createACLs(3, creation("ordinary", func(x *acl) { x.Host = "::1" })); r.broker.FeatureLevel() >= member.Level2 {
-		t.Error("an ordinary ACL raises the feature level")
-	}
+	r.createACLs(3, creation("ordinary", func(x *acl) { x.Host = "::1" }))
 	for _, x := range []acl{
 		creation("x", func(x *acl) { x.Host = "0:0:0:0:0:0:0:1" }),
 		creation("x", func(x *acl) { x.Host = "example.org" }),
@@ -149,8 +146,8 @@ func TestImportedACLs(t *testing.T) {
 	}
 	find := everything(3) // search by the long form: released versions stored the host in canonical form
 	find.Host = new("0:0:0:0:0:0:0:1")
-	if got := r.listACLs(find); len(got) != 1 || r.broker.FeatureLevel() < member.Level2 {
-		t.Errorf("another spelling finds %q, at level %d", got, r.broker.FeatureLevel())
+	if got := r.listACLs(find); len(got) != 1 {
+		t.Errorf("another spelling finds %q", got)
 	}
 }
 

@@ -35,11 +35,7 @@ func TestProduceValidatesSchemas(t *testing.T) {
 		return metadata.Config{Name: "confluent.value.subject.name.strategy", Value: string(s)}
 	}
 	r.topic("plain", 1)
-	before := r.broker.FeatureLevel()
 	r.topic("ids", 1, validateValues)
-	if after := r.broker.FeatureLevel(); before != 1 || after != 2 {
-		t.Errorf("feature level %d before the first validating topic and %d after it", before, after)
-	}
 	r.topic("payloads", 1, validateValues, validatePayloads)
 	r.topic("keys", 1, metadata.Config{Name: "confluent.key.schema.validation", Value: "true"})
 	r.topic("records", 1, validateValues, strategy(topic.RecordNameStrategy))

@@ -294,12 +294,10 @@ func TestShareDeadLettersAndRedrive(t *testing.T) {
 	r.is(a.take(9), "a1 b1")
 }
 
-// Only a seek that has dead letters to keep raises the feature level.
 func TestShareSeekKeepsDeadLetters(t *testing.T) {
 	r := newShareRig(t, "errors.deadletterqueue.topic.name=dlq.t")
-	level := r.broker.FeatureLevel()
 	r.batches("abc")
-	r.is([]any{r.seek(1), r.seek(0), r.broker.FeatureLevel()}, []any{errNone, errNone, level})
+	r.is([]any{r.seek(1), r.seek(0)}, []any{errNone, errNone})
 	a := r.join("a")
 	r.is(a.take(9), "a1 b1 c1")
 	r.is(a.ack(0, 0, reject), errNone)

@@ -99,8 +99,6 @@ func (r *request) createStream(in *createStreamInput) (*nothing, error) {
 		}
 	}
 	switch err := createTopic(r.Call, r.Broker, t); {
-	case errors.Is(err, broker.ErrUpgradeUnfinished):
-		return nil, errInUse.Say("Another stream has the Kafka name %s: %v.", t.Name, err)
 	case !errors.Is(err, broker.ErrTopicExists):
 		return &nothing{}, err
 	case r.isQueue(t.Name):
@@ -113,9 +111,6 @@ func (r *request) createStream(in *createStreamInput) (*nothing, error) {
 // name, the topic gets a different Kafka name.
 func createTopic(client shard.Client, b *broker.Broker, t metadata.NewTopic) error {
 	t.AnyKafkaName = true
-	if err := broker.Await(func(done func(error)) { b.Metadata.PrepareKafkaName(t.Tenant, t.Name, done) }); err != nil {
-		return err
-	}
 	return awaitTopic(func(done func([]metadata.TopicResult)) {
 		b.Metadata.CreateTopics(client, []metadata.NewTopic{t}, false, done)
 	})

@@ -62,21 +62,6 @@ func TestNoIncrementIsLost(t *testing.T) {
 	}
 }
 
-func TestCountersWaitForTheUpgrade(t *testing.T) {
-	fs := &oldFormat{FS: vfs.NewMem()}
-	b, end := openBroker(t, fs)
-	t.Cleanup(end)
-	fs.pinned.Store(true)
-	address, _ := serveOver(t, b, b)
-	c := dial(t, address)
-	c.expect("+OK", "SETEX", "n", "100", "1")
-	if got := c.do("INCR", "n"); !strings.Contains(got, "finish-upgrade") {
-		t.Errorf("INCR is answered with %s", got)
-	}
-	fs.pinned.Store(false)
-	c.expect(":2", "INCR", "n")
-}
-
 // interloper runs a function once, when a transaction that is already running checks a permission on a key.
 type interloper struct {
 	Authorizer

@@ -2,13 +2,10 @@ package redis
 
 import (
 	"cmp"
-	"errors"
 	"slices"
 
-	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
-	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/redisstream"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
@@ -50,31 +47,16 @@ func (s *session) lengthBelow(st *stream, end record.Offset) (int64, error) {
 // following trim by count skips them. It returns immediately if all such offsets are recorded
 // already. The last parameter is the number of entries that the command adds before it trims.
 func (s *session) logGaps(st *stream, t *redisstream.Trim, adding int64) error {
-	b := s.server.opts.Broker
 	for {
 		e, err := st.part.CountEntries(shard.CountRequest{Exclude: true}, s.leavePoller)
 		if err == nil && e.Compacted() {
 			err = s.trimByReading(st, t, adding)
 		}
-		if err != nil {
+		c := e.Exclude
+		if err != nil || c == nil {
 			return err
 		}
-		// Below feature level 2, record nothing for a stream without transactions, so that
-		// older versions can still read the log.
-		if !e.Logged && b.FeatureLevel() < member.Level2 && !e.Transactional {
-			return nil
-		}
-		c := e.Exclude
-		if c == nil {
-			return nil
-		}
-		err = s.await(func(done func(error)) { b.RequireLevel(member.Level2, done) })
-		if errors.Is(err, broker.ErrUpgradeUnfinished) {
-			return trimByOffset(st, t, adding)
-		}
-		if err == nil {
-			err = s.await(func(done func(error)) { st.part.Exclude(s.client(), c, done) })
-		}
+		err = s.await(func(done func(error)) { st.part.Exclude(s.client(), c, done) })
 		// The first gap command for a stream does not cover the records appended while it was
 		// in flight, so a second command always follows it.
 		if err != nil || e.Logged && c.Through == e.End {
@@ -91,18 +73,6 @@ func (s *session) extendGaps(st *stream, e *shard.EntryCount, stable record.Offs
 	}
 	c := cmp.Or(e.Exclude, &topic.Exclude{Through: stable})
 	return s.await(func(done func(error)) { st.part.Exclude(s.client(), c, done) })
-}
-
-// trimByOffset converts a trim by count to a trim by offset, for a shard that would count
-// offsets without an entry as entries and so remove too many. Entries in flight are not
-// counted, so the stream may stay too long until the next trim.
-func trimByOffset(st *stream, t *redisstream.Trim, adding int64) error {
-	if t.By != redisstream.TrimByCount {
-		return nil
-	}
-	e, err := st.part.CountEntries(shard.CountRequest{Keep: new(t.Keep - adding)}, nil)
-	t.By, t.Before = redisstream.TrimByID, e.Kept
-	return err
 }
 
 // recount corrects XINFO's numbers for a stream that has transactions. The shard counts

@@ -1,9 +1,7 @@
 package redis
 
 import (
-	"errors"
 	"strings"
-	"sync/atomic"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -11,7 +9,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
-	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/txn"
 )
 
@@ -131,9 +128,6 @@ func TestMarkersAreNotEntries(t *testing.T) {
 	c.expectPart("entries-read :2 $3 lag :1 ", "XINFO", "GROUPS", "s")
 	c.do("XREADGROUP", "GROUP", "g", "c", "STREAMS", "s", ">")
 	c.expectPart("entries-read :3 $3 lag :0 ", "XINFO", "GROUPS", "s")
-	if x.b.FeatureLevel() >= member.Level2 {
-		t.Error("counting has raised the feature level")
-	}
 	c.expect(":2", "XTRIM", "s", "MAXLEN", "1")
 	c.expectEntries("c")
 	c.expectPart("entries-added :3 ", "XINFO", "STREAM", "s")
@@ -215,54 +209,4 @@ func TestCountsAfterRestart(t *testing.T) {
 			step(transactionalStream(t, b))
 		})
 	}
-}
-
-func TestPlainTrimKeepsTheFeatureLevel(t *testing.T) {
-	c, x := newTransactionalStream(t)
-	c.do("XADD", "s", "*", "value", "a")
-	c.do("XADD", "s", "MAXLEN", "1", "*", "value", "b")
-	if c.expectEntries("b"); x.b.FeatureLevel() >= member.Level2 {
-		t.Error("a trim without transactions has raised the feature level")
-	}
-}
-
-func raiseLevel(t *testing.T, b *broker.Broker) {
-	answer := make(chan error, 1)
-	b.RequireLevel(member.Level2, func(err error) { answer <- err })
-	if err := <-answer; err != nil {
-		t.Fatal(err)
-	}
-}
-
-// oldFormat is a disk on which the data format cannot be raised while pinned is set. The node
-// then behaves as in a cluster whose upgrade is not finalized.
-type oldFormat struct {
-	vfs.FS
-	pinned atomic.Bool
-}
-
-func (f *oldFormat) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
-	if f.pinned.Load() && strings.Contains(name, "FORMAT") {
-		return nil, errors.New("the format is pinned")
-	}
-	return f.FS.Create(name, category)
-}
-
-func TestBeforeTheUpgradeIsFinal(t *testing.T) {
-	fs := &oldFormat{FS: vfs.NewMem()}
-	b, end := openBroker(t, fs)
-	t.Cleanup(end)
-	fs.pinned.Store(true)
-	c, x := transactionalStream(t, b)
-	for _, v := range []string{"a", "b", "c"} {
-		x.write(v).end(true)
-	}
-	c.do("XTRIM", "s", "MAXLEN", "2")
-	c.expectEntries("b c")
-	c.do("XADD", "s", "MAXLEN", "2", "*", "value", "d")
-	c.expectEntries("c d")
-	c.expect("$3 1-1", "XADD", "a:b", "1-1", "x", "y")
-	c.expectPart("finish-upgrade", "XADD", "a+b", "1-1", "x", "y")
-	fs.pinned.Store(false)
-	c.expect("$3 1-1", "XADD", "a+b", "1-1", "x", "y")
 }

@@ -231,7 +231,7 @@ func (s *session) abortTransaction(refused string) {
 // runTransaction runs the commands of a transaction, and writes the reply of EXEC. Unless locks is nil, it releases
 // the keys that the remaining commands do not use.
 func (s *session) runTransaction(queue []queued, locks *transactionLocks) {
-	t, mark, lastAddition, last := &s.multi, len(s.B), s.lastAddition(queue), lastWrite(queue)
+	t, mark, lastAddition, last := &s.multi, len(s.B), lastAddition(queue), lastWrite(queue)
 	s.Array(len(queue))
 	t.running, t.started = true, s.server.opts.Clock.Mono()
 	var n int // commands in the present step

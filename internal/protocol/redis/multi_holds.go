@@ -36,11 +36,10 @@ func (c *command) removesEntries() bool {
 	return c.name == "xack" || c.name == "xdel" || c.name == "xdelex" || c.name == "xackdel"
 }
 
-// lastAddition returns the index of a transaction's last command that can store a message. It returns -1 if there is
-// none, or if the feature level has no holds.
-func (s *session) lastAddition(queue []queued) int {
+// lastAddition returns the index of a transaction's last command that can store a message, or -1.
+func lastAddition(queue []queued) int {
 	for i, q := range slices.Backward(queue) {
-		if q.command.addsMessage() && s.server.opts.Broker.Items.CanHold() {
+		if q.command.addsMessage() {
 			return i
 		}
 	}

@@ -115,7 +115,7 @@ func TestACrashNeverLosesAMessageThatIsBeingMoved(t *testing.T) {
 			t.Cleanup(end)
 			address, _ := serveOver(t, b, b)
 			c := dial(t, address)
-			c.doAll("INCR level3", "ZADD due 1 job", "XADD in 1-1 a job", "XGROUP CREATE in g 0", "XREADGROUP GROUP g c STREAMS in >")
+			c.doAll("INCR n", "ZADD due 1 job", "XADD in 1-1 a job", "XGROUP CREATE in g 0", "XREADGROUP GROUP g c STREAMS in >")
 			out := strings.NewReplacer("OUT", streamInAnotherShard(b, c))
 			disk.record(true)
 			c.transact("*", strings.Split(out.Replace(move.commands), ";")...)
@@ -129,7 +129,7 @@ func TestACrashNeverLosesAMessageThatIsBeingMoved(t *testing.T) {
 
 			// After the reply the move is final, and so are counters.
 			c = restart(t, disk.CrashClone(vfs.CrashCloneCfg{}))
-			c.expect(":2", "INCR", "level3")
+			c.expect(":2", "INCR", "n")
 			c.awaitJob(out.Replace(move.to))
 			if got := c.do(strings.Fields(move.from)...); strings.Contains(got, "job") {
 				t.Errorf("the job is back: %s", got)
@@ -155,7 +155,7 @@ func TestAnInterruptedMoveIsReported(t *testing.T) {
 			t.Cleanup(end)
 			address, _ := serveOver(t, b, b)
 			c := dial(t, address)
-			c.doAll("INCR level3", "SET value job", "XADD in 1-1 a job", "XADD out 1-1 a other")
+			c.doAll("SET value job", "XADD in 1-1 a job", "XADD out 1-1 a other")
 			disk.record(true)
 			c.transact("*", strings.Split(move.commands, ";")...)
 			crashes, losses := disk.record(false), 0
@@ -183,7 +183,7 @@ func TestAnInterruptedMoveIsReported(t *testing.T) {
 
 // The consumer of a moved message may schedule it again before the transaction has ended.
 func TestAMemberThatIsPutBackDuringItsMoveStays(t *testing.T) {
-	got, c := interleave(t, []string{"INCR level3", "ZADD due 1 job"}, []string{"ZREM due job", "XADD out 1-1 a job", "ZCARD last"}, "last", "ZADD due 1 job")
+	got, c := interleave(t, []string{"ZADD due 1 job"}, []string{"ZREM due job", "XADD out 1-1 a job", "ZCARD last"}, "last", "ZADD due 1 job")
 	if got += " " + c.do("ZCARD", "due"); got != "*3 :1 $3 1-1 :0 :1" {
 		t.Errorf("EXEC and ZCARD give %s", got)
 	}
@@ -192,7 +192,7 @@ func TestAMemberThatIsPutBackDuringItsMoveStays(t *testing.T) {
 func TestAFailedAdditionUndoesTheRemovalBeforeIt(t *testing.T) {
 	address, _ := serve(t)
 	c, refused := dial(t, address), "SET kept "+strings.Repeat("x", 1<<20)
-	c.doAll("INCR level3", "ZADD due 1 job", "XADD in 1-1 a job")
+	c.doAll("ZADD due 1 job", "XADD in 1-1 a job")
 	c.transact("*2 :1 -ERR string exceeds", "ZREM due job", refused)
 	c.transact("*2 -ERR "+errSkipped.Error()+" -ERR string exceeds", "XDEL in 1-1", refused)
 	c.transact("*2 :1 :1", "ZCARD due", "XLEN in")

@@ -42,7 +42,7 @@ func TestACrashThatSplitsATransactionIsReported(t *testing.T) {
 			t.Cleanup(end)
 			address, server := serveOver(t, b, b)
 			c := dial(t, address)
-			c.doAll("INCR level3", "SET value old", "ZADD due 1 old", "XADD in 1-1 a old")
+			c.doAll("SET value old", "ZADD due 1 old", "XADD in 1-1 a old")
 			out := streamInAnotherShard(b, c)
 			contents := func(c *client) string {
 				return c.do("GET", "value") + c.do("ZRANGE", "due", "0", "-1") + c.do("XRANGE", "in", "-", "+") + c.do("XRANGE", out, "-", "+")

@@ -7,7 +7,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/item"
 )
 
-// The strings and sorted sets of a transaction are in different shards. Below feature level 3, or without a connection,
+// The strings and sorted sets of a transaction are in different shards. Without a connection between two nodes,
 // locks do not keep the clients of other nodes from writing between its commands. This file closes that gap for two common
 // cases: reading several keys, and updating a watched one.
 

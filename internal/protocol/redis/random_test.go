@@ -138,12 +138,9 @@ func TestRandomDialogues(t *testing.T) {
 		t.Fatal(err)
 	}
 	hashes := strings.Fields(string(recorded))
-	address, server := serve(t)
+	address, _ := serve(t)
 	var lines strings.Builder
 	for seed := range randomSeeds + *moreSeeds {
-		if seed == streamSeeds/2 { // at feature level 2, trims use the gaps recorded by logGaps
-			raiseLevel(t, server.opts.Broker)
-		}
 		var want []string
 		if *oracle != "" {
 			want = randomAnswers(t, *oracle, seed)

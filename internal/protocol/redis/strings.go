@@ -90,7 +90,7 @@ func (s *session) change(key []byte, use valueUse, fn func(was *item.Item) (*ite
 		if c.Key = s.itemKey(key); was != nil {
 			c.Was = was.Version
 		}
-		if conflicts > 0 && use != readsValue && was != nil && !was.IsSet() && was.Mirror == 0 && s.multi.guard == nil && store.CanOverwrite() {
+		if conflicts > 0 && use != readsValue && was != nil && !was.IsSet() && was.Mirror == 0 && s.multi.guard == nil {
 			c.Overwrite = &item.Overwrite{Ends: was.Ends, KeepValue: use == keepsValue}
 		}
 		result, err := s.awaitItem(key, was, func(done func(*item.Item, error)) { store.PutItem(s.client(), c, true, done) })

@@ -131,7 +131,7 @@ func (s *session) operate(key []byte, operations []item.Operation) ([]item.Resul
 		if err != nil {
 			return nil, err
 		}
-		// Workers that poll an empty set cost no commit, and a write that stores nothing keeps the feature level.
+		// Workers that poll an empty set cost no commit.
 		staysEmpty := was == nil && !item.Creates(operations)
 		room, reply := s.maxResult(), scoresBytes(operations)
 		if !staysEmpty || slices.ContainsFunc(operations, addsToSet) {

@@ -134,30 +134,11 @@ func TestSecondPermissionsOfSortedSets(t *testing.T) {
 	}
 }
 
-// Below feature level 2 no set is created, but commands that store nothing work.
-func TestSortedSetsWaitForTheUpgrade(t *testing.T) {
-	fs := &oldFormat{FS: vfs.NewMem()}
-	b, end := openBroker(t, fs)
-	t.Cleanup(end)
-	fs.pinned.Store(true)
-	address, _ := serveOver(t, b, b)
+func TestASortedSetIsNoLockWithAnEmptyToken(t *testing.T) {
+	address, _ := serve(t)
 	c := dial(t, address)
-	c.expect(":0", "ZCOUNT", "z", "0", "inf")
-	c.expect("*0", "ZPOPMIN", "z")
-	c.expect(":0", "ZADD", "z", "XX", "1", "a")
-	c.do("MULTI")
-	c.do("ZADD", "z", "1", "a")
-	c.do("ZREM", "z", "a")
-	c.expect("*2 :1 :1", "EXEC")
-	if got := c.do("ZADD", "z", "1", "a"); !strings.Contains(got, "finish-upgrade") {
-		t.Errorf("ZADD is answered with %s", got)
-	}
-	c.do("XADD", "s", "1-1", "job", "a")
-	c.transact("-EXECABORT", "XDEL s 1-1", "ZADD z 1 a")
-	c.expect(":1", "XLEN", "s")
-	fs.pinned.Store(false)
 	c.expect(":1", "ZADD", "z", "1", "a")
-	c.expect("-"+errWrongType, "EVALSHA", "c3f8721cbb97f72bc19e972846bd7aaf91901658", "1", "z", "") // a set is no lock with an empty token
+	c.expect("-"+errWrongType, "EVALSHA", "c3f8721cbb97f72bc19e972846bd7aaf91901658", "1", "z", "")
 }
 
 // transact runs commands in a transaction, whose reply must start with want.

@@ -12,7 +12,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/state/route"
-	"github.com/polylog-mq/polylog/internal/testkit/brokertest"
 )
 
 func entry(name, value string) string { return "<key>" + name + "</key><value>" + value + "</value>" }
@@ -91,7 +90,6 @@ func TestSubscriptions(t *testing.T) {
 	}
 
 	c.subscribe(topic, "q")
-	c.ok("Subscribe", subscribing(c.topic("raises-the-level"), "missing")...)
 	c.await(func(done func(error)) {
 		c.broker.DeleteQueue(metadata.Deleter{}, c.broker.Queue("", "q"), false, false, func(_ int64, err error) { done(err) })
 	})
@@ -240,9 +238,8 @@ func TestApplicationFindsItsAlteredBinding(t *testing.T) {
 	c.holds("q", "for the other binding")
 }
 
-func TestOnlyAStoredChangeRaisesTheFeatureLevel(t *testing.T) {
-	b, _ := brokertest.RunningAlone(t)
-	c := newClientOf(t, b)
+func TestRefusedAndEmptyChanges(t *testing.T) {
+	c := newClient(t)
 	c.bound(nil)
 	c.queue("other")
 	c.await(func(done func(error)) {
@@ -263,11 +260,4 @@ func TestOnlyAStoredChangeRaisesTheFeatureLevel(t *testing.T) {
 	c.want("cannot be changed", "SetTopicAttributes", topic, "AttributeName=FifoTopic", "AttributeValue=true")
 	c.ok("UntagResource", resource, "TagKeys.member.1=missing")
 	c.ok("SetSubscriptionAttributes", s, "AttributeName=RawMessageDelivery", "AttributeValue=true")
-	if level := c.broker.FeatureLevel(); level != 1 {
-		t.Fatalf("feature level %d although nothing was stored", level)
-	}
-	c.subscribe(topic, "other")
-	if level := c.broker.FeatureLevel(); level != 2 {
-		t.Errorf("feature level %d after a subscription was stored", level)
-	}
 }

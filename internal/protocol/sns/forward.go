@@ -23,7 +23,7 @@ type Cluster interface {
 	Ask(ctx context.Context, node record.NodeID, service string, body []byte) []byte
 }
 
-// publishService takes a forwarded, and answers with its outcomes. It needs feature level 3.
+// publishService takes a forwarded, and answers with its outcomes.
 const publishService = "sns.publish"
 
 // forwarded is the messages of one request.

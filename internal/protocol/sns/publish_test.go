@@ -139,12 +139,6 @@ func TestRetryFillsTheGaps(t *testing.T) {
 
 func TestConcurrentPublishersHaveOneOrder(t *testing.T) {
 	c := newClient(t)
-	t.Run("level 2", func(t *testing.T) { publishConcurrently(t, newClient(t)) })
-	c.raiseLevel()
-	publishConcurrently(t, c)
-}
-
-func publishConcurrently(t *testing.T, c *client) {
 	topic := c.topic("t.fifo", "FifoTopic=true", "ContentBasedDeduplication=true")
 	for _, queue := range []string{"a.fifo", "b.fifo", "c.fifo"} {
 		c.subscribe(topic, queue)

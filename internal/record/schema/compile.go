@@ -192,9 +192,6 @@ func (c *Compiled) Serialized() string { return c.serialized }
 // mistakes: invalid Avro defaults, and undeclared Protobuf options. The caller must not change it.
 func (c *Compiled) Warnings() []string { return c.warnings }
 
-// HasUndeclaredOptions reports whether a Protobuf schema uses options that nothing declares.
-func (c *Compiled) HasUndeclaredOptions() bool { return c.format == Protobuf && len(c.warnings) > 0 }
-
 // RecordName returns the name that the record name strategies use: the full name of an Avro
 // type, the title of a JSON schema, or the full name of the Protobuf message that the indexes at
 // the start of payload select. An empty payload selects the first message.

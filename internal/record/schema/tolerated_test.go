@@ -76,12 +76,12 @@ service S {
 
 func TestUndeclaredProtobufOptions(t *testing.T) {
 	c := mustCompile(t, Protobuf, strings.NewReplacer("(.confluent.", "(confluent.", " : ", ":", ";\n", "; // comment\n").Replace(undeclaredEverywhere))
-	if c.Text() != undeclaredEverywhere || c.Normalized() != c.Text() || !c.HasUndeclaredOptions() || len(c.Warnings()) != maxWarnings {
+	if c.Text() != undeclaredEverywhere || c.Normalized() != c.Text() || len(c.Warnings()) != maxWarnings {
 		t.Errorf("it prints as\n%s\nwith the warnings %q", c.Text(), c.Warnings())
 	}
 	// The descriptor has only the declared options, so that every runtime loads it.
 	declared := mustCompile(t, Protobuf, c.Serialized())
-	if text := declared.Text(); declared.HasUndeclaredOptions() || strings.Contains(text, "validate") || !strings.Contains(text, `doc: "kept"`) {
+	if text := declared.Text(); len(declared.Warnings()) > 0 || strings.Contains(text, "validate") || !strings.Contains(text, `doc: "kept"`) {
 		t.Errorf("the descriptor prints as\n%s", text)
 	}
 	if differences, err := Compare(declared, c, Strict); differences != nil || err != nil {

@@ -31,9 +31,7 @@ func (l lostPast) max(o lostPast) lostPast { return lostPast{max(l.rows, o.rows)
 // watchCompaction takes the gaps of the records that the source is about to process.
 func (s *source) watchCompaction() {
 	found := s.cursor.TakeCompaction()
-	if s.tombstoneAge = found.TombstoneAge; found.Below > s.compactedBelow && s.c.hasLevel3() {
-		s.compactedBelow = found.Below
-	}
+	s.tombstoneAge, s.compactedBelow = found.TombstoneAge, max(s.compactedBelow, found.Below)
 }
 
 // noteCompacted moves the mark's lostPast over a batch's rows below s.compactedBelow, and over the next one, because

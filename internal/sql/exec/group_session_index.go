@@ -113,12 +113,10 @@ func (x *sessionIndex) replace(old []session, added ...session) {
 	switch list := x.edit(x.root, old, added); {
 	case len(list) == 0:
 		x.roots.Delete(x.key)
-	case list.len() > pageSessions && x.c.hasLevel3():
+	case list.len() > pageSessions:
 		x.roots.Put(x.key, x.putPages([]byte{0}, list, endOfTime))
 	default:
-		if x.roots.Put(x.key, list); list.len() >= slowSessions {
-			x.c.config.Level.Request()
-		}
+		x.roots.Put(x.key, list)
 	}
 }
 

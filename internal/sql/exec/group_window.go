@@ -126,7 +126,7 @@ func (o *windows) updateRest(b *batch, row int) (done bool) {
 	o.setKey(b.key[row])
 	for o.rest.count > 0 {
 		o.rest.count--
-		if o.update(b, row, o.rest.last-o.rest.count*o.window.Advance); o.c.full() && o.c.hasLevel3() {
+		if o.update(b, row, o.rest.last-o.rest.count*o.window.Advance); o.c.full() {
 			break
 		}
 	}

@@ -63,9 +63,8 @@ const (
 	silentWork = 4096
 	// stepsInMemory is how many steps must fit Config.Memory.
 	stepsInMemory = 16
-	// pageSessions is the most sessions of a page. A list of slowSessions is worth raising the feature level for.
+	// pageSessions is the most sessions of a page.
 	pageSessions = 128
-	slowSessions = 2048
 	// A chained source scans the timestamps of a backlog from largeBacklog records on, and keeps the lowest of
 	// about backlogRanges ranges. After scansPerRead batches it processes one, so that its progress shows.
 	largeBacklog  = 16 << 10

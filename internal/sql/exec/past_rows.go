@@ -79,7 +79,7 @@ func (d *deletions) load(side int, key []byte) (own, others int64) {
 
 // note records that a row with a key has left one side at a time.
 func (d *deletions) note(side int, key []byte, time int64) {
-	if !d.c.order.active() || !d.c.hasLevel3() {
+	if !d.c.order.active() {
 		return
 	}
 	if own, others := d.load(side, key); time > own {

@@ -89,7 +89,7 @@ func (o *ranking) insert(b *batch, row int) {
 // checkOrder reports a row that comes after a later change of its key's ranks. Even if it gets no rank now, it may
 // have deserved one until that change.
 func (o *ranking) checkOrder(key []byte, time int64, ranked bool) {
-	if !o.joined && !o.c.order.active() || !o.c.hasLevel3() {
+	if !o.joined && !o.c.order.active() {
 		return
 	}
 	switch latest, _ := cutTime(storedRow(o.times, key)); {

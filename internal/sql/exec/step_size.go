@@ -9,13 +9,6 @@ import (
 // ErrStepTooLarge is the error of a task whose work cannot be divided into steps that fit Config.Memory.
 var ErrStepTooLarge = errors.New("one step of the query needs too much memory")
 
-// Level says whether a task may store what only feature level 3 can read.
-type Level interface {
-	Reached() bool
-	// Request asks for the level, and does not wait.
-	Request()
-}
-
 // stepSize measures the state and the output that the current step has written, in bytes.
 type stepSize struct {
 	bytes int
@@ -52,5 +45,3 @@ func (t *Task) boundedWork() (more bool, err error) {
 	}()
 	return t.work()
 }
-
-func (c *taskContext) hasLevel3() bool { return c.config.Level == nil || c.config.Level.Reached() }

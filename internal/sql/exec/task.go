@@ -59,8 +59,6 @@ type Config struct {
 	Yield func() error
 	// Memory bounds the bytes of state and output of one step: see ErrStepTooLarge. 0 is no bound.
 	Memory int
-	// Level is nil if no other version of the program will read the state.
-	Level Level
 	// ClockStands means that the clock does not advance while the task has work, so that no barrier may wait for it.
 	ClockStands bool
 }

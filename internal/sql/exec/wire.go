@@ -57,7 +57,7 @@ type mark struct {
 	loaded bool
 	// chained means that the time depends on queries that write a source: see Rounds.
 	chained bool
-	// lost is for the join that looks up the past rows of the sender's table. It is zero below feature level 3.
+	// lost is for the join that looks up the past rows of the sender's table.
 	lost lostPast
 	// offsets are how far the source partitions above the sender have been processed, sorted by task.
 	offsets []SourceOffset

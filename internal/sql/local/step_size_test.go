@@ -75,20 +75,12 @@ func TestStepThatCannotBeDividedFails(t *testing.T) {
 	}
 }
 
-// level is an exec.Level that a test raises.
-type level struct{ reached, requested bool }
-
-func (l *level) Reached() bool { return l.reached }
-func (l *level) Request()      { l.requested = true }
-
 // A row costs as much as the values that it rewrites, so none may grow with the sessions of a key.
 func TestManySessionsOfOneKey(t *testing.T) {
-	s, l := newTestSandbox(Tuning{CrashOneIn: 5, StepsPerCommit: 3, BatchRows: 200, Seed: 1}), &level{}
+	s := newTestSandbox(Tuning{CrashOneIn: 5, StepsPerCommit: 3, BatchRows: 200, Seed: 1})
 	execute(t, s, createDocuments+`CREATE TABLE o AS SELECT k, COUNT(*) AS n, 2 AS two FROM s
 		WINDOW SESSION (10 MILLISECONDS, GRACE PERIOD 10 MINUTES) GROUP BY k EMIT FINAL;`)
 	w := s.queries[0].stages[1][0]
-	w.config.Level = l
-	w.close()
 	feed := func(records []record.Record) (keys, largest int) {
 		check(t, s.Produce("s", 0, records...))
 		check(t, s.Flush())
@@ -105,11 +97,7 @@ func TestManySessionsOfOneKey(t *testing.T) {
 		}
 	}
 	rand.New(rand.NewPCG(1, 2)).Shuffle(len(records), func(i, j int) { records[i], records[j] = records[j], records[i] })
-	if _, largest := feed(records[:3000]); largest < 48<<10 || !l.requested {
-		t.Errorf("below level 3, the largest value has %d bytes; the level is requested: %v", largest, l.requested)
-	}
-	l.reached = true
-	for part := range slices.Chunk(records[3000:], 2500) {
+	for part := range slices.Chunk(records, 2500) {
 		if _, largest := feed(part); largest > 4<<10 {
 			t.Errorf("a value has %d bytes", largest)
 		}

@@ -24,8 +24,7 @@ const (
 	LegacySemantics   = "legacy"
 )
 
-// Legacy reports whether the plan runs with function.Context.Legacy. Any other plan may be stored only at
-// feature level 3.
+// Legacy reports whether the plan runs with function.Context.Legacy.
 func (p *Plan) Legacy() bool { return p.Version == firstVersion }
 
 // defects lists the wrong results that the plan would have as a legacy one.
@@ -112,7 +111,7 @@ func (p *planner) inheritSemantics(s *syntax.Create) {
 }
 
 // setSemantics gives the finished plan its Avro defaults, its order of rows and its version. A persistent query
-// gets the first version if that makes no difference, so that it needs no higher feature level.
+// gets the first version if that makes no difference, so that its replacement may have either semantics.
 func (p *planner) setSemantics() (err error) {
 	plan := p.result.Plan
 	differs := plan.Mode != Persistent || plan.defects() != nil

@@ -31,7 +31,6 @@ type Kind struct {
 	opts   Options
 	copies copies
 	log    processingLog
-	level  level3
 	index  atomic.Pointer[writerIndex]
 	closed atomic.Bool
 
@@ -56,7 +55,6 @@ func NewKind(o Options) *Kind {
 		o.Asker = job.LocalAsker(o.Broker)
 	}
 	k := &Kind{opts: o, queries: map[job.ID]*query{}, samplers: map[record.TopicID]*sampler{}}
-	k.level.broker = o.Broker
 	k.index.Store(&writerIndex{})
 	k.copies.init(&k.opts)
 	k.log = processingLog{opts: &k.opts, waiting: map[string][]logEntry{}}

@@ -2,6 +2,7 @@ package task
 
 import (
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/bridge/job"
@@ -27,10 +28,9 @@ type task struct {
 
 // Step implements job.Task.
 func (t *task) Step(now time.Time, budget job.Budget) (more bool, err error) {
-	hadLevel := t.env.kind.level.Reached()
 	switch more, err = t.step(now.UnixMilli(), budget); {
 	case errors.Is(err, exec.ErrStepTooLarge):
-		return false, t.stepTooLarge(err, hadLevel)
+		return false, fmt.Errorf("%w, or raise the setting jobs.memory", err)
 	case errors.Is(err, store.ErrLost):
 		t.env.kind.opts.Logger.Warn("a task of a query restores its state again", "query", t.env.job.Job.Name, "error", err)
 		return false, job.ErrReopen
@@ -69,7 +69,7 @@ func (t *task) step(now int64, budget job.Budget) (more bool, err error) {
 
 // start creates the exec.Task.
 func (t *task) start() (err error) {
-	t.config.Memory, t.config.Level = t.env.job.MemoryLimit(), &t.env.kind.level
+	t.config.Memory = t.env.job.MemoryLimit()
 	if t.state != nil {
 		t.config.State, t.env.state = t.state.working, t.state.working
 	}

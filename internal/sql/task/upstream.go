@@ -47,7 +47,7 @@ func (c *Chain) follows(stage int) bool {
 			c.derived = append(c.derived, s.Source != nil && c.kind.isDerived(c.tenant, s.Source, c.sources[i]))
 		}
 	}
-	return (c.derived[stage] || len(c.kind.writers().bySink[c.sources[stage]]) > 0) && c.kind.ChainsAreExact()
+	return c.derived[stage] || len(c.kind.writers().bySink[c.sources[stage]]) > 0
 }
 
 // Feed returns the rounds for one source task.
@@ -118,7 +118,7 @@ func (c *Chain) RequestEnds() func() ([]exec.SourceOffset, bool) {
 }
 
 func (c *Chain) awaits(stage int) bool {
-	return c.follows(stage) || c.kind.ChainsAreExact() && c.kind.hasWriters(c.sources[stage])
+	return c.follows(stage) || c.kind.hasWriters(c.sources[stage])
 }
 
 func (c *Chain) newBarrier() *barrier {
@@ -167,7 +167,7 @@ func (b *barrier) ends() ([]exec.SourceOffset, bool) {
 // topics. It leaves out those whose shards do not answer. done is called as by Asker.Ask.
 func (k *Kind) HeldBy(topics []record.TopicID, done func([]*job.Job)) {
 	x, ask := k.writers(), k.opts.Asker.Ask
-	stopped := slices.DeleteFunc(x.above(topics), func(w writer) bool { return !k.isStopped(w) || !k.ChainsAreExact() })
+	stopped := slices.DeleteFunc(x.above(topics), func(w writer) bool { return !k.isStopped(w) })
 	behind := make([]*job.Job, len(stopped))
 	together(len(stopped), func(error) {
 		done(slices.DeleteFunc(behind, func(j *job.Job) bool { return j == nil }))

@@ -9,7 +9,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/sql/exec"
 	"github.com/polylog-mq/polylog/internal/sql/plan"
 	jobstate "github.com/polylog-mq/polylog/internal/state/job"
-	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/relation"
 )
 
@@ -75,13 +74,6 @@ func (x *writerIndex) above(topics []record.TopicID) (all []writer) {
 		}
 	}
 	return all
-}
-
-// ChainsAreExact reports whether queries follow the writers of their sources. A cluster needs feature level 3,
-// because older nodes commit no time for the readers of a sink. A single node has no older peers, and the
-// previous release can still read what it stores.
-func (k *Kind) ChainsAreExact() bool {
-	return k.opts.Broker.FeatureLevel() >= member.Level3 || !k.opts.Broker.Replicated(record.MetadataShard)
 }
 
 // isStopped reports whether a writer processes nothing until a user acts.

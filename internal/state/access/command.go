@@ -42,11 +42,11 @@ type DeleteVerifier struct {
 }
 
 // ReplaceVerifier is like PutVerifier, but if the user has a password hash it also removes the
-// user's other verifiers, because they belong to the old password. It needs feature level 2.
+// user's other verifiers, because they belong to the old password.
 type ReplaceVerifier PutVerifier
 
 // RevokeVerifier is like DeleteVerifier, but deleting the user's last verifier also removes the
-// password hash. It needs feature level 2.
+// password hash.
 type RevokeVerifier DeleteVerifier
 
 // DeleteUser deletes a user. Errors: ErrUnknownUser.
@@ -82,15 +82,14 @@ type PutRules struct{ Rules []Rule }
 // derived from it become stored rules.
 type DeleteRules struct{ Rules []Rule }
 
-// PutExtendedRules is PutRules for every ACL of Kafka that passes Rule.Check. It needs feature level 2.
+// PutExtendedRules is PutRules for every ACL of Kafka that passes Rule.Check.
 type PutExtendedRules struct{ Rules []Rule }
 
-// PutExchangeRules is PutExtendedRules that also accepts rules for exchanges. It needs feature level 3.
+// PutExchangeRules is PutExtendedRules that also accepts rules for exchanges.
 // The commands that delete rules accept every type.
 type PutExchangeRules struct{ Rules []Rule }
 
-// DeleteExtendedRules is DeleteRules for rules that may have a PrincipalType. It needs feature
-// level 2.
+// DeleteExtendedRules is DeleteRules for rules that may have a PrincipalType.
 type DeleteExtendedRules struct{ Rules []Rule }
 
 // PutAccessKey creates an access key, or replaces the key with the same id. Errors:

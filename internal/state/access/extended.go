@@ -11,7 +11,7 @@ import (
 // Kafka stores ACLs that have no effect, and tools that import or reconcile ACLs expect to read
 // back what they wrote. A rule that PutRules does not accept is called extended: its principal
 // is not a user, its host is not an address in canonical form, or its operation does not apply
-// to its resource type. PutExtendedRules stores such rules, and needs feature level 2.
+// to its resource type. PutExtendedRules stores such rules.
 
 // CanonicalHost returns the form of an IP address in which it is compared, and any other text
 // as it is.
@@ -27,9 +27,6 @@ func (r Rule) hasAddress() bool {
 	_, ok := ipaddr.Canonical(r.Host)
 	return ok || r.Host == Any
 }
-
-// Extended reports whether PutRules cannot store and enforce a rule that is not for an exchange.
-func (r Rule) Extended() bool { return r.CheckEffective() != nil || r.Host != CanonicalHost(r.Host) }
 
 // CheckEffective is like Check, but also rejects a rule that would have no effect. It is for
 // rules that a person enters.

@@ -25,7 +25,7 @@ func TestExtendedRules(t *testing.T) {
 		rule("ann", Cluster, Prefixed, ClusterName, OpRead),
 	}
 	for _, r := range inert {
-		if !r.Extended() || r.CheckEffective() == nil {
+		if r.CheckEffective() == nil {
 			t.Errorf("%s counts as an ordinary rule", r)
 		}
 	}

@@ -6,7 +6,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/codec"
 )
 
-// Command is a command of the metadata group about the backup. All need feature level 2.
+// Command is a command of the metadata group about the backup.
 type Command interface {
 	// AppendTo appends the logged form, to be read by DecodeCommand.
 	AppendTo(dst []byte) []byte

@@ -7,7 +7,7 @@ import (
 )
 
 // A claim deduplicates a message that goes to several partitions, or to none. It is stored as a key of
-// claimPartition, with its number in place of an offset. Claims need feature level 3.
+// claimPartition, with its number in place of an offset.
 
 // claimPartition is not the id of any partition.
 const claimPartition record.PartitionID = 0

@@ -12,7 +12,7 @@ import (
 var ErrMoved = errors.New("the group has had a member or a commit in this cluster")
 
 // Copy stores the offsets that a group has in another cluster, without their leader epochs: a consumer
-// whose committed epoch is above its partition's would wait forever. It needs feature level 2. Errors:
+// whose committed epoch is above its partition's would wait forever. Errors:
 // ErrMoved, ErrTooManyGroups.
 type Copy struct {
 	Group  string
@@ -56,7 +56,7 @@ func (s *State) setCopied(g *group, copied bool) {
 }
 
 // Fill is Copy for a group that is in use in this cluster, even one with members. It stores only the
-// offsets of partitions in which the group has none. It needs feature level 3. Errors: ErrUnknownGroup,
+// offsets of partitions in which the group has none. Errors: ErrUnknownGroup,
 // ErrWrongType.
 type Fill Copy
 

@@ -14,7 +14,6 @@ import (
 // when a commit replaces an offset that was below the log start offset, because the loss could not be
 // seen afterwards. It ignores offsets that are already counted, and a partition in which the group has
 // no committed offset. Offsets that the group may have skipped on purpose count as MissedRecords.DeletedBacklog.
-// It needs feature level 3.
 type Missed struct {
 	Group     string
 	Topic     record.TopicID

@@ -13,7 +13,7 @@ import (
 // It also removes the consumers of those topics from their groups, because their positions may be too high
 // even if their commits are not: they join again, and start from the committed offsets.
 //
-// It does nothing unless After is State.Rewound, so it takes effect once. It needs feature level 2.
+// It does nothing unless After is State.Rewound, so it takes effect once.
 type Rewind struct {
 	// Shard is the recovered shard. The command covers its recoveries above After, up to Count.
 	Shard        record.ShardID

@@ -11,7 +11,7 @@ import (
 
 // Track notes that a group of consumers has come to a topic, so that the group has lag and missed records
 // there even in partitions without a commit. The shard's leader proposes it when members have subscribed to the
-// topic, or have committed in it. It needs feature level 3.
+// topic, or have committed in it.
 //
 // The server does not know a consumer's reset policy. So the records that were there before the group count
 // as missed only once a commit at or below Ends shows that the group reads them.

@@ -26,8 +26,7 @@ var (
 )
 
 // Addition is the command that adds to the number in an item's value, and keeps the item's expiry time. A missing
-// item counts as 0. The sum is computed when the command is applied, so concurrent commands never conflict. The
-// command needs feature level 3.
+// item counts as 0. The sum is computed when the command is applied, so concurrent commands never conflict.
 type Addition struct {
 	Key
 	// Promoted is the mirror whose copy the command may take over, or 0.

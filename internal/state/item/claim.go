@@ -20,7 +20,7 @@ const (
 var ErrClaimed = errors.New("the key is claimed")
 
 // Claim is the command that keeps a key free of items while the caller creates an object of the same name in
-// another Raft group (ADR 29). Several callers can hold one claim. It needs feature level 2.
+// another Raft group (ADR 29). Several callers can hold one claim.
 //
 // A claim is stored as an item. It still refuses writers after its last release, since they may have looked for the
 // other object before that existed. A writer that has looked again deletes the claim with a Put.

@@ -35,7 +35,7 @@ func (k Key) heldSet() (Key, bool) {
 	return k, isHold
 }
 
-// EndHold is the command that deletes a hold, if it exists. It needs feature level 3.
+// EndHold is the command that deletes a hold, if it exists.
 type EndHold struct {
 	// Key and Hold are those of the SetCommand.
 	Key

@@ -192,12 +192,11 @@ type Put struct {
 	Delete bool
 	Ends   record.LogTime
 	Value  []byte
-	// Mirror becomes Item.Mirror. Any value but 0 needs feature level 2.
+	// Mirror becomes Item.Mirror.
 	Mirror uint64
 	// KeepMembers keeps a sorted set, so that only its expiry time changes. Was must name a set.
 	KeepMembers bool
-	// Overwrite, unless it is nil, is the condition in place of Was. It needs feature level 3, and excludes Mirror and
-	// KeepMembers.
+	// Overwrite, unless it is nil, is the condition in place of Was. It excludes Mirror and KeepMembers.
 	Overwrite *Overwrite
 }
 

@@ -40,7 +40,7 @@ type SetInfo struct {
 func (x *Item) IsSet() bool { return x != nil && x.Set.Revision != 0 }
 
 // SetCommand runs operations on a sorted set, all of them or none. A missing set counts as empty, and an empty
-// one is deleted. The command needs feature level 2.
+// one is deleted.
 type SetCommand struct {
 	Key
 	// Mirror becomes Item.Mirror. An existing set must have that mirror, or the one named by Promoted.
@@ -49,7 +49,7 @@ type SetCommand struct {
 	MaxResult  int64
 	Operations []Operation
 	// Hold, unless it is 0, names a hold that receives the removed members; see EndHold. The caller chooses it, and
-	// shares it with no other caller. It needs feature level 3.
+	// shares it with no other caller.
 	Hold uint64
 }
 

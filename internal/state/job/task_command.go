@@ -33,7 +33,7 @@ type Commit struct {
 	Key             Key
 	Epoch, Sequence uint64
 	Checkpoint
-	// Kept is a part of the position that Checkpoint leaves out. It needs feature level 3, unless it is zero.
+	// Kept is a part of the position that Checkpoint leaves out.
 	Kept Kept
 	// Consumed trims the task's inboxes.
 	Consumed []Consumed

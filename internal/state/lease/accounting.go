@@ -82,7 +82,7 @@ func (s *State) startAccounting(sets []*Set) {
 	}
 }
 
-// Accounting reports whether StartAccounting was called. Commands of feature level 3 may then be logged.
+// Accounting reports whether StartAccounting was called. Commands with reasons and deliveries may then be logged.
 func (s *State) Accounting() bool { return s.accounting }
 
 // Account says where the records of a set are. ok is false before StartAccounting.

@@ -20,7 +20,7 @@ type Command interface {
 // previous Report.
 type Report struct {
 	Changes []Change
-	// WithReasons says that Change.Settled holds only acknowledgements. It needs feature level 3. Without it,
+	// WithReasons says that Change.Settled holds only acknowledgements. Without it,
 	// Change.Removed is logged as a part of Change.Settled.
 	WithReasons bool
 }

@@ -110,7 +110,7 @@ func (s *State) markDead(set *Set, o record.Offset, why Reason) bool {
 
 // placeholder returns an expired timed lease without an id. It only preserves the time of the
 // record's first timed lease until the record's dead letter is written. That time is stored in
-// a timed lease because their checkpoint pages have a field for it at every feature level, and
+// a timed lease because their checkpoint pages have a field for it in every version, and
 // the pages of dead letters do not. No command refers to a placeholder, so a replica that
 // creates none (the release at commit 2fcfbc7) applies the log identically.
 func placeholder(o record.Offset, first record.LogTime) TimedLease {

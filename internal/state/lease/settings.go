@@ -30,8 +30,8 @@ type Settings struct {
 	KeepKeys           bool
 	DeadLetterExchange string
 	DeadLetterKey      string
-	// AtLeastOnce keeps a dead letter without a target in the queue until it has one. Only a policy sets it,
-	// from feature level 3; the queue argument is read from the declaration.
+	// AtLeastOnce keeps a dead letter without a target in the queue until it has one. Only a policy sets it;
+	// the queue argument is read from the declaration.
 	AtLeastOnce bool
 
 	// MaxPriority is the highest priority level, 0 to 255.
@@ -62,7 +62,6 @@ type Settings struct {
 	// Delay is the delivery delay, in ms, of records whose publisher sets none.
 	Delay int64
 	// RetroactiveDelay makes a change of Delay apply to the records that are still delayed.
-	// It needs feature level 2.
 	RetroactiveDelay bool
 	// Fair delivers records of other keys before those of a key that already
 	// has a large share of the records in flight.

@@ -35,8 +35,7 @@ type OpenShare struct {
 }
 
 // SeekShare is an OpenShare with Reset that loses no dead letter. The archived records below the new start stay
-// archived, and the command fails with ErrLettersWait if it would skip a dead letter that has not been sent. It needs
-// feature level 3.
+// archived, and the command fails with ErrLettersWait if it would skip a dead letter that has not been sent.
 type SeekShare struct {
 	ShareKey
 	To record.Offset
@@ -112,7 +111,7 @@ type ReleaseLocks struct {
 type SettleLetters struct {
 	Share   ShareID
 	Through uint64
-	// Deliveries are those of the last dead letters, up to Through. They need feature level 3.
+	// Deliveries are those of the last dead letters, up to Through.
 	Deliveries []Delivery
 }
 

@@ -26,9 +26,8 @@ func (*Delete) command() {}
 // The first byte of a logged command. They are part of the log's format: never
 // change one, and give a new form a new number.
 const (
-	kindPut    = 1
-	kindDelete = 2
-	// kindPutAuthored needs feature level 2.
+	kindPut         = 1
+	kindDelete      = 2
 	kindPutAuthored = 3
 )
 

@@ -67,7 +67,7 @@ var (
 type Parameter struct {
 	Key
 	Value []byte // JSON
-	// Author is the user whose rights limit what the parameter does, or "". It needs feature level 2.
+	// Author is the user whose rights limit what the parameter does, or "".
 	Author string
 }
 

@@ -8,7 +8,7 @@ import (
 )
 
 // CountMissed makes all groups of the shard count the entries that they miss from now on. In is unused,
-// and the result is nil. It needs feature level 3.
+// and the result is nil.
 type CountMissed struct{ In }
 
 // Missed counts the offsets that the log start offset passed before a group read them. It lacks those

@@ -10,7 +10,7 @@ import (
 )
 
 // The commands of this file change SNS topics and subscriptions in place, so that no message is
-// routed while a binding is missing. They need feature level 2.
+// routed while a binding is missing.
 
 // AlterExchange replaces the arguments of an exchange, if they still equal Was. Errors:
 // ErrUnknownExchange, ErrStale, ErrInvalidArgument.

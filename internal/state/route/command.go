@@ -104,24 +104,22 @@ func (*DeletePolicy) command()    {}
 // The first byte of a logged command. They are part of the log's format: never
 // change one, and give a new form a new number.
 const (
-	kindPutTenant       = 1
-	kindDeleteTenant    = 2
-	kindDeclareExchange = 3
-	kindDeleteExchange  = 4
-	kindBind            = 5
-	kindUnbind          = 6
-	kindStartNode       = 7
-	kindEndSession      = 8
-	kindPutPolicy       = 9
-	kindDeletePolicy    = 10
-	// These need feature level 2.
+	kindPutTenant         = 1
+	kindDeleteTenant      = 2
+	kindDeclareExchange   = 3
+	kindDeleteExchange    = 4
+	kindBind              = 5
+	kindUnbind            = 6
+	kindStartNode         = 7
+	kindEndSession        = 8
+	kindPutPolicy         = 9
+	kindDeletePolicy      = 10
 	kindAlterExchange     = 11
 	kindSubscribe         = 12
 	kindAlterBinding      = 13
 	kindDeleteBinding     = 14
 	kindPutAuthoredPolicy = 15
-	// This needs feature level 3.
-	kindPutSubscription = 16
+	kindPutSubscription   = 16
 )
 
 // The flags of an exchange.

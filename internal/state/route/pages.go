@@ -32,7 +32,7 @@ const (
 	pagePolicy   = 'p' // a policy, by operator flag, tenant and name
 )
 
-// subscriptionsVersion is the version of a page of bindings that has a Queue or an Author. It needs feature level 3.
+// subscriptionsVersion is the version of a page of bindings that has a Queue or an Author.
 const subscriptionsVersion = 2
 
 var rootPage = pageKey{kind: pageRoot}

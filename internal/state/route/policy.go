@@ -22,7 +22,7 @@ type Policy struct {
 	Priority int32
 	// Definition holds the settings, named as in policyKeys.
 	Definition Table
-	// Author is the user whose rights limit the policy's routes, or "". It needs feature level 2.
+	// Author is the user whose rights limit the policy's routes, or "".
 	Author string
 
 	re *regex.Expr

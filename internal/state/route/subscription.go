@@ -11,7 +11,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// From feature level 3 on, an SNS subscription has an author and can exist without its queue (ADR 62). It then has
+// An SNS subscription that PutSubscription has stored has an author and can exist without its queue (ADR 62). It then has
 // the zero Dest, under which BindingsTo lists all such subscriptions.
 
 // PutSubscription is Subscribe for a binding with an author or, given a Number, replaces that binding.

@@ -7,7 +7,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/codec"
 )
 
-// Command is a change of one name in one tenant's registry. All commands need feature level 2.
+// Command is a change of one name in one tenant's registry.
 type Command struct {
 	// Tenant is "" for the default tenant.
 	Tenant string
@@ -15,9 +15,6 @@ type Command struct {
 	// Reads lists the subjects on which the proposer based the command.
 	Reads  []Read
 	Change Change
-	// Level, if above 2, is the feature level from which all nodes can compile the command's schema.
-	// The proposer waits for it; it is not encoded.
-	Level uint32
 }
 
 // Read is the revision that a subject had when the proposer read it.

@@ -139,11 +139,11 @@ func examples() []*Command {
 		return &Content{Format: "AVRO", Compressed: "z", Metadata: "m", RuleSet: "r", References: refs, Hash: Hash{n}, NormalHash: Hash{n, n}, GUID: GUID{n}}
 	}
 	return []*Command{
-		{"t", name, nil, &SetMode{Import, true}, 0},
-		{"t", name, []Read{{name, 1}}, &SetConfig{"{}"}, 0},
-		{"t", name, nil, &Register{content(1), 7, 1, false}, 0},
-		{"t", name, nil, &Register{content(2, Reference{"n", "s", 1}), 8, 2, true}, 0},
-		{"t", name, nil, &Delete{Latest, false}, 0},
+		{"t", name, nil, &SetMode{Import, true}},
+		{"t", name, []Read{{name, 1}}, &SetConfig{"{}"}},
+		{"t", name, nil, &Register{content(1), 7, 1, false}},
+		{"t", name, nil, &Register{content(2, Reference{"n", "s", 1}), 8, 2, true}},
+		{"t", name, nil, &Delete{Latest, false}},
 	}
 }
 

@@ -7,7 +7,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// Command changes a shard's Index. All commands need feature level 2.
+// Command changes a shard's Index.
 type Command interface {
 	// AppendTo appends the command's logged form.
 	AppendTo(dst []byte) []byte

@@ -7,7 +7,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// LocationCommand changes the Location. All commands need feature level 2.
+// LocationCommand changes the Location.
 type LocationCommand interface {
 	// AppendTo appends the command's logged form.
 	AppendTo(dst []byte) []byte

@@ -15,7 +15,7 @@ import (
 // start, and every hole, is in its ledger once.
 
 // StartAccounting makes a shard count why records are removed. Earlier removals count as unknown. Repeating
-// it changes nothing. It needs feature level 3.
+// it changes nothing.
 type StartAccounting struct{}
 
 func (*StartAccounting) shard() {}

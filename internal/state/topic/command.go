@@ -38,14 +38,13 @@ type CreateTopic struct {
 	// Affinity, unless it is "", places the topic in the same shard as all other topics with
 	// this affinity.
 	Affinity string
-	// Distinct gives the topic an Alias if its Kafka name is taken. It needs feature level 2.
+	// Distinct gives the topic an Alias if its Kafka name is taken.
 	Distinct bool
 	// Shards, if not empty, places partition i in Shards[i % len(Shards)], whatever the Affinity.
-	// It needs feature level 2.
 	Shards []record.ShardID
-	// Mirror, if not zero, makes the topic a mirror. It needs feature level 2.
+	// Mirror, if not zero, makes the topic a mirror.
 	Mirror Mirror
-	// Spread, if not empty, places the partitions, unless Affinity or Shards do. It needs feature level 3.
+	// Spread, if not empty, places the partitions, unless Affinity or Shards do.
 	Spread Spread
 }
 
@@ -84,7 +83,7 @@ type AlterConfigs struct {
 type CreatePartitions struct {
 	UUID  UUID
 	Count int32
-	// Spread, if not empty, places the new partitions. It needs feature level 3.
+	// Spread, if not empty, places the new partitions.
 	Spread Spread
 }
 
@@ -146,10 +145,10 @@ type PartitionDefinition struct {
 type DeleteRecords struct {
 	Partition record.PartitionID
 	Before    record.Offset
-	// IgnorePolicy also deletes from a topic that is only compacted. It needs feature level 2.
+	// IgnorePolicy also deletes from a topic that is only compacted.
 	IgnorePolicy bool
 	// Gaps is the number of offsets right below Before that hold no committed record, as far as the proposer
-	// knows; see Partition.RemovedEnd. Any value but 0 needs feature level 3, and excludes IgnorePolicy.
+	// knows; see Partition.RemovedEnd. Any value but 0 excludes IgnorePolicy.
 	Gaps int64
 }
 

@@ -8,7 +8,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// MirrorCommand is *AppendAt, *AbortCopied, *CopyState or *CopyLogStart. All need feature level 2. Batches come last in
+// MirrorCommand is *AppendAt, *AbortCopied, *CopyState or *CopyLogStart. Batches come last in
 // the logged form, where the store finds them.
 type MirrorCommand interface {
 	// AppendTo appends the logged form, to be read by DecodeMirrorCommand.

@@ -32,7 +32,7 @@ func ReadDeclaration(r *codec.Reader) *Declaration {
 	return d
 }
 
-// CopyDeclaration gives a mirror topic its source's declaration. It needs feature level 2. Errors:
+// CopyDeclaration gives a mirror topic its source's declaration. Errors:
 // ErrUnknownTopic, ErrInvalidConfig, and ErrStale if the topic no longer copies or lacks partitions of the lineage.
 type CopyDeclaration struct {
 	UUID UUID

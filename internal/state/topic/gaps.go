@@ -143,8 +143,8 @@ func (e *Entries) Exclusion(logged *Gaps) *Exclude {
 }
 
 // Exclude extends the logged gaps of a partition. After the partition's first Exclude, trims by
-// count no longer count markers and aborted records. It is idempotent, and needs feature level
-// 2. Errors: ErrUnknownPartition, ErrOffsetOutOfRange if Through is above the last stable
+// count no longer count markers and aborted records. It is idempotent.
+// Errors: ErrUnknownPartition, ErrOffsetOutOfRange if Through is above the last stable
 // offset.
 type Exclude struct {
 	Partition record.PartitionID

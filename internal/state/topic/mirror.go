@@ -112,7 +112,7 @@ func CopiedConfig(name string) bool {
 	return def != nil && def.Honoured && !strings.HasPrefix(name, "remote.") && !strings.HasPrefix(name, "local.")
 }
 
-// ChangeMirror changes a mirror topic. It needs feature level 2. Errors: ErrUnknownTopic, ErrStale if
+// ChangeMirror changes a mirror topic. Errors: ErrUnknownTopic, ErrStale if
 // the topic is not the job's or cannot reach the phase, ErrInvalidConfig, and those of CreatePartitions.
 type ChangeMirror struct {
 	UUID UUID
@@ -125,7 +125,7 @@ type ChangeMirror struct {
 	Partitions int32
 	// Note replaces Mirror.Note, unless it is nil. IfNote, unless it is nil, must equal the present note.
 	Note, IfNote *string
-	// Spread, if not empty, places the new partitions. It needs feature level 3.
+	// Spread, if not empty, places the new partitions.
 	Spread Spread
 }
 

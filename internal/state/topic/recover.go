@@ -14,7 +14,7 @@ import (
 
 // Recover is the first command of a shard that has gone back in time, because it had lost its
 // majority (ADR 56). The catalog takes definitions for applied that the shard may have lost, so
-// Recover carries all of them, and applies at any revision. It needs feature level 2.
+// Recover carries all of them, and applies at any revision.
 type Recover struct {
 	// Count is the number of the shard's recoveries, this one included.
 	Count    uint32

@@ -18,7 +18,7 @@ type Reshard struct {
 	// Expired is a log time. The command drops the Kinesis shards that were closed before it.
 	Expired record.LogTime
 	Steps   []Step
-	// Spread, if not empty, places the new partitions. It needs feature level 3.
+	// Spread, if not empty, places the new partitions.
 	Spread Spread
 }
 

@@ -10,8 +10,8 @@ import (
 )
 
 // Spread lists the shards that may receive a command's new partitions, with their nodes as the proposer
-// knew them (ADR 55). A command with a Spread keeps each topic's partitions apart, and needs feature
-// level 3. Without one, the partitions go to the emptiest shards.
+// knew them (ADR 55). A command with a Spread keeps each topic's partitions apart.
+// Without one, the partitions go to the emptiest shards.
 type Spread []ShardNodes
 
 // ShardNodes names the nodes that vote in a shard, and the one that should lead it.

@@ -13,7 +13,7 @@ import (
 // records, and its log orders the first upload and a change of cleanup.policy: the later one fails.
 
 // MarkTiered marks a topic. An upload to a partition without objects must log it after its Begin
-// and before its Add. Upload is the object's name. It needs feature level 2. Errors:
+// and before its Add. Upload is the object's name. Errors:
 // ErrUnknownTopic, ErrStale if the topic is compacted.
 type MarkTiered struct {
 	UUID   UUID
@@ -21,7 +21,7 @@ type MarkTiered struct {
 }
 
 // UnmarkTiered removes a topic's mark. The proposer must have read the mark first, and then found
-// neither objects nor uploads of the topic in its shards. It needs feature level 2. Errors:
+// neither objects nor uploads of the topic in its shards. Errors:
 // ErrUnknownTopic, ErrStale unless Upload is that of the latest MarkTiered.
 type UnmarkTiered struct {
 	UUID   UUID

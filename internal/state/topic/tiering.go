@@ -108,7 +108,7 @@ func (l localLimit) exceedsRetention() bool {
 }
 
 // checkTiering refuses the combinations of settings that Kafka refuses. As in Kafka, the rules apply
-// only to a topic that sets remote.storage.enable=true. Feature level 1 refused that value, so no
+// only to a topic that sets remote.storage.enable=true. Releases without tiers refused that value, so no
 // command of an old log fails here. Queues and streams are exempt, because their policies must
 // always be able to change their retention.
 func (t *Topic) checkTiering(config, defaults []Config, s *Settings) error {

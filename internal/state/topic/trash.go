@@ -18,7 +18,7 @@ import (
 //	     ◄────────────
 //	      RestoreTopic
 //
-// It keeps its id, its UUID and its partitions, and gives up its name. All of this needs feature level 3.
+// It keeps its id, its UUID and its partitions, and gives up its name.
 
 // TrashCount counts a topic's moves into and out of the trash. It only grows, so of two reports about a
 // topic the one with the higher count is the newer.
@@ -59,7 +59,7 @@ func (c *Catalog) SaveBindingsWith(save func(ID) []byte) { c.saveBindings = save
 // cluster may rely on immediate deletion.
 func (c *Catalog) TrashByDefault() bool { return c.trashByDefault }
 
-// TrashBecameAvailable is called when the cluster reaches feature level 3.
+// TrashBecameAvailable is called when the cluster gets a trash.
 func (c *Catalog) TrashBecameAvailable() {
 	if c.lastTopic == 0 {
 		page.Touch(c.pages, trashDefaultPage)

@@ -7,7 +7,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/kafkaconfig"
 )
 
-// The topic settings of schema validation. They need feature level 2.
+// The topic settings of schema validation.
 const (
 	keyValidationSetting   = "confluent.key.schema.validation"
 	valueValidationSetting = "confluent.value.schema.validation"
@@ -69,8 +69,8 @@ func ValidationOf(config []Config) *Validation {
 	return &Validation{Key: key, Value: value, Payload: depth == "payload", Context: strings.TrimPrefix(strings.Trim(context, ":"), ".")}
 }
 
-// NamesValidation reports whether a command names a setting of schema validation. Programs of
-// feature level 1 refuse such a command.
+// NamesValidation reports whether a command names a setting of schema validation. Releases
+// without validation have refused such a command.
 func NamesValidation(cmd CatalogCommand) bool {
 	names := [...]string{keyValidationSetting, valueValidationSetting, keyStrategySetting, valueStrategySetting, contextSetting, depthSetting}
 	switch cmd := cmd.(type) {

@@ -11,8 +11,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// This file has what transactions do about a shard that has gone back in time (ADR 56). Its commands and its
-// page need feature level 2.
+// This file has what transactions do about a shard that has gone back in time (ADR 56).
 
 // Recovered follows a shard's recoveries up to Count. It does nothing unless Count is above State.Followed.
 type Recovered struct {

@@ -1,7 +1,7 @@
 // Package unroutable counts the published messages that no queue has received, for each exchange.
 // Such a message reaches no log, so each node counts in memory and logs its increments from time to
 // time, in one [Add]. It also carries the time of a FIFO topic's latest message out of order.
-// The formats are in docs/format/unroutable.md, and need feature level 3.
+// The formats are in docs/format/unroutable.md.
 package unroutable
 
 import (

@@ -13,18 +13,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/record/removal"
-	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
-
-func (n *Node) startCounting() *Node {
-	n.tb.Helper()
-	if err := n.Await(func(done func(error)) { n.RequireLevel(member.Level3, done) }); err != nil {
-		n.tb.Fatal(err)
-	}
-	n.Settle()
-	return n
-}
 
 func (n *Node) accountsOf(p *shard.Partition) (a shard.Accounts) {
 	n.tb.Helper()
@@ -53,22 +43,17 @@ func (n *Node) accountOf(name string) string {
 	return text
 }
 
-func TestCountingWaitsForLevel3AndSurvivesRestarts(t *testing.T) {
+func TestCountsSurviveRestarts(t *testing.T) {
 	n := Start(t, Options{})
 	q := n.CreateQueue("q", func(s *queues.QueueSettings) { s.MaxLength = 2 })
-	mustPublish(t, n, q, "a", "b", "c")
-	want(t, "below level 3", n.accountOf("q"), "not counted")
-	if n.FeatureLevel() != 1 {
-		t.Errorf("counting has raised the level to %d", n.FeatureLevel())
-	}
-	mustPublish(t, n.startCounting(), q, "d")
+	mustPublish(t, n, q, "a", "b", "c", "d")
 	work(t, n, q, credit(1)).settle(queues.Accept, 0, 1)
 	if err := n.Await(func(done func(error)) {
 		q.Partition().DeleteRecords(nil, -1, func(_ record.Offset, err error) { done(err) })
 	}); err != nil {
 		t.Fatal(err)
 	}
-	const account = "4 = 0 held + 1 acknowledged + 1 unknown + 1 max_length dropped + 1 purged"
+	const account = "4 = 0 held + 1 acknowledged + 2 max_length dropped + 1 purged"
 	want(t, "counted", n.accountOf("q"), account)
 	n = n.Crash(false)
 	n.Settle()
@@ -81,7 +66,7 @@ func TestCountingWaitsForLevel3AndSurvivesRestarts(t *testing.T) {
 
 func TestDeadLettersOutcomes(t *testing.T) {
 	var log strings.Builder
-	n := Start(t, Options{Logger: slog.New(slog.NewTextHandler(&log, nil))}).startCounting()
+	n := Start(t, Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
 	dead := n.CreateQueue("dead")
 	remote := false
 	for i := range 6 {
@@ -110,12 +95,11 @@ func TestDeadLettersOutcomes(t *testing.T) {
 func TestAtLeastOnceKeepsDeadLettersUntilThereIsATarget(t *testing.T) {
 	for _, c := range []struct {
 		name, argument, policy string
-		level3, waits          bool
+		waits                  bool
 	}{
-		{"argument at level 1", "at-least-once", "", false, true},
-		{"argument", "at-least-once", "", true, true},
-		{"policy", "", "at-least-once", true, true},
-		{"argument over policy", "at-most-once", "at-least-once", true, false},
+		{"argument", "at-least-once", "", true},
+		{"policy", "", "at-least-once", true},
+		{"argument over policy", "at-most-once", "at-least-once", false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			n := Start(t, Options{})
@@ -130,9 +114,6 @@ func TestAtLeastOnceKeepsDeadLettersUntilThereIsATarget(t *testing.T) {
 			}
 			if err != nil {
 				t.Fatal(err)
-			}
-			if c.level3 {
-				n.startCounting()
 			}
 			mustPublish(t, n, q, "a", "b")
 			work(t, n, q, nil).settle(queues.Reject, 0, 2)
@@ -153,7 +134,7 @@ func TestAtLeastOnceKeepsDeadLettersUntilThereIsATarget(t *testing.T) {
 
 // A target that is deleted while a dead letter is on its way must not count as reached.
 func TestDeadLetterToATargetThatIsBeingDeleted(t *testing.T) {
-	n := Start(t, Options{}).startCounting()
+	n := Start(t, Options{})
 	for i := range 12 {
 		spec := broker.QueueSpec{Name: fmt.Sprint("q", i), Durable: true, Settings: queues.DefaultQueueSettings()}
 		deadTo("dead")(&spec.Settings)

@@ -13,9 +13,6 @@ import (
 
 func TestAWriteWaitsForTheHolderOfAClaim(t *testing.T) {
 	n := Start(t, Options{})
-	if _, err := onSet(n.Broker, n.Ask, item.Key{Table: items.RedisTable, Name: "raises the level"}, addMembers(0, 1, 0)); err != nil {
-		t.Fatal(err)
-	}
 	for _, c := range []struct {
 		name          string
 		outcome, want error

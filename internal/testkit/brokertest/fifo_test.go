@@ -13,7 +13,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
-	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // startFIFO returns a queue with message groups, and a way to receive from it.
@@ -109,18 +108,14 @@ func TestChangeOfDelayAppliesToDelayedMessages(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if setDelay(900); l.n.FeatureLevel() != 1 {
-		t.Error("the feature level was raised although no message was delayed")
-	}
+	setDelay(900)
 	for _, v := range []string{"g.0", "g.1", "g.2"} {
 		keyed(t, l.n, q, v)
 		l.n.Advance(100 * time.Second)
 	}
 	l.n = l.n.Restart() // the schedule is now in the checkpoint alone
 	q = l.n.Queue("", "q")
-	if setDelay(250); l.n.FeatureLevel() != 2 {
-		t.Error("the feature level was not raised")
-	}
+	setDelay(250)
 	want(t, "sent 300 s ago", *l.receive(q, 10, 60_000, nil), "g.0")
 	want(t, "settled", l.settle(q, queues.Accept, "g.0"), "")
 	setDelay(300)
@@ -148,31 +143,6 @@ func TestExtendWithAnEarlierLease(t *testing.T) {
 		want(t, "again", *l.receive(q, 1, 10_000, nil), "g.0*1")
 		want(t, "returned by the first receiver", l.extend(q, 0, "first")+*l.receive(q, 1, 1000, nil), result)
 	}
-}
-
-// Before the upgrade is final, a new queue delay applies only to later messages. Nodes of the
-// previous release cannot read the settings that would reschedule already delayed messages.
-func TestChangeOfDelayBeforeTheUpgradeIsFinal(t *testing.T) {
-	q, l := startFIFO(t, func(s *queues.QueueSettings) { s.Delay = 100_000 })
-	found := &member.Found{
-		Node: 1, Key: []byte("k"), Authority: member.Authority{Certificate: []byte("c"), Key: []byte("k")},
-		Info: member.Info{Peers: "127.0.0.1:1", Level: 1},
-	}
-	if err := l.n.Ask(func(done func(error)) {
-		l.n.Metadata.ChangeMembers(found, func(_ member.Result, err error) { done(err) })
-	}); err != nil {
-		t.Fatal(err)
-	}
-	keyed(t, l.n, q, "a.0")
-	s := q.OwnSettings()
-	s.Delay = 0
-	if err := changed(l.n, q, metadata.QueueChange{Settings: &s}); err != nil || q.OwnSettings() != s || l.n.FeatureLevel() != 1 {
-		t.Fatalf("%v, at level %d with %+v", err, l.n.FeatureLevel(), q.OwnSettings())
-	}
-	keyed(t, l.n, q, "b.0")
-	want(t, "only the later one", *l.receive(q, 10, 600_000, nil), "b.0")
-	l.n.Advance(101 * time.Second)
-	want(t, "after the old delay", *l.receive(q, 10, 600_000, nil), "a.0")
 }
 
 // fifoModel is a FIFO queue as a list of its unsettled messages.

@@ -8,7 +8,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
-	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // createStreams creates streams all at once, as Redis clients do.
@@ -47,9 +46,6 @@ func wantKafkaNames(t *testing.T, n *Node, want map[string]string) {
 func TestCollidingKafkaNames(t *testing.T) {
 	n := Start(t, Options{})
 	createStreams(t, n, "chat:订单", "ann.b@x.org", "a:b", "c:d", "e:f")
-	if n.FeatureLevel() >= member.Level2 {
-		t.Error("names that do not collide have raised the feature level")
-	}
 	n.Create("a.b-300273da", 1)
 	createStreams(t, n, "chat:用户", "ann+b@x.org", "a+b", "a.b")
 	n.MustDeclare("c.d")

@@ -8,7 +8,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/job"
-	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
@@ -20,9 +19,6 @@ func (n *Node) CreateMirror(t metadata.NewTopic) *shard.Topic {
 	n.tb.Helper()
 	t.Partitions, t.Replication = max(t.Partitions, 1), -1
 	t.Mirror.Job, t.Mirror.Phase = uint64(mirrorTask.Job), topic.Copying
-	if err := n.Ask(func(done func(error)) { n.RequireLevel(member.Level2, done) }); err != nil {
-		n.tb.Fatal(err)
-	}
 	created, err := n.one(func(done func([]metadata.TopicResult)) {
 		n.Metadata.CreateTopics(shard.NoClient, []metadata.NewTopic{t}, false, done)
 	})

@@ -3,7 +3,6 @@ package brokertest
 import (
 	"errors"
 	"testing"
-	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
@@ -11,7 +10,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 	"github.com/polylog-mq/polylog/internal/state/access"
-	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
@@ -76,14 +74,11 @@ var usesOfTopic = map[string]definer{
 }
 
 // startWithDenial starts a node that has the queue q, and denies ann the topic t.
-func startWithDenial(t *testing.T, level uint32) *Node {
+func startWithDenial(t *testing.T) *Node {
 	n := Start(t, Options{})
 	n.MustDeclare("q")
 	rule := access.Rule{Principal: "ann", Type: access.Topic, Matching: access.Literal, Name: "t", Operation: access.OpAll, Deny: true, Host: access.Any}
-	err := errors.Join(
-		n.Ask(func(done func(error)) { n.Metadata.PutRules(nil, []access.Rule{rule}, done) }),
-		n.Ask(func(done func(error)) { n.RequireLevel(level, done) }))
-	if err != nil {
+	if err := n.Ask(func(done func(error)) { n.Metadata.PutRules(nil, []access.Rule{rule}, done) }); err != nil {
 		t.Fatal(err)
 	}
 	return n
@@ -111,7 +106,7 @@ func TestADenialAppliesToDefinitionsThatCommitAfterTheTopic(t *testing.T) {
 	for _, definers := range []map[string]definer{routesOfFreeName, usesOfTopic} {
 		for name, define := range definers {
 			t.Run(name, func(t *testing.T) {
-				n := startWithDenial(t, member.Level2)
+				n := startWithDenial(t)
 				created, defined := definer(createDeniedTopic).submit(n, "bob"), define.submit(n, "ann")
 				n.wantAnswer(created, nil)
 				n.wantAnswer(defined, access.ErrDenied)
@@ -129,15 +124,13 @@ func TestADenialAppliesToDefinitionsThatCommitAfterTheTopic(t *testing.T) {
 func TestADeniedTopicCannotCommitAfterARoute(t *testing.T) {
 	for name, define := range routesOfFreeName {
 		t.Run(name, func(t *testing.T) {
-			for _, level := range []uint32{1, member.Level2} {
-				n := startWithDenial(t, level)
-				defined, created := define.submit(n, "ann"), definer(createDeniedTopic).submit(n, "bob")
-				n.wantAnswer(defined, nil)
-				n.wantAnswer(created, broker.ErrInvalidArgument)
-				n = n.Crash(false)
-				if n.Settle(); n.Metadata.Exchange("", "t") != nil {
-					t.Errorf("level %d: the topic exists", level)
-				}
+			n := startWithDenial(t)
+			defined, created := define.submit(n, "ann"), definer(createDeniedTopic).submit(n, "bob")
+			n.wantAnswer(defined, nil)
+			n.wantAnswer(created, broker.ErrInvalidArgument)
+			n = n.Crash(false)
+			if n.Settle(); n.Metadata.Exchange("", "t") != nil {
+				t.Error("the topic exists")
 			}
 		})
 	}
@@ -147,7 +140,7 @@ func TestARouteAndADeniedTopicRaceAtTwoNodes(t *testing.T) {
 	for name, define := range routesOfFreeName {
 		t.Run(name, func(t *testing.T) {
 			for lead := range 8 {
-				n := startWithDenial(t, member.Level2)
+				n := startWithDenial(t)
 				defined := define.submit(n.AddGateway(), "ann")
 				for range lead {
 					n.Step()
@@ -163,7 +156,7 @@ func TestARouteAndADeniedTopicRaceAtTwoNodes(t *testing.T) {
 }
 
 func TestAGuardedDefinitionIsRetriedAfterAHarmlessChange(t *testing.T) {
-	n := startWithDenial(t, member.Level2)
+	n := startWithDenial(t)
 	n.Metadata.CreateSNSTopic(nil, &metadata.SNSTopicSpec{Name: "open"}, func(bool, error) {})
 	n.wantAnswer(policyDefiner("^open$", "alternate-exchange", "amq.fanout").submit(n, "ann"), nil)
 	if x := n.Metadata.Exchange("", "open"); x.Alternate != "amq.fanout" {
@@ -172,7 +165,7 @@ func TestAGuardedDefinitionIsRetriedAfterAHarmlessChange(t *testing.T) {
 }
 
 func TestOutdatedSettingsDoNotRestoreADeadLetterExchange(t *testing.T) {
-	n := startWithDenial(t, member.Level2)
+	n := startWithDenial(t)
 	n.wantAnswer(definer(deadLetterToTopic).submit(n, "ann"), nil)
 	q := n.Queue("", "own")
 	set := func(s queues.QueueSettings) *error {
@@ -182,26 +175,4 @@ func TestOutdatedSettingsDoNotRestoreADeadLetterExchange(t *testing.T) {
 	n.wantAnswer(set(old), nil)
 	n.wantAnswer(set(queues.DefaultQueueSettings()), nil)
 	n.wantAnswer(set(old), broker.ErrChanged)
-}
-
-// A definition without a guard must be in the log before feature level 2, with which topics can be created.
-func TestDefinitionsOfADeniedUserWhileAnUpgradeIsFinished(t *testing.T) {
-	n := startWithDenial(t, 1)
-	found := foundCommand(n.NodeID())
-	found.Info.Level = 1
-	n.changeMembers(found)
-	n.wantAnswer(routesOfFreeName["alternate exchange"].submit(n, "ann"), nil)
-	if err := n.Store.RaiseFormat(member.Level2); err != nil {
-		t.Fatal(err)
-	}
-	if n.Metadata.FlushUnguarded() {
-		t.Error("flushed without a commit")
-	}
-	n.advanceUntil("not flushed", n.Metadata.FlushUnguarded)
-	held := definer(deadLetterToTopic).submit(n, "ann")
-	n.wantAnswer(bindingDefiner(metadata.Binding{Source: "amq.fanout", Destination: "q"}).submit(n, "ann"), nil)
-	if n.Advance(time.Second); !errors.Is(*held, errUnanswered) {
-		t.Errorf("the definition does not wait for the level: %v", *held)
-	}
-	n.wantAnswer(held, broker.ErrUpgradeUnfinished)
 }

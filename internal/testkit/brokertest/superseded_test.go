@@ -10,7 +10,6 @@ import (
 
 func TestSupersededLeaseAccepts(t *testing.T) {
 	q, l := startFIFO(t, func(s *queues.QueueSettings) { s.Grouped = false })
-	l.n.startCounting()
 	mustPublish(t, l.n, q, "held", "expired", "released", "kept")
 	l.receive(q, 10, 1000, nil)
 	first := trackLeases(t, l.n)

@@ -12,7 +12,6 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
-	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // trashTests maps the name of each running test of WithTrash to an *atomic.Bool: whether it has used the trash.
@@ -45,9 +44,6 @@ func ForceTrash(tb testing.TB, o *broker.Options) (ready func(*broker.Broker)) {
 		hour := time.Hour
 		o.Trash = metadata.TrashOptions{Retention: &hour, AnyAge: true}
 		return func(b *broker.Broker) {
-			if err := broker.Await(func(done func(error)) { b.RequireLevel(member.Level3, done) }); err != nil {
-				tb.Fatal(err)
-			}
 			tb.Cleanup(func() { used.(*atomic.Bool).CompareAndSwap(false, len(b.Metadata.Trash()) > 0) })
 		}
 	}

@@ -14,7 +14,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/state/group"
 	"github.com/polylog-mq/polylog/internal/state/lease"
-	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/route"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 	"github.com/polylog-mq/polylog/internal/testkit/crashfs"
@@ -27,16 +26,7 @@ func startWithTrash(t *testing.T, o Options) *Node {
 	t.Helper()
 	keep := 20 * time.Minute
 	o.Broker = func(o *broker.Options) { o.Trash.Retention = &keep }
-	n := Start(t, o)
-	n.reachLevel3()
-	return n
-}
-
-func (n *Node) reachLevel3() {
-	n.tb.Helper()
-	if err := n.Await(func(done func(error)) { n.RequireLevel(member.Level3, done) }); err != nil {
-		n.tb.Fatal(err)
-	}
+	return Start(t, o)
 }
 
 // deleteAs deletes a topic or a queue, and returns it if it is in the trash afterwards.
@@ -254,18 +244,11 @@ func TestWhatGoesToTheTrash(t *testing.T) {
 	want(t, "the trash", n.trashNames(), "person old")
 }
 
-func TestOnlyANewClusterHasATrashByDefault(t *testing.T) {
-	fresh, upgraded := Start(t, Options{}), Start(t, Options{})
-	upgraded.Create("t", 1)
-	if upgraded.deleteAs(byPerson, "t") != nil || upgraded.FeatureLevel() != 1 {
-		t.Errorf("a deletion has used the trash, or raised the level to %d", upgraded.FeatureLevel())
-	}
-	for n, keeps := range map[*Node]time.Duration{fresh: 6 * time.Hour, upgraded: 0} {
-		n.reachLevel3()
-		n.Create("t", 1)
-		if n = n.Restart(); n.Metadata.TrashRetention() != keeps || (n.deleteAs(byPerson, "t") != nil) != (keeps > 0) {
-			t.Errorf("the retention is %s, want %s; in the trash: %q", n.Metadata.TrashRetention(), keeps, n.trashNames())
-		}
+func TestANewClusterHasATrashByDefault(t *testing.T) {
+	n := Start(t, Options{})
+	n.Create("t", 1)
+	if n = n.Restart(); n.Metadata.TrashRetention() != 6*time.Hour || n.deleteAs(byPerson, "t") == nil {
+		t.Errorf("the retention is %s; in the trash: %q", n.Metadata.TrashRetention(), n.trashNames())
 	}
 }
 

@@ -50,12 +50,6 @@ func (n *node) or(usual string) string { return cmp.Or(n.target, usual) }
 
 func start(t *testing.T, adjust ...func(*config.Config)) *node {
 	t.Helper()
-	return startAtLevel(t, 0, adjust...)
-}
-
-// startAtLevel is start with server.Options.InitialLevel.
-func startAtLevel(t *testing.T, level uint32, adjust ...func(*config.Config)) *node {
-	t.Helper()
 	const free = "127.0.0.1:0"
 	c := config.Default()
 	c.ListenOn(free)
@@ -64,7 +58,7 @@ func startAtLevel(t *testing.T, level uint32, adjust ...func(*config.Config)) *n
 	for _, f := range adjust {
 		f(&c)
 	}
-	s, err := server.Start(t.Context(), server.Options{Config: c, Logger: testlog.New(t), FS: vfs.NewMem(), Embedded: true, InitialLevel: level})
+	s, err := server.Start(t.Context(), server.Options{Config: c, Logger: testlog.New(t), FS: vfs.NewMem(), Embedded: true})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -78,33 +78,30 @@ func TestPasswordsChangedThroughKafka(t *testing.T) {
 // When two credentials are set at the same time, both replace the user's old password, and
 // neither replaces the other.
 func TestSimultaneousCredentialsAreBothKept(t *testing.T) {
-	n := startAtLevel(t, 1)
+	n := start(t)
 	b := n.Broker()
-	for _, level := range []uint32{1, 2} {
-		n.await(func(done func(error)) { b.RequireLevel(level, done) })
-		n.define("PUT /v1/users/ann", `{"password":%q}`, password)
-		mechanisms := []access.Mechanism{access.ScramSHA256, access.ScramSHA512}
-		var verifiers []access.Verifier
-		for _, m := range mechanisms {
-			v, _ := access.NewVerifier(m, m.String(), []byte("salt"), access.MinIterations)
-			verifiers = append(verifiers, v)
-		}
-		answers := make(chan error, 2)
-		for _, v := range verifiers {
-			b.Metadata.PutVerifier(nil, "ann", v, func(err error) { answers <- err })
-		}
-		if err := errors.Join(<-answers, <-answers); err != nil {
-			t.Fatal(err)
-		}
-		if !b.Metadata.Authenticate("ann", mechanisms[0].String(), false) || !b.Metadata.Authenticate("ann", mechanisms[1].String(), false) || b.Metadata.Authenticate("ann", password, false) {
-			t.Errorf("level %d: a credential is lost, or the old password is valid", level)
-		}
-		n.define("PUT /v1/users/ann", `{"password":%q}`, password)
-		for _, m := range mechanisms {
-			b.Metadata.DeleteVerifier(nil, "ann", m, func(err error) { answers <- err })
-		}
-		if err := errors.Join(<-answers, <-answers); err != nil || b.Metadata.Authenticate("ann", password, false) {
-			t.Errorf("level %d: the password is valid after both credentials were deleted: %v", level, err)
-		}
+	n.define("PUT /v1/users/ann", `{"password":%q}`, password)
+	mechanisms := []access.Mechanism{access.ScramSHA256, access.ScramSHA512}
+	var verifiers []access.Verifier
+	for _, m := range mechanisms {
+		v, _ := access.NewVerifier(m, m.String(), []byte("salt"), access.MinIterations)
+		verifiers = append(verifiers, v)
+	}
+	answers := make(chan error, 2)
+	for _, v := range verifiers {
+		b.Metadata.PutVerifier(nil, "ann", v, func(err error) { answers <- err })
+	}
+	if err := errors.Join(<-answers, <-answers); err != nil {
+		t.Fatal(err)
+	}
+	if !b.Metadata.Authenticate("ann", mechanisms[0].String(), false) || !b.Metadata.Authenticate("ann", mechanisms[1].String(), false) || b.Metadata.Authenticate("ann", password, false) {
+		t.Error("a credential is lost, or the old password is valid")
+	}
+	n.define("PUT /v1/users/ann", `{"password":%q}`, password)
+	for _, m := range mechanisms {
+		b.Metadata.DeleteVerifier(nil, "ann", m, func(err error) { answers <- err })
+	}
+	if err := errors.Join(<-answers, <-answers); err != nil || b.Metadata.Authenticate("ann", password, false) {
+		t.Errorf("the password is valid after both credentials were deleted: %v", err)
 	}
 }

@@ -14,7 +14,7 @@ import (
 
 // accountingBugs are the planted bugs that runs with Options.Accounting catch.
 var accountingBugs = []fault.Bug{
-	fault.PurgeCountsAsAck, fault.CountBeforeStart, fault.UnroutableCountsAsDelivered, fault.UnsearchedMeansAbsent, fault.EvictedMeansAcknowledged,
+	fault.PurgeCountsAsAck, fault.UnroutableCountsAsDelivered, fault.UnsearchedMeansAbsent, fault.EvictedMeansAcknowledged,
 }
 
 // OnlyAccounting returns the options with light clients, whose messages are removed for every reason, in place

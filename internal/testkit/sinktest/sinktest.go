@@ -126,7 +126,7 @@ func (t *Task) Poll(ctx context.Context, limit int, wait time.Duration) (records
 
 // ID implements plugin.Task.
 func (t *Task) ID() plugin.TaskID {
-	return plugin.TaskID{Connector: "test", Job: 1, Revision: t.Revision, Epoch: t.Epoch, Cluster: t.Cluster, Recoveries: t.Recoveries, KeepsEvidence: true}
+	return plugin.TaskID{Connector: "test", Job: 1, Revision: t.Revision, Epoch: t.Epoch, Cluster: t.Cluster, Recoveries: t.Recoveries}
 }
 
 // Now implements plugin.Task.

@@ -40,7 +40,7 @@ func summarize(columns []Column, upTo int) columnSummary {
 // maxColumnNumber is PostgreSQL's limit.
 const maxColumnNumber = 1600
 
-// columnHistory is what else is known of a table's earlier columns. It is stored only from feature level 3.
+// columnHistory is what else is known of a table's earlier columns. It is stored only together with a timeline.
 type columnHistory struct {
 	// files is 0, or Description.Files as of a time when the events had every column.
 	files uint32

@@ -95,7 +95,7 @@ func (p *position) append(dst []byte) []byte {
 		}
 		dst = codec.AppendUvarint(codec.AppendUvarint(dst, uint64(e.since)), uint64(e.rekeyedBefore))
 	}
-	if dst = p.history.append(dst); p.history.timeline.ID != 0 { // at feature level 3
+	if dst = p.history.append(dst); p.history.timeline.ID != 0 {
 		for i := range p.tables {
 			dst = codec.AppendBytes(codec.AppendUvarint(dst, p.tables[i].past.files), p.tables[i].past.names)
 			dst = codec.AppendUvarint(dst, p.tables[i].past.key)

@@ -27,7 +27,7 @@ func (t Timeline) is(other Timeline) bool {
 	return t.ID == other.ID && (t.Start == other.Start || min(t.Start, other.Start) == 0)
 }
 
-// history is the evidence in a position. It is zero below feature level 3, and after a user has set the offset.
+// history is the evidence in a position. It is zero in that of a release before 1.0.0, and after a user has set the offset.
 type history struct {
 	timeline Timeline
 	// snapshotEnd is after the commits of all transactions that a snapshot has shown.
@@ -35,7 +35,7 @@ type history struct {
 	landmark    landmark
 }
 
-// append adds nothing for the zero timeline, so that earlier releases can read the position.
+// append adds nothing for the zero timeline.
 func (h *history) append(dst []byte) []byte {
 	if h.timeline.ID == 0 {
 		return dst
@@ -130,7 +130,7 @@ func (r *run) checkHistory(s *Server) error {
 }
 
 func (r *run) noteTimeline(s *Server) {
-	if r.task.ID().KeepsEvidence && len(s.Timelines) > 0 {
+	if len(s.Timelines) > 0 {
 		r.at.history.timeline = s.Timelines[len(s.Timelines)-1]
 	}
 }

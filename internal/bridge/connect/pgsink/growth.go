@@ -12,9 +12,6 @@ import (
 // one. A sink that has known the topic with fewer partitions therefore writes its captured rows in the source's order.
 // A sink that has not can tell only from the keys of the old records, which may be too late. It then warns (ADR 78).
 
-// finishUpgrade is the advice for a task that cannot get all partitions.
-const finishUpgrade = "run polylog cluster finish-upgrade, so that one task can write all partitions in the source's order"
-
 // replaces reports whether a change overwrites or deletes a captured row.
 func (c *change) replaces() bool {
 	return c.layout != nil && c.captured && c.action != Insert && c.action != Truncate && c.record.Raw.Key != nil
@@ -58,10 +55,9 @@ func (o *orderedWriter) checkOvertaken(c *queued) {
 	if !moved || o.warned {
 		return
 	}
-	advice := "run polylog connector snapshot for the source, look for deleted rows in the copy, and restart this connector"
+	const advice = "run polylog connector snapshot for the source, look for deleted rows in the copy, and restart this connector"
 	switch home := slices.IndexFunc(o.partitions, func(q plugin.Partition) bool { return q.Number == number && q.Topic == p.Topic }); {
 	case home < 0:
-		advice = finishUpgrade + "; then " + advice
 	case o.hasGrown(c.record.Input) && c.origin.precedes(o.written[home]): // it has let others go ahead, or was late
 	default: // it may have been overtaken before the sink kept the order
 		if _, unforeseen := o.movedTo(&c.change, o.firstCounts[c.record.Input]); !unforeseen || o.began[home].Last.ID.Time <= c.record.EntryID.Time {

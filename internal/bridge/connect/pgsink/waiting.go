@@ -43,8 +43,6 @@ func (e tooEarly) Error() string { return e.cause.Error() }
 type orderedWriter struct {
 	*writer
 	ordering plugin.OrderingTask
-	// hasAll says that the task reads all of the connector's partitions.
-	hasAll bool
 	// began has the positions from which on the writer has kept the order.
 	began []plugin.Position
 	// written has the origin of each partition's last written change. warned says that checkOvertaken has warned, and
@@ -67,13 +65,12 @@ func (w *writer) writeInOrder(ctx context.Context) error {
 	if !ok {
 		return errors.New("internal error: the task cannot order its partitions")
 	}
-	hasAll, err := ordering.ReadAll(ctx)
-	if err != nil {
+	if err := ordering.ReadAll(ctx); err != nil {
 		return err
 	}
 	w.batch, w.queues = nil, make([]queue, len(w.partitions))
 	w.forgetTables()
-	o := &orderedWriter{writer: w, ordering: ordering, hasAll: hasAll, began: slices.Clone(w.stored), written: make([]origin, len(w.partitions))}
+	o := &orderedWriter{writer: w, ordering: ordering, began: slices.Clone(w.stored), written: make([]origin, len(w.partitions))}
 	for wait := time.Duration(0); ; {
 		err := o.read(ctx, wait)
 		if wait = 0; err == nil {
@@ -141,13 +138,10 @@ func (o *orderedWriter) waitForHeld(ctx context.Context, canGrow bool) (wait tim
 }
 
 // explainHold says what a refused record waits for, and what to do.
-func explainHold(cause error, hasAll bool) error {
+func explainHold(cause error) error {
 	awaited, advice := "rows of other topics", "if they will not come, repair the copy's rows or drop the constraint"
 	if code := postgres.Code(cause); code == uniqueViolation || code == exclusionViolation {
 		awaited, advice = "another row to give up its value", "if it will not, repair the copy's rows or drop the constraint"
-	}
-	if !hasAll {
-		advice = finishUpgrade
 	}
 	return fmt.Errorf("waits for %s: %w; %s", awaited, cause, advice)
 }
@@ -161,7 +155,7 @@ func (o *orderedWriter) reportHold() {
 		o.held, o.doublings = tooEarly{}, 0
 	case o.task.Mono()-o.heldSince >= holdReportTime:
 		p := &o.partitions[r.Input]
-		problem = fmt.Errorf("offset %d of partition %d of %q %w", r.Raw.Offset, p.Number, p.Topic, explainHold(o.held.cause, o.hasAll))
+		problem = fmt.Errorf("offset %d of partition %d of %q %w", r.Raw.Offset, p.Number, p.Topic, explainHold(o.held.cause))
 	}
 	if problem != nil || o.reportsHold {
 		o.task.Report(problem)

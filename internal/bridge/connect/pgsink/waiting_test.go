@@ -10,15 +10,13 @@ import (
 func TestHoldsAreExplained(t *testing.T) {
 	for _, c := range []struct {
 		code            string
-		hasAll          bool
 		awaited, advice string
 	}{
-		{foreignKeyViolation, true, "rows of other topics", "drop the constraint"},
-		{uniqueViolation, true, "another row to give up its value", "drop the constraint"},
-		{foreignKeyViolation, false, "rows of other topics", "polylog cluster finish-upgrade"},
+		{foreignKeyViolation, "rows of other topics", "drop the constraint"},
+		{uniqueViolation, "another row to give up its value", "drop the constraint"},
 	} {
-		text := explainHold(&pgconn.PgError{Code: c.code}, c.hasAll).Error()
-		if !strings.HasPrefix(text, "waits for "+c.awaited) || !strings.Contains(text, c.advice) || strings.Contains(text, "drop") != c.hasAll {
+		text := explainHold(&pgconn.PgError{Code: c.code}).Error()
+		if !strings.HasPrefix(text, "waits for "+c.awaited) || !strings.Contains(text, c.advice) {
 			t.Errorf("%+v: %s", c, text)
 		}
 	}

@@ -155,8 +155,6 @@ type TaskID struct {
 	// Cluster and Recoveries, which counts those of the task's shard, change when the task may have gone back in time.
 	Cluster    [16]byte
 	Recoveries uint32
-	// KeepsEvidence says that the cluster has feature level 3, so that no earlier release reads the task's position.
-	KeepsEvidence bool
 }
 
 // Temporary marks an error that may pass, such as a refused connection. It returns nil for nil.

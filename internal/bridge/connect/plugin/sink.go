@@ -31,9 +31,9 @@ type OffsetKeeper interface {
 // OrderingTask is the SinkTask of an OffsetKeeper that merges its partitions into one order (ADR 78).
 type OrderingTask interface {
 	SinkTask
-	// ReadAll returns true if the task has all of the connector's partitions, and false if it cannot get them because the
-	// cluster lacks feature level 3. Otherwise it gives them to this task permanently, which ends the runs of all tasks.
-	ReadAll(ctx context.Context) (bool, error)
+	// ReadAll returns nil if the task has all of the connector's partitions. Otherwise it gives them to this task
+	// permanently, which ends the runs of all tasks.
+	ReadAll(ctx context.Context) error
 	// Warn shows a problem in the status until a user restarts or changes the connector.
 	Warn(problem error)
 	// Behind reports whether a partition had more records for Poll when that last returned, or later.
@@ -74,7 +74,7 @@ type SinkRecord struct {
 	Raw record.Record
 	// EntryID is the id that Redis clients see. It is zero for a queue's message that is Legacy.
 	EntryID record.EntryID
-	// Legacy says that an earlier release may have delivered the record, or may yet. What the outside system
+	// Legacy says that an earlier release may have delivered the record. What the outside system
 	// gets for it must then not depend on its fingerprint.
 	Legacy bool
 }

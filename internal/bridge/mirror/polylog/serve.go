@@ -17,7 +17,7 @@ import (
 )
 
 // Serve answers a request for Topics, Ends, Records, State, Items, Summary or Offsets. It works at any node, blocks, and
-// changes nothing but a single node's feature level. The caller has checked that the client is an administrator. A
+// changes nothing. The caller has checked that the client is an administrator. A
 // malformed request gives an error that wraps codec.ErrMalformed.
 func Serve(ctx context.Context, b *broker.Broker, m Mirrors, what string, request []byte) ([]byte, error) {
 	s := server{b, m}

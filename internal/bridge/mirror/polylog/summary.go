@@ -11,17 +11,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/replica"
 )
 
-// mirroredLevel is the feature level that Mirrors.Logs needs.
-const mirroredLevel = 2
-
-// summary describes the cluster, and compares its logs with those that a mirror has seen. For that a single node
-// raises its feature level. An empty request, which a dry run sends, changes nothing and gets no logs.
+// summary describes the cluster, and compares its logs with those that a mirror has seen. An empty request, which
+// a dry run sends, gets no logs.
 func (s server) summary(ctx context.Context, asked [][]mirrors.Log) (list []summary, err error) {
-	if len(asked) > 0 || s.Replicated(record.MetadataShard) {
-		if err := broker.AwaitContext(ctx, func(done func(error)) { s.RequireLevel(mirroredLevel, done) }); err != nil {
-			return nil, err
-		}
-	}
 	if len(asked) == 0 {
 		err = s.Metadata.AwaitDefinitionsContext(ctx)
 		return []summary{{subjects: s.Registry.Usage().Subjects}}, err

@@ -6,7 +6,6 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"strings"
 	"sync/atomic"
 )
 
@@ -28,11 +27,6 @@ type Address struct {
 
 // MSKMechanism is the SASL mechanism of Amazon MSK's IAM.
 const MSKMechanism = "AWS_MSK_IAM"
-
-// HasTemporaryKeys reports whether the login is an AWS role's or has a session token, which needs feature level 3.
-func (a *Address) HasTemporaryKeys() bool {
-	return strings.EqualFold(a.Mechanism, MSKMechanism) && (a.User == "" || strings.Contains(a.Password, ":"))
-}
 
 // Identity notices that an address leads to another cluster than before, as after a mistyped address or a new
 // installation. The mirror would otherwise take all that this cluster lacks for deleted. Its methods may be

@@ -4,37 +4,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/record"
-	"github.com/polylog-mq/polylog/internal/state/member"
-	"github.com/polylog-mq/polylog/internal/testkit/brokertest"
 )
-
-func (c *client) raiseLevel() {
-	c.await(func(done func(error)) { c.broker.RequireLevel(member.Level3, done) })
-}
-
-// An earlier release checked nobody's right to write to a subscription's dead-letter queue.
-func TestEarlierRedrivePolicyWaitsForAnAuthor(t *testing.T) {
-	b, _ := brokertest.RunningAlone(t)
-	c := newClientOf(t, b)
-	topic, redrive := c.topic("t"), `RedrivePolicy={"deadLetterTargetArn":"`+queuePrefix+`letters"}`
-	c.queue("letters")
-	c.subscribe(topic, "q", raw, redrive)
-	c.raiseLevel()
-	c.await(func(done func(error)) {
-		b.DeleteQueue(metadata.Deleter{}, b.Queue("", "q"), false, false, func(_ int64, err error) { done(err) })
-	})
-	c.ok("Publish", topic, "Message=dropped")
-	c.ok("Subscribe", subscribing(topic, "q", raw, redrive)...)
-	c.ok("Publish", topic, "Message=redriven")
-	c.holds("letters", "redriven")
-}
 
 func TestRetryOfAClaimedMessageFillsTheGaps(t *testing.T) {
 	c := newClient(t)
-	c.raiseLevel()
 	topic := c.topic("t.fifo", "FifoTopic=true", "ContentBasedDeduplication=true")
 	c.queue("full", func(s *queues.QueueSettings) { s.MaxLength, s.Overflow = 1, queues.RejectPublish })
 	c.subscribe(topic, "full")
@@ -52,7 +27,6 @@ func TestRetryOfAClaimedMessageFillsTheGaps(t *testing.T) {
 
 func TestEachSubscriptionLeavesItsOwnDeadLetter(t *testing.T) {
 	c := newClient(t)
-	c.raiseLevel()
 	for _, kind := range []struct {
 		suffix              string
 		attributes, message []string
@@ -88,7 +62,6 @@ func TestEachSubscriptionLeavesItsOwnDeadLetter(t *testing.T) {
 // The broker moves a dead letter as one record, so a queue that stands in for two others gets it once.
 func TestMovedRecordReachesADeadLetterQueueOnce(t *testing.T) {
 	c := newClient(t)
-	c.raiseLevel()
 	topic := c.topic("t")
 	c.queue("letters")
 	for _, queue := range []string{"a", "b"} {
@@ -103,38 +76,8 @@ func TestMovedRecordReachesADeadLetterQueueOnce(t *testing.T) {
 	}
 }
 
-func TestScopeOfASubscribedTopicWaitsForTheUpgrade(t *testing.T) {
-	b, _ := brokertest.RunningAlone(t)
-	c := newClientOf(t, b)
-	topic := c.topic("t.fifo", "FifoTopic=true")
-	c.subscribe(topic, "q", raw)
-	message := []string{topic, "Message=once", "MessageDeduplicationId=1", "MessageGroupId=g"}
-	c.ok("Publish", message...)
-	c.want("finish-upgrade", "SetTopicAttributes", topic, "AttributeName=FifoThroughputScope", "AttributeValue=MessageGroup")
-	c.ok("SetTopicAttributes", topic, "AttributeName=FifoThroughputScope", "AttributeValue=Topic")
-	c.ok("Publish", message...)
-	c.holds("q", "once")
-}
-
-// The original has no claim, so only the queues know its id.
-func TestRepeatFromBeforeTheUpgradeAfterAChangeOfTheScope(t *testing.T) {
-	b, _ := brokertest.RunningAlone(t)
-	c := newClientOf(t, b)
-	topic := c.topic("t.fifo", "FifoTopic=true")
-	c.queue("full", func(s *queues.QueueSettings) { s.MaxLength, s.Overflow = 1, queues.RejectPublish })
-	c.subscribe(topic, "full", raw)
-	c.subscribe(topic, "other", raw)
-	message := []string{topic, "Message=once", "MessageDeduplicationId=1", "MessageGroupId=g"}
-	c.ok("Publish", message...)
-	c.raiseLevel()
-	c.ok("SetTopicAttributes", topic, "AttributeName=FifoThroughputScope", "AttributeValue=MessageGroup")
-	c.ok("Publish", message...)
-	c.holds("other", "once")
-}
-
 func TestRepeatAfterAChangeOfTheScope(t *testing.T) {
 	c := newClient(t)
-	c.raiseLevel()
 	topic := c.topic("t.fifo", "FifoTopic=true")
 	c.queue("full", func(s *queues.QueueSettings) { s.MaxLength, s.Overflow = 1, queues.RejectPublish })
 	c.subscribe(topic, "full", raw)
