@@ -17,6 +17,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/registry"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/broker/sharegroups"
+	"github.com/polylog-mq/polylog/internal/broker/sns"
 	"github.com/polylog-mq/polylog/internal/broker/tiers"
 	"github.com/polylog-mq/polylog/internal/lib/atomicptr"
 	"github.com/polylog-mq/polylog/internal/record"
@@ -32,6 +33,8 @@ type Broker struct {
 	Metadata *metadata.Metadata
 	// Queues routes, publishes, delivers and settles the messages of queues.
 	Queues *queues.Queues
+	// SNS holds the rules of SNS topics and subscriptions, and publishes to them.
+	SNS *sns.Service
 	// Groups coordinates Kafka's consumer groups and transactions.
 	Groups *coordinator.Coordinator
 	// ShareGroups leases records to the members of Kafka's share groups.
@@ -93,12 +96,15 @@ func Open(opts Options) (*Broker, error) {
 	b.openPubSub()
 	b.openKeyLocks()
 	b.Queues, b.queueHooks = queues.New(b.node, b.metadataHooks, opts.ConsumerTimeout, opts.Budget)
+	var topics sns.Hooks
+	b.SNS, topics = sns.New(b.node, b.Metadata, b.metadataHooks, b.Queues, b.queueHooks)
+	b.queueHooks.Connect(topics)
 	var groups coordinator.Hooks
 	b.Groups, groups = coordinator.New(b.node, b.metadataHooks, b.Metadata, opts.Groups)
 	b.node.Transactions = groups
 	b.node.Components = b.openComponents(groups)
 	b.node.AddShards(slices.Concat(opts.Joins, opts.storedShards()))
-	if err := b.metadataHooks.Open(b.queueHooks, groups); err != nil {
+	if err := b.metadataHooks.Open(b.queueHooks, groups, topics); err != nil {
 		return nil, err
 	}
 	if err := b.node.OpenShards(); err != nil {

@@ -6,6 +6,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/broker/sns"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/ops/draft"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
@@ -151,11 +152,11 @@ func (d *Definer) DeclareExchange(ctx context.Context, s *metadata.ExchangeSpec)
 }
 
 // CreateSNSTopic creates an SNS topic, or compares it with the existing one.
-func (d *Definer) CreateSNSTopic(ctx context.Context, s *metadata.SNSTopicSpec) (created bool, err error) {
+func (d *Definer) CreateSNSTopic(ctx context.Context, s *sns.TopicSpec) (created bool, err error) {
 	if d.draft != nil {
 		return d.draft.CreateSNSTopic(s)
 	}
-	return broker.AwaitValueContext(ctx, func(done func(bool, error)) { d.broker.Metadata.CreateSNSTopic(d.client, s, done) })
+	return broker.AwaitValueContext(ctx, func(done func(bool, error)) { d.broker.SNS.CreateTopic(d.client, s, done) })
 }
 
 // ImportBinding adds a binding that is described completely; see metadata.Metadata.ImportBinding.
@@ -168,9 +169,9 @@ func (d *Definer) ImportBinding(ctx context.Context, b *metadata.Binding) error 
 
 // Subscribe subscribes a queue to an SNS topic, or compares the attributes with those of the existing subscription.
 func (d *Definer) Subscribe(ctx context.Context, vhost, topic, queue string, attributes map[string]string) error {
-	t := d.broker.Metadata.SNSTopic(vhost, topic)
+	t := d.broker.SNS.Topic(vhost, topic)
 	if t != nil {
-		if err := d.broker.Metadata.CheckProtected(t); err != nil {
+		if err := d.broker.SNS.CheckProtected(t); err != nil {
 			return err
 		}
 	}
@@ -181,6 +182,6 @@ func (d *Definer) Subscribe(ctx context.Context, vhost, topic, queue string, att
 		return draft.ErrNoSNSTopic
 	}
 	return broker.AwaitContext(ctx, func(done func(error)) {
-		d.broker.Metadata.Subscribe(d.client, t, queue, attributes, func(_ *metadata.Subscription, err error) { done(err) })
+		d.broker.SNS.Subscribe(d.client, t, queue, attributes, func(_ *sns.Subscription, err error) { done(err) })
 	})
 }

@@ -52,7 +52,7 @@ func (o *Operator) ExchangeUse(name string) (u ExchangeUse) {
 	if x == nil || o.Authorize(access.Describe, access.Exchange, name) != nil {
 		return u
 	}
-	u.IsSNSTopic, u.Bindings = o.broker.Metadata.SNSTopic(o.Tenant, name) != nil, o.broker.Metadata.CountBindings(x)
+	u.IsSNSTopic, u.Bindings = o.broker.SNS.Topic(o.Tenant, name) != nil, o.broker.Metadata.CountBindings(x)
 	if s := o.node.AMQP(); s != nil {
 		c := s.ExchangeCounts(o.Tenant, name)
 		u.In, u.Out = c.In, c.Out

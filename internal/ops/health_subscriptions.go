@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/sns"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/unroutable"
 )
@@ -13,9 +13,9 @@ import (
 // subscriptionLosses returns a finding for each SNS subscription that drops its messages, once its topic has lost one.
 // A topic whose subscriptions work again has a finding for LossWarningTime.
 func (c *checkup) subscriptionLosses() (found []finding) {
-	meta := c.node.Broker().Metadata
+	meta, topics := c.node.Broker().Metadata, c.node.Broker().SNS
 	for vhost := range meta.Tenants() {
-		for _, t := range meta.SNSTopics(vhost) {
+		for _, t := range topics.Topics(vhost) {
 			counts := meta.Unroutable(vhost, t.Name)
 			found = c.appendOvertaken(found, vhost, t, record.LogTime(counts.OvertakenAt))
 			n := counts.Messages[unroutable.Undelivered] + counts.Messages[unroutable.Dropped] // AMQP counts as dropped what reaches no queue at all
@@ -27,9 +27,9 @@ func (c *checkup) subscriptionLosses() (found []finding) {
 			add := func(n int64, cause string) {
 				found = append(found, finding{loss, n, fmt.Sprintf("the SNS topic %q in vhost %q has dropped %d (%s)", t.Name, vhost, n, cause)})
 			}
-			for _, s := range meta.Subscriptions(t) {
+			for _, s := range topics.Subscriptions(t) {
 				concerned = concerned || c.Name == s.Queue
-				if problem, lost := meta.SubscriptionProblem(&s); lost && (whole || c.Name == s.Queue) {
+				if problem, lost := topics.SubscriptionProblem(&s); lost && (whole || c.Name == s.Queue) {
 					add(n, fmt.Sprintf("in the subscription of %q, %s", s.Queue, problem))
 				}
 			}
@@ -42,9 +42,9 @@ func (c *checkup) subscriptionLosses() (found []finding) {
 }
 
 // appendOvertaken appends a finding if a FIFO topic's message has recently reached a queue out of order.
-func (c *checkup) appendOvertaken(found []finding, vhost string, t *metadata.SNSTopic, at record.LogTime) []finding {
-	named := func(s metadata.Subscription) bool { return s.Queue == c.Name }
-	if !c.recent(at) || c.Name != "" && c.Name != t.Name && !slices.ContainsFunc(c.node.Broker().Metadata.Subscriptions(t), named) {
+func (c *checkup) appendOvertaken(found []finding, vhost string, t *sns.Topic, at record.LogTime) []finding {
+	named := func(s sns.Subscription) bool { return s.Queue == c.Name }
+	if !c.recent(at) || c.Name != "" && c.Name != t.Name && !slices.ContainsFunc(c.node.Broker().SNS.Subscriptions(t), named) {
 		return found
 	}
 	return append(found, finding{harm: loss, text: fmt.Sprintf("the queues of the SNS topic %q in vhost %q may differ in their order "+
@@ -56,7 +56,7 @@ func (c *checkup) appendOvertaken(found []finding, vhost string, t *metadata.SNS
 func (c *checkup) hasSNSTopic() bool {
 	meta := c.node.Broker().Metadata
 	for vhost := range meta.Tenants() {
-		if meta.SNSTopic(vhost, c.Name) != nil {
+		if c.node.Broker().SNS.Topic(vhost, c.Name) != nil {
 			return true
 		}
 	}

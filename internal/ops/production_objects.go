@@ -11,6 +11,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/broker/sns"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/lease"
@@ -202,7 +203,7 @@ func newDeadLetterRoutes(ctx context.Context, b *broker.Broker, tenant string) (
 		if !x.ToExchange {
 			r.into[x.Destination] = append(r.into[x.Destination], x)
 		}
-		if name := metadata.DeadLetterQueue(tenant, x.Arguments); name != "" {
+		if name := sns.DeadLetterQueue(tenant, x.Arguments); name != "" {
 			r.targets[name] = true
 		}
 	}

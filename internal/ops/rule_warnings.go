@@ -60,7 +60,7 @@ func (o *Operator) missingPublishes(r access.Rule) (warnings []string) {
 			continue
 		}
 		what := "exchange"
-		if meta.SNSTopic(metadata.DefaultTenant, x.Name) != nil {
+		if metadata.IsSNSTopic(x) {
 			what = "SNS topic"
 		}
 		warnings = append(warnings, fmt.Sprintf("A rule for topics grants no publish to the %s %q. To allow that: polylog permission allow %q write --exchange %[2]q",

@@ -8,19 +8,19 @@ import (
 	"strings"
 
 	"github.com/polylog-mq/polylog/internal/broker"
-	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/sns"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
-func describeSubscription(s *metadata.Subscription) apitypes.Subscription {
+func describeSubscription(s *sns.Subscription) apitypes.Subscription {
 	return apitypes.Subscription{ID: s.ID, Queue: s.Queue, Attributes: s.Attributes()}
 }
 
-func (o *Operator) describeSNSTopic(t *metadata.SNSTopic, withSubscriptions bool) apitypes.SNSTopic {
-	all := o.broker.Metadata.Subscriptions(t)
+func (o *Operator) describeSNSTopic(t *sns.Topic, withSubscriptions bool) apitypes.SNSTopic {
+	all := o.broker.SNS.Subscriptions(t)
 	d := apitypes.SNSTopic{Tenant: o.Tenant, Name: t.Name, FIFO: t.FIFO, Attributes: t.Attributes(), Tags: t.Tags(), SubscriptionCount: len(all)}
-	if err := o.broker.Metadata.CheckProtected(t); err != nil {
+	if err := o.broker.SNS.CheckProtected(t); err != nil {
 		d.Warnings = []string{"SNS clients are refused: " + err.Error()}
 	}
 	d.Unroutable, d.Warnings = o.Unroutable(t.Name), append(d.Warnings, o.broker.Metadata.ExchangeWarnings(t.Exchange)...)
@@ -29,7 +29,7 @@ func (o *Operator) describeSNSTopic(t *metadata.SNSTopic, withSubscriptions bool
 	}
 	for i := 0; withSubscriptions && i < len(all); i++ {
 		d.Subscriptions = append(d.Subscriptions, describeSubscription(&all[i]))
-		for _, w := range o.broker.Metadata.SubscriptionWarnings(&all[i]) {
+		for _, w := range o.broker.SNS.SubscriptionWarnings(&all[i]) {
 			d.Warnings = append(d.Warnings, "in the subscription of '"+all[i].Queue+"', "+w)
 		}
 	}
@@ -39,7 +39,7 @@ func (o *Operator) describeSNSTopic(t *metadata.SNSTopic, withSubscriptions bool
 // SNSTopics lists the SNS topics that the principal may describe, without their subscriptions.
 func (o *Operator) SNSTopics() []apitypes.SNSTopic {
 	list := []apitypes.SNSTopic{}
-	for _, t := range o.broker.Metadata.SNSTopics(o.Tenant) {
+	for _, t := range o.broker.SNS.Topics(o.Tenant) {
 		if o.Authorize(access.Describe, access.Exchange, t.Name) == nil {
 			list = append(list, o.describeSNSTopic(t, false))
 		}
@@ -48,8 +48,8 @@ func (o *Operator) SNSTopics() []apitypes.SNSTopic {
 }
 
 // snsTopic checks a permission on an SNS topic, and returns the topic.
-func (o *Operator) snsTopic(need access.Action, name string) (*metadata.SNSTopic, error) {
-	t := o.broker.Metadata.SNSTopic(o.Tenant, name) // first, since denials apply only once the topic exists
+func (o *Operator) snsTopic(need access.Action, name string) (*sns.Topic, error) {
+	t := o.broker.SNS.Topic(o.Tenant, name) // first, since denials apply only once the topic exists
 	if err := o.Authorize(need, access.Exchange, name); err != nil {
 		return nil, err
 	}
@@ -70,13 +70,13 @@ func (o *Operator) SNSTopic(name string) (apitypes.SNSTopic, error) {
 
 // SNSTopicSpec returns the specification of a new SNS topic. Unlike SNS's clients, an operator
 // need not set FifoTopic for a name that ends in ".fifo".
-func SNSTopicSpec(tenant, name string, n apitypes.NewSNSTopic) *metadata.SNSTopicSpec {
+func SNSTopicSpec(tenant, name string, n apitypes.NewSNSTopic) *sns.TopicSpec {
 	attributes := map[string]string{}
 	if strings.HasSuffix(name, ".fifo") {
 		attributes["FifoTopic"] = "true"
 	}
 	maps.Copy(attributes, n.Attributes)
-	return &metadata.SNSTopicSpec{Tenant: tenant, Name: name, Attributes: attributes, Tags: n.Tags}
+	return &sns.TopicSpec{Tenant: tenant, Name: name, Attributes: attributes, Tags: n.Tags}
 }
 
 // CreateSNSTopic creates an SNS topic. If an equivalent one exists, created is false; one that
@@ -93,7 +93,7 @@ func (o *Operator) CreateSNSTopic(ctx context.Context, name string, n apitypes.N
 func (o *Operator) AlterSNSTopic(ctx context.Context, name string, c apitypes.SNSTopicChange) error {
 	t, err := o.snsTopic(access.Alter, name)
 	if err == nil && o.RequireAdministrator() != nil { // the first attribute makes SNS trust the exchange's bindings
-		err = o.broker.Metadata.CheckProtected(t)
+		err = o.broker.SNS.CheckProtected(t)
 	}
 	if err != nil {
 		return err
@@ -101,8 +101,8 @@ func (o *Operator) AlterSNSTopic(ctx context.Context, name string, c apitypes.SN
 	if len(c.Attributes)+len(c.Tags)+len(c.Untag) == 0 {
 		return Errorf(Invalid, "nothing to change: give an attribute or a tag")
 	}
-	change := &metadata.SNSTopicChange{Attributes: c.Attributes, Tags: c.Tags, Untag: c.Untag}
-	return broker.AwaitContext(ctx, func(done func(error)) { o.broker.Metadata.AlterSNSTopic(o.userClient(ctx), t, change, done) })
+	change := &sns.TopicChange{Attributes: c.Attributes, Tags: c.Tags, Untag: c.Untag}
+	return broker.AwaitContext(ctx, func(done func(error)) { o.broker.SNS.AlterTopic(o.userClient(ctx), t, change, done) })
 }
 
 // DeleteSNSTopic deletes an SNS topic with its subscriptions. Their queues stay.
@@ -111,7 +111,7 @@ func (o *Operator) DeleteSNSTopic(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	return broker.AwaitContext(ctx, func(done func(error)) { o.broker.Metadata.DeleteSNSTopic(o.userClient(ctx), t, done) })
+	return broker.AwaitContext(ctx, func(done func(error)) { o.broker.SNS.DeleteTopic(o.userClient(ctx), t, done) })
 }
 
 // Subscribe subscribes a queue to an SNS topic. An equivalent subscription is not an error; one
@@ -121,11 +121,11 @@ func (o *Operator) Subscribe(ctx context.Context, topic string, n apitypes.NewSu
 	if err = cmp.Or(err, o.Authorize(access.Produce, access.Topic, n.Queue)); err != nil {
 		return apitypes.Subscription{}, err
 	}
-	if err := o.broker.Metadata.CheckProtected(t); err != nil {
+	if err := o.broker.SNS.CheckProtected(t); err != nil {
 		return apitypes.Subscription{}, err
 	}
-	s, err := broker.AwaitValueContext(ctx, func(done func(*metadata.Subscription, error)) {
-		o.broker.Metadata.Subscribe(o.userClient(ctx), t, n.Queue, n.Attributes, done)
+	s, err := broker.AwaitValueContext(ctx, func(done func(*sns.Subscription, error)) {
+		o.broker.SNS.Subscribe(o.userClient(ctx), t, n.Queue, n.Attributes, done)
 	})
 	if err != nil {
 		return apitypes.Subscription{}, err
@@ -135,12 +135,12 @@ func (o *Operator) Subscribe(ctx context.Context, topic string, n apitypes.NewSu
 
 // subscription finds a subscription by its id or its queue's name, and checks the permissions to
 // change it.
-func (o *Operator) subscription(topic, idOrQueue string) (*metadata.Subscription, error) {
+func (o *Operator) subscription(topic, idOrQueue string) (*sns.Subscription, error) {
 	t, err := o.snsTopic(access.Consume, topic)
 	if err != nil {
 		return nil, err
 	}
-	found := slices.DeleteFunc(o.broker.Metadata.Subscriptions(t), func(s metadata.Subscription) bool { return s.ID != idOrQueue && s.Queue != idOrQueue })
+	found := slices.DeleteFunc(o.broker.SNS.Subscriptions(t), func(s sns.Subscription) bool { return s.ID != idOrQueue && s.Queue != idOrQueue })
 	switch len(found) {
 	case 0:
 		return nil, Errorf(NotFound, "the SNS topic '%s' has no subscription with the id or queue '%s'", topic, idOrQueue)
@@ -161,7 +161,7 @@ func (o *Operator) AlterSubscription(ctx context.Context, topic, idOrQueue strin
 		return Errorf(Invalid, "nothing to change: give the delivery, the filter or its scope")
 	}
 	return broker.AwaitContext(ctx, func(done func(error)) {
-		o.broker.Metadata.AlterSubscription(o.userClient(ctx), s, c.Attributes, done)
+		o.broker.SNS.AlterSubscription(o.userClient(ctx), s, c.Attributes, done)
 	})
 }
 
@@ -171,5 +171,5 @@ func (o *Operator) Unsubscribe(ctx context.Context, topic, idOrQueue string) err
 	if err != nil {
 		return err
 	}
-	return broker.AwaitContext(ctx, func(done func(error)) { o.broker.Metadata.Unsubscribe(o.userClient(ctx), s, done) })
+	return broker.AwaitContext(ctx, func(done func(error)) { o.broker.SNS.Unsubscribe(o.userClient(ctx), s, done) })
 }

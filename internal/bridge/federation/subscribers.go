@@ -13,7 +13,7 @@ import (
 
 // throttles reports whether the link's sessions use its throttle.
 func (m *member) throttles() bool {
-	t := m.opts.Broker.Metadata.SNSTopic(m.key.vhost, m.key.name)
+	t := m.opts.Broker.SNS.Topic(m.key.vhost, m.key.name)
 	return m.key.queue == nil && m.up.ack == link.OnConfirm && t != nil && t.Arguments.SNSAttributes() != nil
 }
 

@@ -93,7 +93,7 @@ func (m *machine) annotation(view *shard.Topic, c *QueueChange) (*topic.Annotate
 	if t.Lease == nil || t.Attributes == nil {
 		return nil, shard.ErrNotQueue
 	}
-	declared := *definitionOf(t)
+	declared := *DefinitionOf(t)
 	if x := c.Settings.DeadLetterExchange; x != "" && len(declared.Settings) > 0 && x != deadLetterExchange(declared.Settings) {
 		return nil, ErrChanged // outdated settings must not restore a route, which may now lead to a denied SNS topic
 	}

@@ -145,7 +145,7 @@ func (x *Metadata) transientOwner() route.Owner {
 // unreachable node, and if so retries it shortly. The declaring client has probably reconnected
 // from that node, and the queue is about to be deleted.
 func (m *machine) retryIfOwnerUnreachable(d *declaration, t *topic.Topic) bool {
-	q, n := definitionOf(t), m.meta.node
+	q, n := DefinitionOf(t), m.meta.node
 	if !q.Exclusive || q.Owner.Node == n.ID || n.Connected(q.Owner.Node) || d.waited > IncarnationTimeout+staleAfter || n.Closed() {
 		return false
 	}

@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -181,7 +182,7 @@ func (m *machine) updateIndexes(cmd topic.CatalogCommand, t *topic.Topic) {
 			delete(m.queues, t.Tenant)
 		}
 	}
-	if owner := definitionOf(t).Owner; owner != (route.Owner{}) {
+	if owner := DefinitionOf(t).Owner; owner != (route.Owner{}) {
 		switch {
 		case created:
 			m.owned[owner] = append(m.owned[owner], t.ID)
@@ -203,8 +204,8 @@ func (m *machine) removeOwned(owner route.Owner, id topic.ID) {
 	}
 }
 
-// definitionOf returns a queue's declaration. A plain topic counts as a durable queue.
-func definitionOf(t *topic.Topic) *route.Queue {
+// DefinitionOf returns a queue's declaration. A plain topic counts as a durable queue.
+func DefinitionOf(t *topic.Topic) *route.Queue {
 	q, err := route.DecodeQueue(t.Attributes)
 	if err != nil { // not declared as a queue
 		return &route.Queue{Durable: true}
@@ -353,7 +354,7 @@ func (m *machine) declare(d *declaration) {
 
 // equivalent checks a declaration against the existing queue of that name.
 func (d *declaration) equivalent(t *topic.Topic, tenant *route.Tenant) error {
-	current := definitionOf(t)
+	current := DefinitionOf(t)
 	if t.Attributes == nil && d.queue.IsStream() {
 		if len(t.Partitions) > 1 {
 			return fmt.Errorf("%w: '%s' in vhost '%s' has more than one partition", shard.ErrNotQueue, d.name, route.TenantName(d.tenant))
@@ -478,15 +479,14 @@ func (m *machine) whenAllSettled(topics []*topic.Topic, done func(error)) {
 func (m *machine) bind(client shard.Client, cmd route.Command, x *Binding, by uint64, done func(routeResult, error)) {
 	tenant, name := shard.TenantKey(x.Tenant), x.Destination
 	m.changeBarrier(client, func(err error) {
-		proposed, guarded := m.forSubscription(cmd, x)
-		if err == nil {
-			err = m.meta.CopyRefusal(client, guarded)
+		if err != nil {
+			done(routeResult{}, err)
+			return
 		}
+		proposed, guarded, unsuitable := m.meta.sns.ForBinding(cmd, x.Ends())
+		err = m.meta.CopyRefusal(client, guarded)
 		if t := m.catalog.Lookup(tenant, name); err == nil && !x.ToExchange && t != nil {
-			err = definitionOf(t).MayUse(m.meta.owner(by), tenant, name)
-			if _, subscribes := proposed.(*route.Subscribe); subscribes && err == nil {
-				err = checkFIFOTarget(m.routes.Snapshot().Exchange(tenant, x.Source), t.Name, len(t.Partitions))
-			}
+			err = cmp.Or(DefinitionOf(t).MayUse(m.meta.owner(by), tenant, name), unsuitable)
 		}
 		if err != nil {
 			done(routeResult{}, err)
@@ -524,7 +524,7 @@ func (m *machine) restoreQueues() {
 			continue
 		}
 		m.queues[t.Tenant]++
-		if owner := definitionOf(t).Owner; owner != (route.Owner{}) {
+		if owner := DefinitionOf(t).Owner; owner != (route.Owner{}) {
 			m.owned[owner] = append(m.owned[owner], t.ID)
 		}
 	}

@@ -27,7 +27,8 @@ type ExchangeSpec struct {
 	Trusts Trust
 }
 
-func (s *ExchangeSpec) declaration() *route.DeclareExchange {
+// Declaration returns the command that declares the exchange.
+func (s *ExchangeSpec) Declaration() *route.DeclareExchange {
 	return &route.DeclareExchange{
 		Tenant: shard.TenantKey(s.Tenant), Name: s.Name, Type: s.Type,
 		Durable: s.Durable, AutoDelete: s.AutoDelete, Internal: s.Internal, Arguments: s.Arguments,
@@ -41,12 +42,12 @@ var defaultExchange = &Exchange{Type: route.Direct.String(), Kind: route.Direct,
 // equivalent to it, or the error is a *NotEquivalentError, which wraps ErrNotEquivalent. Other
 // errors: ErrUnknownTenant, ErrUnknownExchangeType, ErrInvalidArgument, ErrReserved (names that
 // begin with "amq.", and the default exchange), ErrPolicy. Arguments that are attributes of an SNS
-// topic are checked and compared as by CreateSNSTopic.
+// topic are checked and compared as by sns.Service.CreateTopic.
 func (x *Metadata) DeclareExchange(client shard.Client, s *ExchangeSpec, done func(created bool, err error)) {
-	cmd := s.declaration()
+	cmd := s.Declaration()
 	cmd.Home = x.transientOwner()
 	if len(s.Arguments.SNSAttributes()) > 0 {
-		x.declareSNSTopic(client, cmd, s.Trusts, done)
+		x.sns.DeclareTopic(client, cmd, s.Trusts, done)
 		return
 	}
 	x.machine.proposeRoute(client, cmd, func(r routeResult, err error) { done(r.Created, err) })
@@ -110,7 +111,8 @@ type Binding struct {
 	ByName bool
 }
 
-func (x *Binding) ends() route.Ends {
+// Ends returns the binding as commands name it.
+func (x *Binding) Ends() route.Ends {
 	return route.Ends{
 		Tenant: shard.TenantKey(x.Tenant), Source: x.Source, Destination: x.Destination,
 		ToExchange: x.ToExchange, Key: x.Key, Arguments: x.Arguments,
@@ -123,7 +125,7 @@ func (x *Binding) ends() route.Ends {
 // exclusive queue may be bound only by the session that owns it: ErrLocked. The argument "by"
 // is the caller's session number, 0 for none. A copied auto-delete exchange can be bound only to a
 // mirrored queue, which no client can delete: ErrMirrored. Arguments that are attributes of an SNS
-// subscription are checked and compared as by Subscribe.
+// subscription are checked and compared as by sns.Service.Subscribe.
 func (x *Metadata) Bind(client shard.Client, b *Binding, by uint64, done func(err error)) {
 	x.bindAs(client, b, by, false, done)
 }
@@ -143,12 +145,12 @@ func (x *Metadata) bindAs(client shard.Client, b *Binding, by uint64, exactly bo
 		}
 	}
 	if len(b.Arguments.SNSAttributes()) > 0 {
-		x.bindWithAttributes(client, b, by, exactly, done)
+		x.sns.Bind(client, b, by, exactly, done)
 		return
 	}
-	x.machine.bind(client, &route.Bind{Ends: b.ends()}, b, by, func(r routeResult, err error) {
+	x.machine.bind(client, &route.Bind{Ends: b.Ends()}, b, by, func(r routeResult, err error) {
 		if err == nil && exactly && r.Binding != nil {
-			err = sameSubscription(subscriptionRules.complete(nil), r.Binding)
+			err = x.sns.CheckPlain(r.Binding)
 		}
 		done(err)
 	})
@@ -160,7 +162,7 @@ func (x *Metadata) Unbind(client shard.Client, b *Binding, by uint64, done func(
 		done(err)
 		return
 	}
-	x.machine.bind(client, &route.Unbind{Ends: b.ends()}, b, by, func(_ routeResult, err error) { done(err) })
+	x.machine.bind(client, &route.Unbind{Ends: b.Ends()}, b, by, func(_ routeResult, err error) { done(err) })
 }
 
 // Bindings calls done with a tenant's bindings, in creation order, without the implicit ones of
@@ -245,12 +247,12 @@ func (x *Metadata) describe(routes *route.Snapshot, b *route.Binding) (shown Bin
 		}
 		return shown, to != nil
 	}
-	shown.Destination, shown.Author, shown.ByName = x.queueOf(b), b.Author, b.Queue != ""
+	shown.Destination, shown.Author, shown.ByName = x.QueueOf(b), b.Author, b.Queue != ""
 	return shown, shown.Destination != ""
 }
 
-// queueOf returns the name of a binding's queue, or "" if it leads to an exchange or to a deleted queue.
-func (x *Metadata) queueOf(b *route.Binding) string {
+// QueueOf returns the name of a binding's queue, or "" if it leads to an exchange or to a deleted queue.
+func (x *Metadata) QueueOf(b *route.Binding) string {
 	if to := x.node.Topics.ByID(b.Dest.Topic); to != nil {
 		return to.Name
 	}

@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/polylog-mq/polylog/internal/broker/metadata/frozen"
@@ -17,18 +18,18 @@ func (x *Metadata) Frozen() *frozen.Protections { return x.frozen }
 
 func (x *Metadata) newFrozen() *frozen.Protections {
 	return frozen.New(frozen.Options{
-		Node: x.node, Users: x.AccessSnapshot, IsSNSName: IsSNSName, IsSNSTopic: func(e *Exchange) bool { return asSNSTopic(e) != nil },
+		Node: x.node, Users: x.AccessSnapshot, IsSNSName: IsSNSName, IsSNSTopic: IsSNSTopic,
 	})
 }
 
-// CheckProtected returns an error that wraps ErrInvalidArgument if a denial matches the topic's name, but has not applied
-// to it because it has no SNS attributes. The denied user may then have bound to it. It takes no lock.
-func (x *Metadata) CheckProtected(t *SNSTopic) error {
-	if !x.frozen.IsUnprotected(t.Exchange) {
-		return nil
-	}
-	return invalidSNS("'%s' is a plain AMQP exchange, so the denial on that name does not protect it. Delete it, or have an "+
-		"administrator run `polylog sns alter %[1]s --tag reviewed=yes` and review its bindings, its alternate exchange and the routes to it", t.Name)
+// protectionError refuses a definition that would weaken a protection. It wraps ErrInvalidArgument.
+type protectionError string
+
+func (e protectionError) Error() string { return string(e) }
+func (protectionError) Unwrap() error   { return route.ErrInvalidArgument }
+
+func endangers(format string, args ...any) error {
+	return protectionError(fmt.Sprintf(format, args...))
 }
 
 // Trust reports whether an administrator has asked for a referrer's route, so that it may exist before a topic with a
@@ -43,9 +44,9 @@ func (x *Metadata) QueueRoutes() map[string]string {
 		if t.Definition == nil {
 			continue
 		}
-		if linked := route.LinkedExchange(t.Name); x.SNSTopic(DefaultTenant, linked) != nil {
+		if linked := route.LinkedExchange(t.Name); IsSNSTopic(x.Exchange(DefaultTenant, linked)) {
 			topics[t.Name] = linked
-		} else if s, err := shard.DeclaredSettings(t.Definition); err == nil && x.SNSTopic(DefaultTenant, s.DeadLetterExchange) != nil {
+		} else if s, err := shard.DeclaredSettings(t.Definition); err == nil && IsSNSTopic(x.Exchange(DefaultTenant, s.DeadLetterExchange)) {
 			topics[t.Name] = s.DeadLetterExchange
 		}
 	}
@@ -121,9 +122,9 @@ func (x *Metadata) checkDenials(d *definition, on *dependencies) error {
 		return nil
 	}
 	if r := on.referrers[i]; r.Kind != ByPolicy && route.LinkedExchange(r.Name) == name {
-		return invalidSNS("a federation link would use '%s' for the messages of '%s', which has a denial: delete '%[1]s' first", r.Name, name)
+		return endangers("a federation link would use '%s' for the messages of '%s', which has a denial: delete '%[1]s' first", r.Name, name)
 	}
-	return invalidSNS("the %s '%s' routes messages through '%s', which has a denial. "+
+	return endangers("the %s '%s' routes messages through '%s', which has a denial. "+
 		"Remove that route first, or declare a durable fanout exchange and tag it with `polylog sns alter`",
 		on.referrers[i].Kind, on.referrers[i].Name, name)
 }
@@ -145,7 +146,7 @@ func (m *machine) linkRefusal(client shard.Client, cmd route.Command) error {
 	}
 	for t := range m.meta.TopicsOf(c.Tenant) {
 		if isLink(t.Name) {
-			return invalidSNS("the topic is federated: first remove the federation link, which would create it again; if the link is gone, delete its queue '%s' on this cluster", t.Name)
+			return endangers("the topic is federated: first remove the federation link, which would create it again; if the link is gone, delete its queue '%s' on this cluster", t.Name)
 		}
 	}
 	return nil

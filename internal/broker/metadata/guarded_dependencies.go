@@ -75,7 +75,7 @@ func (m *machine) dependenciesOf(cmd Command) (d dependencies) {
 
 // coveredByDenials reports whether an exchange, which may be nil, is an SNS topic with SNS attributes.
 func coveredByDenials(x *Exchange) bool {
-	return asSNSTopic(x) != nil && x.Arguments.SNSAttributes() != nil
+	return IsSNSTopic(x) && x.Arguments.SNSAttributes() != nil
 }
 
 // declaredSNSTopic returns the name of the exchange that a command declares with SNS attributes.
@@ -191,7 +191,7 @@ func (m *machine) referrers(name string) (all []Referrer) {
 		if t.Tenant != "" {
 			continue
 		}
-		deadLetters := t.Lease != nil && (targets(definitionOf(t).Settings) || !byPolicy && targets(t.Lease))
+		deadLetters := t.Lease != nil && (targets(DefinitionOf(t).Settings) || !byPolicy && targets(t.Lease))
 		if deadLetters || route.LinkedExchange(t.Name) == name {
 			all = append(all, Referrer{ByQueue, t.Name, name})
 		}

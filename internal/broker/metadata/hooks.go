@@ -12,14 +12,14 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
-// Hooks is the metadata's internal API for the shards, the queues, the coordinator and
+// Hooks is the metadata's internal API for the shards, the queues, the coordinator, SNS and
 // package broker. It is safe for concurrent use.
 type Hooks struct{ meta *Metadata }
 
 // Open recovers the metadata group and opens it on the node's host. The shards in its catalog
 // are added to the node. q and g are notified of changes that affect them.
-func (h Hooks) Open(q Queues, g Groups) error {
-	h.meta.queues, h.meta.groups = q, g
+func (h Hooks) Open(q Queues, g Groups, s SNS) error {
+	h.meta.queues, h.meta.groups, h.meta.sns = q, g, s
 	if err := h.meta.machine.Join(h.meta.machine); err != nil {
 		return fmt.Errorf("opening the metadata group: %w", err)
 	}

@@ -120,15 +120,6 @@ func (x *Metadata) BindingWarnings(source *Exchange, arguments route.Table) []st
 	return append(ignored.Check(ignored.BindingArgument, ignored.InTable(arguments), x.facts(routesBy)), x.snsWarnings(arguments)...)
 }
 
-// SubscriptionWarnings is BindingWarnings for a subscription, and also says why its queue receives nothing.
-func (x *Metadata) SubscriptionWarnings(s *Subscription) []string {
-	warnings := x.BindingWarnings(s.Topic.Exchange, s.binding.Arguments)
-	if problem, _ := x.SubscriptionProblem(s); problem != "" {
-		warnings = append(warnings, problem)
-	}
-	return warnings
-}
-
 func (x *Metadata) snsWarnings(arguments route.Table) []string {
 	return ignored.Check(ignored.AWSAttribute, maps.All(arguments.SNSAttributes()), x.facts("sns"))
 }
@@ -138,7 +129,7 @@ func (m *machine) logIgnoredOfTopic(t *topic.Topic) {
 	x, kind := m.meta, "topic "
 	var q *route.Queue
 	if t.Lease != nil || t.Attributes != nil {
-		q, kind = definitionOf(t), "queue "
+		q, kind = DefinitionOf(t), "queue "
 	}
 	x.ignored.Report(x.node.Log, t.Tenant, kind+t.Name, x.ownWarnings(t.Config, q, t.ProtocolAttributes))
 	m.policyWarnings(t.Tenant, t.Name, q, func(p *Policy, warnings []string) { x.ignored.Report(x.node.Log, t.Tenant, "policy "+p.Name, warnings) })

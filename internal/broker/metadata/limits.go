@@ -41,17 +41,4 @@ const (
 	streamSegments   = 8
 	minStreamSegment = 1 << 20
 	maxStreamMessage = 17_825_792
-
-	// Limits of SNS, as Amazon has them. A topic has at most maxTags tags, with keys of maxTagKey
-	// and values of maxTagValue characters, and at most maxFilterPolicies subscriptions with a
-	// filter policy. A FIFO topic has at most maxFIFOSubscriptions subscriptions.
-	maxTags              = 50
-	maxTagKey            = 128
-	maxTagValue          = 256
-	maxFilterPolicies    = 200
-	maxFIFOSubscriptions = 100
-	// maxDisplayName bounds a topic's display name in characters, and maxAccessPolicy its access
-	// policy in bytes.
-	maxDisplayName  = 100
-	maxAccessPolicy = 30 << 10
 )

@@ -56,6 +56,7 @@ type Metadata struct {
 	opts    Options
 	queues  Queues
 	groups  Groups
+	sns     SNS
 	machine *machine
 	frozen  *frozen.Protections
 	deleted deletions

@@ -108,7 +108,7 @@ func (m *machine) continuePass() {
 		p.last = t.ID
 		left -= 1 + len(p.scopes)
 		if slices.ContainsFunc(p.scopes, func(s *route.QueueScope) bool {
-			return s == nil || m.routes.InScope(s, t.Tenant, t.Name, definitionOf(t))
+			return s == nil || m.routes.InScope(s, t.Tenant, t.Name, DefinitionOf(t))
 		}) {
 			left -= settingsCost + m.routes.MatchesPerQueue(t.Tenant)
 			m.reconcileTopic(t)
@@ -127,7 +127,7 @@ func (m *machine) reconcileQueue(t *topic.Topic) {
 	if t.Attributes == nil || !m.Leads() {
 		return
 	}
-	q := definitionOf(t)
+	q := DefinitionOf(t)
 	if t.Lease == nil {
 		m.reconcileStream(t, q)
 		return

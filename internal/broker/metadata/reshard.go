@@ -23,7 +23,7 @@ func (x *Metadata) Reshard(client shard.Client, cmd *topic.Reshard, done func(*s
 		done(results[0].Topic, err)
 	})
 	r.change(0, func(c *topic.Catalog) (topic.CatalogCommand, error) {
-		return cmd, x.machine.checkFIFOSources(c.ByUUID(cmd.UUID))
+		return cmd, x.sns.CheckGrowth(c.ByUUID(cmd.UUID))
 	})
 }
 

@@ -11,7 +11,7 @@ import (
 // Policies never change its retention or expire it.
 func (m *machine) topicSettings(t *topic.Topic) *lease.Settings {
 	declared := lease.DefaultSettings()
-	settings := *m.withPolicies(t.Tenant, t.Name, definitionOf(t), &declared)
+	settings := *m.withPolicies(t.Tenant, t.Name, DefinitionOf(t), &declared)
 	settings.Retention, settings.Expires = -1, 0
 	return &settings
 }

@@ -259,7 +259,7 @@ func (x *Metadata) CreatePartitions(client shard.Client, topics []GrowTopic, val
 			if err != nil {
 				return nil, err
 			}
-			return &topic.CreatePartitions{UUID: t.UUID, Count: g.Partitions}, x.machine.checkFIFOSources(t)
+			return &topic.CreatePartitions{UUID: t.UUID, Count: g.Partitions}, x.sns.CheckGrowth(t)
 		})
 	}
 }

@@ -122,7 +122,7 @@ func (x *Metadata) deletion(client shard.Client, t *topic.Topic) (topic.CatalogC
 		return nil, fmt.Errorf("only an administrator may delete a copy: %w", &CopyError{What: "'" + t.Name + "'", Mirror: x.mirrorName(t.Mirror)})
 	}
 	young := !x.opts.Trash.AnyAge && x.node.Clock.Now().Sub(time.UnixMilli(int64(t.Created))) < minTrashAge
-	if d.Disposal == Permanent || d.Disposal == TrashIfOld && young || x.whyPermanent(definitionOf(t), t.Settings) != "" {
+	if d.Disposal == Permanent || d.Disposal == TrashIfOld && young || x.whyPermanent(DefinitionOf(t), t.Settings) != "" {
 		return &topic.DeleteTopic{UUID: t.UUID}, nil
 	}
 	return &topic.TrashTopic{UUID: t.UUID, KeepMs: x.TrashRetention().Milliseconds()}, nil
@@ -204,7 +204,7 @@ func (m *machine) planRestore(cmd *topic.RestoreTopic, replace bool) (r Restored
 	}
 	name := cmp.Or(cmd.Name, t.Name)
 	if other := m.catalog.Lookup(t.Tenant, name); other != nil && replace {
-		if why := whyUnkept(definitionOf(other), other.Settings); why != "" {
+		if why := whyUnkept(DefinitionOf(other), other.Settings); why != "" {
 			return r, fmt.Errorf("%w: %q cannot go to the trash, because %s; delete it first", topic.ErrTopicExists, name, why)
 		}
 		cmd.Replace = topic.TrashTopic{UUID: other.UUID, KeepMs: cmp.Or(m.meta.TrashRetention().Milliseconds(), int64(t.Trash.Until-t.Trash.At))}

@@ -104,11 +104,6 @@ func (x *Metadata) noteOvertaken(topic uint64, p *shard.Partition, at record.Log
 	x.scheduleUnroutable()
 }
 
-// CountUnroutable implements queues.Definitions.
-func (h Hooks) CountUnroutable(tenant, exchange string, key []byte, outcome unroutable.Outcome) {
-	h.meta.CountUnroutable(tenant, exchange, key, outcome)
-}
-
 // Unroutable returns an exchange's unroutable messages. Those of other nodes are included once they
 // are logged.
 func (x *Metadata) Unroutable(tenant, exchange string) (c unroutable.Counts) {

@@ -41,7 +41,7 @@ func (x *Metadata) view(t *topic.Topic, name string) *shard.Topic {
 		view.Partitions[i] = x.node.Handle(at.ID, x.node.Shard(at.Shard))
 	}
 	if t.Lease != nil || t.Attributes != nil {
-		view.Definition = definitionOf(t)
+		view.Definition = DefinitionOf(t)
 		view.Hidden = view.Hidden || t.Lease != nil && view.Definition.Exclusive || topic.ValidateName(name) != nil
 	}
 	return view

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/lib/filterpolicy"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/lease"
 	"github.com/polylog-mq/polylog/internal/store"
@@ -28,7 +29,7 @@ type checkedLetter struct {
 
 // checkLetter encodes a dead letter, or returns why one of its targets refuses it.
 func checkLetter(r *record.Record, targets []*Queue) (*checkedLetter, error) {
-	batch, err := batchOf(*r)
+	batch, err := BatchOf(*r)
 	if err != nil {
 		return nil, err
 	}
@@ -50,7 +51,7 @@ func (d *dispatcher) holdRefused(offset record.Offset, refusal error) {
 		d.q.log.Warn("a dead letter stays in its queue", "tenant", d.queue.Tenant(), "queue", d.queue.Name(), "offset", offset, "reason", refusal)
 	}
 	d.transferring, d.refusalLogged = true, true
-	if _, costly := errors.AsType[costlyError](refusal); costly {
+	if errors.Is(refusal, filterpolicy.ErrTooCostly) {
 		d.retryTransfer(costlyDelay)
 		return
 	}

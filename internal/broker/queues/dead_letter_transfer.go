@@ -185,8 +185,10 @@ func deadLetter(
 	if err != nil {
 		return out, nil, from.withoutTarget(settings, "does not exist")
 	}
-	if routes.Queues, err = routes.Unwrapped(rec); err != nil {
-		return out, nil, err
+	if routes.Selection != nil {
+		if routes.Queues, err = router.queues.sns.Unwrapped(routes.Selection, rec); err != nil {
+			return out, nil, err
+		}
 	}
 	for _, q := range routes.Queues {
 		if why == lease.Rejected || why == lease.ReceiveLimit || !deadletter.Cycles(history, q.Name()) {
@@ -204,14 +206,6 @@ func deadLetter(
 		out = deadletter.WithOrigin(&out, from.part.ID(), rec.Offset)
 	}
 	return out, targets, nil
-}
-
-// batchOf returns a batch of one record.
-func batchOf(r record.Record) ([]byte, error) {
-	var b record.Builder
-	b.Reset(record.Template(record.None))
-	b.Add(r)
-	return b.AppendTo(nil)
 }
 
 // propertyOf returns an AMQP property from a record's headers.

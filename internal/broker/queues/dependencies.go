@@ -8,7 +8,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/state/lease"
 	"github.com/polylog-mq/polylog/internal/state/route"
-	"github.com/polylog-mq/polylog/internal/state/unroutable"
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
@@ -128,11 +127,6 @@ type Definitions interface {
 	// DeleteUnused deletes a queue if used() still returns false when the metadata group calls
 	// it. Failures are not reported.
 	DeleteUnused(queue *shard.Topic, used func() bool)
-	// CountUnroutable counts a message that no queue has received. key is not retained.
-	CountUnroutable(tenant, exchange string, key []byte, outcome unroutable.Outcome)
-	// SubscriptionTarget returns the queue that receives the messages of a subscription that names its queue: that
-	// queue, its dead-letter queue, or nil. It takes no lock, and its answer holds for one version of the routes.
-	SubscriptionTarget(source *route.Exchange, b *route.Binding) *shard.Topic
 	// HoldsExpiry reports whether idle queues must be kept for now.
 	HoldsExpiry() bool
 	// Owner returns the owner identity of a session of this node or, if its

@@ -88,17 +88,3 @@ const (
 	// reservationTimeout is how long Reserve suspends deliveries if no Discard follows.
 	reservationTimeout = 30 * time.Second
 )
-
-// Limits of SNS. All but the last are Amazon's.
-const (
-	// MaxNotification bounds a message that is published through SNS or wrapped in its envelope, in
-	// bytes: the body, and the names, types and values of the attributes.
-	MaxNotification = 256 << 10
-	// maxSubject bounds a message's subject, in characters.
-	maxSubject = 100
-	// maxNotificationAttributes bounds a message's attributes, which readers compare pairwise.
-	maxNotificationAttributes = 256
-	// maxFederatedHeaders bounds the headers of a message for a federation link, in bytes. They must fit in one AMQP frame
-	// of 128 KiB, together with those that each link adds.
-	maxFederatedHeaders = 120 << 10
-)

@@ -168,3 +168,19 @@ func (p *publisher) Finish(err error) {
 		p.Done((*Publish)(p))
 	}
 }
+
+// BatchOf returns a batch of one record.
+func BatchOf(r record.Record) ([]byte, error) {
+	var b record.Builder
+	b.Reset(record.Template(record.None))
+	b.Add(r)
+	return b.AppendTo(nil)
+}
+
+// CheckBatch returns why the settings of a target refuse a batch, as Publish.Err would, or nil. It blocks only with
+// shard.CurrentSchemas, and retains nothing.
+func CheckBatch(batch []byte, targets []*Queue, schemas shard.SchemaCheck) error {
+	p := Publish{Batch: batch, Targets: targets, Schemas: schemas}
+	_, _, err := p.addTargets()
+	return err
+}

@@ -13,13 +13,12 @@ import (
 type Queues struct {
 	node        *shard.Node
 	definitions Definitions
+	sns         SNS
 	// consumerTimeout is the default for queues without their own; 0 means no limit.
 	consumerTimeout time.Duration
 	budget          *budget.Budget // nil: deliveries reserve no memory
 	// opened counts the sessions that were opened.
 	opened atomic.Uint64
-	// NotifyCounts is for metrics.
-	NotifyCounts NotifyCounts
 }
 
 // New returns a node's Queues, which has no shards yet, and its hooks for other packages.
@@ -32,7 +31,7 @@ func New(n *shard.Node, d Definitions, consumerTimeout time.Duration, b *budget.
 	return x, Hooks{x}
 }
 
-// Hooks holds the methods that the shards, the metadata group and package
+// Hooks holds the methods that the shards, the metadata group, SNS and package
 // broker call.
 type Hooks struct{ x *Queues }
 
@@ -59,6 +58,9 @@ func (h Hooks) PoliciesChanged(p *shard.Partition, settings func() *QueueSetting
 	s := settings()
 	q.owner.shard.Post(func() { q.owner.changeSettings(q, s) })
 }
+
+// Connect must be called before the first message is routed.
+func (h Hooks) Connect(s SNS) { h.x.sns = s }
 
 // Of returns the Queue handle of a partition.
 func (h Hooks) Of(p *shard.Partition) *Queue { return h.x.of(p) }

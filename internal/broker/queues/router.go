@@ -16,7 +16,7 @@ type Routes struct {
 	// header applies.
 	Delayed bool
 	// Selection is set if the message passed an SNS topic that does not deliver every message as
-	// it is. Queues are then only the candidates, and the publisher must ask Selection.
+	// it is. Queues are then only the candidates, and the publisher must ask package sns.
 	Selection *Selection
 }
 
@@ -79,6 +79,12 @@ func (r *Router) Route(exchange, key []byte, headers route.Table) (Routes, error
 	if err == nil && !varies {
 		r.addToCache(routes)
 	}
+	return routes, err
+}
+
+// RouteOnce is Router.Route for a single message without a key, for which a cache would be of no use.
+func (h Hooks) RouteOnce(tenant, exchange string, headers route.Table) (Routes, error) {
+	routes, _, err := h.x.NewRouter(tenant).lookup([]byte(exchange), nil, nil, headers)
 	return routes, err
 }
 

@@ -19,8 +19,8 @@ func isUnprotected(b *broker.Broker, value any) bool {
 	if !ok {
 		return false
 	}
-	t := b.Metadata.SNSTopic(x.Vhost, x.Name)
-	return t != nil && b.Metadata.CheckProtected(t) != nil
+	t := b.SNS.Topic(x.Vhost, x.Name)
+	return t != nil && b.SNS.CheckProtected(t) != nil
 }
 
 // trust accepts the local routes that the source has too. The source has checked them against its denials.

@@ -63,13 +63,13 @@ func alterShared(b *broker.Broker, value any) error {
 			if spec, err := x.spec(); err != nil {
 				done(err)
 			} else {
-				b.Metadata.CopySNSTopic(spec, done)
+				b.SNS.CopyTopic(spec, done)
 			}
 		case *Binding:
 			if binding, err := x.binding(); err != nil {
 				done(err)
 			} else {
-				b.Metadata.CopySubscription(binding, done)
+				b.SNS.CopySubscription(binding, done)
 			}
 		default:
 			done(nil)

@@ -9,6 +9,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/broker/sns"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/ops/draft"
@@ -31,7 +32,7 @@ type subscriptionInfo struct {
 	Attributes texts  `json:"attributes"`
 }
 
-func (x *snsTopicInfo) spec() *metadata.SNSTopicSpec {
+func (x *snsTopicInfo) spec() *sns.TopicSpec {
 	return ops.SNSTopicSpec(x.Vhost, x.Name, apitypes.NewSNSTopic{Attributes: x.Attributes, Tags: x.Tags})
 }
 

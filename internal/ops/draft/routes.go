@@ -11,6 +11,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/broker/sns"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/lease"
 	"github.com/polylog-mq/polylog/internal/state/route"
@@ -46,7 +47,7 @@ func (f *Draft) DeclareExchange(s *metadata.ExchangeSpec) (created bool, err err
 	var difference error
 	if len(s.Arguments.SNSAttributes()) > 0 {
 		var exists bool
-		if exists, difference = f.broker.Metadata.CompareSNSExchange(s); !exists && difference != nil {
+		if exists, difference = f.broker.SNS.CompareExchange(s); !exists && difference != nil {
 			return false, difference
 		}
 	}
@@ -55,8 +56,8 @@ func (f *Draft) DeclareExchange(s *metadata.ExchangeSpec) (created bool, err err
 }
 
 // CreateSNSTopic validates a new SNS topic, or compares it with the existing one.
-func (f *Draft) CreateSNSTopic(s *metadata.SNSTopicSpec) (created bool, err error) {
-	exists, difference := f.broker.Metadata.CompareSNSTopic(s)
+func (f *Draft) CreateSNSTopic(s *sns.TopicSpec) (created bool, err error) {
+	exists, difference := f.broker.SNS.CompareTopic(s)
 	if !exists && difference != nil {
 		return false, difference
 	}
@@ -120,7 +121,7 @@ func (f *Draft) ImportBinding(ctx context.Context, b *metadata.Binding) error {
 		}
 	}
 	attributes, subscribes := len(b.Arguments.SNSAttributes()) > 0, source != nil && isSNSTopic(source) && !b.ToExchange
-	exists, difference := m.CompareSNSBinding(b)
+	exists, difference := f.broker.SNS.CompareBinding(b)
 	switch {
 	case !exists && difference != nil:
 		return difference
@@ -158,11 +159,11 @@ func checkTarget(source *metadata.Exchange, to *shard.Topic, attributes bool) er
 			return err
 		}
 		if s, err := lease.DecodeSettings(d.Settings); err == nil && s.Grouped && attributes && source != nil && !source.FIFO {
-			return metadata.ErrFIFOQueue
+			return sns.ErrFIFOQueue
 		}
 	}
 	if source != nil && source.FIFO {
-		return metadata.CheckFIFOPartitions(source.Name, to.Name, len(to.Partitions))
+		return sns.CheckFIFOPartitions(source.Name, to.Name, len(to.Partitions))
 	}
 	return nil
 }
@@ -176,7 +177,7 @@ func (f *Draft) Subscribe(vhost, topic, queue string, attributes map[string]stri
 	if source == nil || !isSNSTopic(source) {
 		return ErrNoSNSTopic
 	}
-	exists, difference := f.broker.Metadata.CompareSubscription(vhost, topic, queue, attributes)
+	exists, difference := f.broker.SNS.CompareSubscription(vhost, topic, queue, attributes)
 	switch {
 	case !exists && difference != nil:
 		return difference
@@ -184,10 +185,10 @@ func (f *Draft) Subscribe(vhost, topic, queue string, attributes map[string]stri
 		return &route.NotFoundError{What: "queue", Name: queue, Tenant: source.Tenant}
 	}
 	f.record(exists, true)
-	return cmp.Or(checkTarget(source, to, true), metadata.CheckEndpoint(queue, to.Definition, len(to.Partitions)), difference)
+	return cmp.Or(checkTarget(source, to, true), sns.CheckEndpoint(queue, to.Definition, len(to.Partitions)), difference)
 }
 
-// isSNSTopic reports whether SNS would serve an exchange; see metadata.SNSTopic.
+// isSNSTopic reports whether SNS would serve an exchange; see sns.Topic.
 func isSNSTopic(x *metadata.Exchange) bool {
 	return x.Type == route.Fanout.String() && x.Durable && !x.AutoDelete && !x.Internal &&
 		metadata.IsSNSName(x.Name) && strings.HasSuffix(x.Name, ".fifo") == x.FIFO

@@ -11,7 +11,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/broker/sns"
 	"github.com/polylog-mq/polylog/internal/protocol/sqs"
 	"github.com/polylog-mq/polylog/internal/record"
 )
@@ -113,7 +113,7 @@ func (d *Decoder) idFilter(id string) Filter {
 	inEnvelope := []byte(`"MessageId":` + strconv.Quote(id))
 	return func(rec *record.Record) bool {
 		for name, value := range rec.Headers.All() {
-			if string(value) == id && (string(name) == headerMessageID || string(name) == queues.HeaderSNSMessageID) {
+			if string(value) == id && (string(name) == headerMessageID || string(name) == sns.HeaderMessageID) {
 				return true
 			}
 		}

@@ -16,6 +16,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/broker/sharegroups"
+	"github.com/polylog-mq/polylog/internal/broker/sns"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/client"
 	"github.com/polylog-mq/polylog/internal/sql/task"
 	"github.com/polylog-mq/polylog/internal/state/route"
@@ -89,7 +90,7 @@ func (g *Graph) addExchanges(ctx context.Context, tenant string) error {
 			kind = bySubscription
 		}
 		g.add(kind, "", Object{Kind: Exchange, Tenant: tenant, Name: x.Source}, to)
-		if letters := metadata.DeadLetterQueue(tenant, x.Arguments); letters != "" {
+		if letters := sns.DeadLetterQueue(tenant, x.Arguments); letters != "" {
 			g.add(bySubscription, "", Object{Kind: Exchange, Tenant: tenant, Name: x.Source}, Object{Kind: Topic, Tenant: tenant, Name: letters})
 		}
 	}

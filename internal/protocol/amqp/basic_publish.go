@@ -9,6 +9,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/broker/sns"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 	"github.com/polylog-mq/polylog/internal/state/lease"
 	"github.com/polylog-mq/polylog/internal/state/route"
@@ -80,7 +81,7 @@ func (ch *channel) publishMessage(body []byte) error {
 			return err
 		}
 	}
-	envelopes, candidates := []queues.Envelope(nil), len(routes.Queues)
+	envelopes, candidates := []sns.Envelope(nil), len(routes.Queues)
 	if routes.Selection != nil {
 		if routes.Queues, envelopes, err = ch.selectQueues(routes.Selection, body); err != nil {
 			return err

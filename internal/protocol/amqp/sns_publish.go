@@ -6,23 +6,24 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/broker/sns"
 )
 
 // A message that passes an SNS topic reaches the queues whose filter policies it matches, and some
-// of them in SNS's envelope. The broker decides that (queues.Selection). The message and its
+// of them in SNS's envelope. The broker decides that (package sns). The message and its
 // envelopes are separate batches with one confirm.
 
 // selectQueues returns the queues that the channel's message goes to. Those of the envelopes come
 // last.
-func (ch *channel) selectQueues(s *queues.Selection, body []byte) ([]*queues.Queue, []queues.Envelope, error) {
+func (ch *channel) selectQueues(s *queues.Selection, body []byte) ([]*queues.Queue, []sns.Envelope, error) {
 	c := &ch.content
 	r := ch.convert.toRecord(c.exchange, c.key, c.properties, &ch.props, body, ch.now())
-	all, envelopes, err := s.Select(&r)
+	all, envelopes, err := ch.server.opts.Broker.SNS.Select(s, &r)
 	if forms := envelopes; forms != nil {
 		if len(all) > 0 {
-			forms = append(forms, queues.Envelope{Record: r, Queues: all})
+			forms = append(forms, sns.Envelope{Record: r, Queues: all})
 		}
-		err = queues.CheckForms(forms, ch.schemaCheck())
+		err = sns.CheckForms(forms, ch.schemaCheck())
 	}
 	for i := range envelopes {
 		all = append(all, envelopes[i].Queues...)
@@ -32,7 +33,7 @@ func (ch *channel) selectQueues(s *queues.Selection, body []byte) ([]*queues.Que
 
 // publishWrapped publishes the channel's message and its envelopes, given the results of
 // selectQueues.
-func (ch *channel) publishWrapped(all []*queues.Queue, envelopes []queues.Envelope, f queues.BatchInfo, body []byte) error {
+func (ch *channel) publishWrapped(all []*queues.Queue, envelopes []sns.Envelope, f queues.BatchInfo, body []byte) error {
 	var parts []*batch
 	size := len(body) + len(ch.content.properties)
 	for i := range envelopes {

@@ -119,8 +119,10 @@ func (ch *channel) trace(key string, headers wire.Table, body []byte) {
 	p := wire.Properties{Flags: wire.HasHeaders, Headers: headers}
 	var c converter
 	r := c.toRecord([]byte(traceExchange), []byte(key), p.AppendTo(nil), &p, body, ch.now())
-	if to.Queues, err = to.Unwrapped(&r); err != nil || len(to.Queues) == 0 {
-		return
+	if to.Selection != nil {
+		if to.Queues, err = ch.server.opts.Broker.SNS.Unwrapped(to.Selection, &r); err != nil || len(to.Queues) == 0 {
+			return
+		}
 	}
 	b := ch.newBatchFor(to.Queues, queues.BatchInfo{})
 	b.onResult = func(error) {}

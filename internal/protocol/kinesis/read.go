@@ -4,8 +4,8 @@ import (
 	"errors"
 
 	"github.com/polylog-mq/polylog/internal/broker"
-	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/broker/sns"
 	"github.com/polylog-mq/polylog/internal/protocol/aws"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/topic"
@@ -70,7 +70,7 @@ const recordRoom = 256
 func (p *page) add(id record.EntryID, r *record.Record) error {
 	key := r.Key
 	if key == nil {
-		key, _ = r.Headers.Get(queues.HeaderSNSMessageID)
+		key, _ = r.Headers.Get(sns.HeaderMessageID)
 	}
 	arrival, size := r.Timestamp, len(key)+len(r.Value)
 	if arrival < 0 {

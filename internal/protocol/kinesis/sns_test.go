@@ -6,8 +6,8 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
-	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/broker/sns"
 	"github.com/polylog-mq/polylog/internal/broker/sqsmessage"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/route"
@@ -54,13 +54,13 @@ func TestSNSMessagesHaveAPartitionKey(t *testing.T) {
 func (c *client) notify(raw string, m sqsmessage.Message) string {
 	c.t.Helper()
 	meta := c.broker.Metadata
-	_, err := broker.AwaitValue(func(done func(bool, error)) { meta.CreateSNSTopic(nil, &metadata.SNSTopicSpec{Name: "t"}, done) })
+	_, err := broker.AwaitValue(func(done func(bool, error)) { c.broker.SNS.CreateTopic(nil, &sns.TopicSpec{Name: "t"}, done) })
 	b := &metadata.Binding{Source: "t", Destination: "s", Arguments: route.Table(nil).WithSNSAttributes(map[string]string{route.RawMessageDelivery: raw})}
 	if err := cmp.Or(err, broker.Await(func(done func(error)) { meta.Bind(nil, b, 0, done) })); err != nil {
 		c.t.Fatal(err)
 	}
-	result, err := broker.AwaitValue(func(done func(queues.Notified, error)) {
-		c.broker.Queues.Notify(meta.SNSTopic("", "t").Exchange, &queues.Notification{Message: m}, done)
+	result, err := broker.AwaitValue(func(done func(sns.Notified, error)) {
+		c.broker.SNS.Notify(c.broker.SNS.Topic("", "t").Exchange, &sns.Notification{Message: m}, done)
 	})
 	if err != nil {
 		c.t.Fatal(err)

@@ -5,7 +5,7 @@ import (
 	"net/http"
 
 	"github.com/polylog-mq/polylog/internal/broker"
-	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/sns"
 	"github.com/polylog-mq/polylog/internal/broker/sqsmessage"
 	"github.com/polylog-mq/polylog/internal/protocol/aws"
 )
@@ -45,8 +45,8 @@ var brokerErrors = [...]struct {
 	is  error
 	say *aws.Error
 }{
-	{metadata.ErrTooManyTags, errManyTags},
-	{metadata.ErrTooManyFilters, errManyFilters},
+	{sns.ErrTooManyTags, errManyTags},
+	{sns.ErrTooManyFilters, errManyFilters},
 	{broker.ErrPolicy, errManySubscriptions},
 	{broker.ErrUnknownExchange, errNoTopic},
 	{broker.ErrUnknownTenant, errNoTopic},
@@ -86,7 +86,7 @@ func ofBroker(err error) error {
 	if _, ok := errors.AsType[*sqsmessage.AttributeError](err); ok {
 		return errValue.Say("%s", err)
 	}
-	if e, ok := errors.AsType[*metadata.ParameterError](err); ok {
+	if e, ok := errors.AsType[*sns.ParameterError](err); ok {
 		return invalid("%s Reason: %s", e.Parameter, e)
 	}
 	if errors.Is(err, broker.ErrRejected) {

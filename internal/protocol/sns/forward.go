@@ -5,8 +5,8 @@ import (
 	"errors"
 
 	"github.com/polylog-mq/polylog/internal/broker"
-	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/broker/sns"
 	"github.com/polylog-mq/polylog/internal/broker/sqsmessage"
 	"github.com/polylog-mq/polylog/internal/lib/codec"
 	"github.com/polylog-mq/polylog/internal/protocol/aws"
@@ -38,7 +38,7 @@ type forwarded struct {
 func (r *request) publishAll(entries []pendingEntry) error {
 	r.Broker.AwaitAccepting(r.Context)
 	for range forwardAttempts { // a FIFO topic recognizes the repeats
-		home, leader, elsewhere := r.Broker.Queues.PublishingNode(r.topic.Exchange)
+		home, leader, elsewhere := r.Broker.SNS.PublishingNode(r.topic.Exchange)
 		if !elsewhere {
 			publishHere(r.Broker, r.topic.Exchange, entries, r.Call)
 			return nil
@@ -62,15 +62,15 @@ func ServeForwarded(b *broker.Broker, c Cluster) {
 		var x forwarded
 		in := codec.NewReader(body)
 		in.Fields(x.fields)
-		var topic *metadata.SNSTopic
-		found, _ := b.Lookup(func() bool { topic = b.Metadata.SNSTopic(x.tenant, x.topic); return topic != nil && topic.ID == x.id })
+		var topic *sns.Topic
+		found, _ := b.Lookup(func() bool { topic = b.SNS.Topic(x.tenant, x.topic); return topic != nil && topic.ID == x.id })
 		if in.Close() != nil || !found {
 			return nil
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), shard.MaxDelay)
 		defer cancel()
 		b.AwaitAccepting(ctx)
-		if _, _, elsewhere := b.Queues.PublishingNode(topic.Exchange); elsewhere {
+		if _, _, elsewhere := b.SNS.PublishingNode(topic.Exchange); elsewhere {
 			return nil
 		}
 		publishHere(b, topic.Exchange, x.entries, shard.ClientOf(ctx))

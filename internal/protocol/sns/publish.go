@@ -8,8 +8,8 @@ import (
 	"sync"
 
 	"github.com/polylog-mq/polylog/internal/broker"
-	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/broker/sns"
 	"github.com/polylog-mq/polylog/internal/broker/sqsmessage"
 	"github.com/polylog-mq/polylog/internal/protocol/aws"
 	"github.com/polylog-mq/polylog/internal/state/access"
@@ -37,7 +37,7 @@ func (r *request) publish(in *publishInput) (*publishOutput, error) {
 
 // publishError says what a retry does if only some of a topic's queues may have the message. It keeps SDKs from retrying
 // when a standard topic's queue is full: that queue is likely to stay full, and each attempt would add a copy to the others.
-func publishError(topic *route.Exchange, result queues.Notified, err error) error {
+func publishError(topic *route.Exchange, result sns.Notified, err error) error {
 	if err == nil || result.Queues < 2 {
 		return err
 	}
@@ -52,8 +52,8 @@ func publishError(topic *route.Exchange, result queues.Notified, err error) erro
 }
 
 // notification converts a request's message, which it aliases. The broker checks the result.
-func (r *request) notification(m *message) (queues.Notification, error) {
-	n := queues.Notification{
+func (r *request) notification(m *message) (sns.Notification, error) {
+	n := sns.Notification{
 		Message: sqsmessage.Message{
 			Body: m.Message, Attributes: make([]sqsmessage.Attribute, len(m.Attributes)),
 			Group: m.GroupID, Deduplication: m.DeduplicationID, Trace: sqsmessage.TraceHeader(r.TraceID), Sender: r.Caller.Name,
@@ -67,7 +67,7 @@ func (r *request) notification(m *message) (queues.Notification, error) {
 	}
 	var err error
 	switch {
-	case m.Structure == "" || n.Size() > queues.MaxNotification: // too long a message is refused without being parsed
+	case m.Structure == "" || n.Size() > sns.MaxNotification: // too long a message is refused without being parsed
 	case m.Structure == "json":
 		n.Body, err = bodyForQueues(m.Message)
 	default:
@@ -94,9 +94,9 @@ func bodyForQueues(structure []byte) ([]byte, error) {
 
 // pendingEntry is a message of a request, and its outcome.
 type pendingEntry struct {
-	message  queues.Notification
+	message  sns.Notification
 	answered sync.WaitGroup
-	result   queues.Notified
+	result   sns.Notified
 	err      error
 }
 
@@ -113,8 +113,8 @@ func (r *request) publishBatch(in *publishBatchInput) (*publishBatchOutput, erro
 		}
 		total += e.message.Size()
 	}
-	if total > queues.MaxNotification {
-		return nil, errLongBatch.Say("The length of all the messages put together is more than the limit of %d bytes.", queues.MaxNotification)
+	if total > sns.MaxNotification {
+		return nil, errLongBatch.Say("The length of all the messages put together is more than the limit of %d bytes.", sns.MaxNotification)
 	}
 	if err := r.publishAll(entries); err != nil {
 		return nil, err
@@ -151,7 +151,7 @@ func publishHere(b *broker.Broker, topic *route.Exchange, entries []pendingEntry
 		}
 		e.message.Client = client
 		e.answered.Add(1)
-		b.Queues.Notify(topic, &e.message, func(result queues.Notified, err error) {
+		b.SNS.Notify(topic, &e.message, func(result sns.Notified, err error) {
 			e.result, e.err = result, publishError(topic, result, err)
 			e.answered.Done()
 		})

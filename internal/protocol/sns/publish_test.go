@@ -10,6 +10,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/broker/sns"
 )
 
 const raw = "RawMessageDelivery=True"
@@ -52,7 +53,7 @@ func TestInvalidMessagesReachNoQueue(t *testing.T) {
 	topic, fifo := c.topic("t"), c.topic("t.fifo", "FifoTopic=true")
 	c.subscribe(topic, "q")
 	c.subscribe(fifo, "q")
-	half := strings.Repeat("x", queues.MaxNotification/2)
+	half := strings.Repeat("x", sns.MaxNotification/2)
 	for part, parameters := range map[string][]string{
 		"Empty message":                       {topic},
 		"Message too long":                    attributed(topic, half, "a", "String", half),

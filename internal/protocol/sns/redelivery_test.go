@@ -49,7 +49,7 @@ func TestEachSubscriptionLeavesItsOwnDeadLetter(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	plain, forms, err := routes.Selection.Select(&record.Record{Value: []byte("hello")})
+	plain, forms, err := c.broker.SNS.Select(routes.Selection, &record.Record{Value: []byte("hello")})
 	var bodies string
 	for _, f := range forms {
 		bodies += string(f.Record.Value)
@@ -71,7 +71,7 @@ func TestMovedRecordReachesADeadLetterQueueOnce(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if to, err := routes.Unwrapped(&record.Record{Value: []byte("hello")}); len(to) != 1 || err != nil {
+	if to, err := c.broker.SNS.Unwrapped(routes.Selection, &record.Record{Value: []byte("hello")}); len(to) != 1 || err != nil {
 		t.Errorf("the record goes to %d queues: %v", len(to), err)
 	}
 }

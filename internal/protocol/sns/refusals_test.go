@@ -11,6 +11,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/broker/sns"
 	"github.com/polylog-mq/polylog/internal/broker/sqsmessage"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/testkit/brokertest"
@@ -77,7 +78,7 @@ func TestCostlyMessageReachesNoQueue(t *testing.T) {
 
 	routes, err := c.broker.Queues.NewRouter("").Route([]byte("t"), nil, nil)
 	if err == nil {
-		_, _, err = routes.Selection.Select(&record.Record{Value: []byte(body)})
+		_, _, err = c.broker.SNS.Select(routes.Selection, &record.Record{Value: []byte(body)})
 	}
 	if !errors.Is(err, broker.ErrInvalidArgument) {
 		t.Errorf("another protocol's record: %v", err)
@@ -85,9 +86,9 @@ func TestCostlyMessageReachesNoQueue(t *testing.T) {
 
 	gone, leave := context.WithCancel(t.Context())
 	leave()
-	n := &queues.Notification{Message: sqsmessage.Message{Body: []byte(body)}, Client: shard.ClientOf(gone)}
-	_, err = broker.AwaitValue(func(done func(queues.Notified, error)) {
-		c.broker.Queues.Notify(c.broker.Metadata.SNSTopic("", "t").Exchange, n, done)
+	n := &sns.Notification{Message: sqsmessage.Message{Body: []byte(body)}, Client: shard.ClientOf(gone)}
+	_, err = broker.AwaitValue(func(done func(sns.Notified, error)) {
+		c.broker.SNS.Notify(c.broker.SNS.Topic("", "t").Exchange, n, done)
 	})
 	if !strings.Contains(fmt.Sprint(err), "disconnected") {
 		t.Errorf("after the client has left: %v", err)

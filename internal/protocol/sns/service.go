@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/polylog-mq/polylog/internal/broker"
-	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/sns"
 	"github.com/polylog-mq/polylog/internal/broker/sqsmessage"
 	"github.com/polylog-mq/polylog/internal/protocol/aws"
 	"github.com/polylog-mq/polylog/internal/state/access"
@@ -56,8 +56,8 @@ type request struct {
 	*aws.Call
 	*Options
 	// topic and subscription are the request's target, once they are looked up.
-	topic        *metadata.SNSTopic
-	subscription *metadata.Subscription
+	topic        *sns.Topic
+	subscription *sns.Subscription
 }
 
 // The function at builds an operation on the object that a request names. find looks it up and
@@ -126,13 +126,13 @@ func (r *request) findTopic(arn string, needs access.Action) error {
 	if err := r.allowed(needs, topicResource(tenant, name)); err != nil {
 		return err
 	}
-	if !r.Find(func() bool { r.topic = r.Broker.Metadata.SNSTopic(tenant, name); return r.topic != nil }) {
+	if !r.Find(func() bool { r.topic = r.Broker.SNS.Topic(tenant, name); return r.topic != nil }) {
 		return errNoTopic
 	}
 	if needs == access.Describe || needs == access.Delete {
 		return nil
 	}
-	return r.Broker.Metadata.CheckProtected(r.topic)
+	return r.Broker.SNS.CheckProtected(r.topic)
 }
 
 // findResource is findTopic with the error of the operations on tags.
@@ -153,7 +153,7 @@ func (r *request) findSubscription(arn string, needs access.Action) error {
 	}
 	err := r.findTopic(strings.TrimSuffix(arn, ":"+id), needs)
 	if errNoTopic.Is(err) || err == nil && !r.Find(func() bool {
-		r.subscription = r.Broker.Metadata.Subscription(r.topic, id)
+		r.subscription = r.Broker.SNS.Subscription(r.topic, id)
 		return r.subscription != nil
 	}) {
 		return errNoSubscription
@@ -162,16 +162,16 @@ func (r *request) findSubscription(arn string, needs access.Action) error {
 }
 
 // arnOf returns a topic's ARN in the request's region.
-func (r *request) arnOf(t *metadata.SNSTopic) string {
+func (r *request) arnOf(t *sns.Topic) string {
 	return sqsmessage.TopicARN(r.Region, t.Tenant, t.Name)
 }
 
 // visibleTopics returns the topics of the caller's account that the caller may describe.
-func (r *request) visibleTopics() ([]*metadata.SNSTopic, error) {
+func (r *request) visibleTopics() ([]*sns.Topic, error) {
 	if err := r.AuthorizeListing(r.Access); err != nil {
 		return nil, errDenied.Say("%s", aws.AsError(err).Message)
 	}
-	return slices.DeleteFunc(r.Broker.Metadata.SNSTopics(r.Caller.Tenant), func(t *metadata.SNSTopic) bool {
+	return slices.DeleteFunc(r.Broker.SNS.Topics(r.Caller.Tenant), func(t *sns.Topic) bool {
 		return r.Access.Authorize(r.Caller, access.Describe, topicResource(r.Caller.Tenant, t.Name)) != nil
 	}), nil
 }

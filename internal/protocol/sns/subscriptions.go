@@ -8,6 +8,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/sns"
 	"github.com/polylog-mq/polylog/internal/broker/sqsmessage"
 	"github.com/polylog-mq/polylog/internal/protocol/aws"
 	"github.com/polylog-mq/polylog/internal/state/access"
@@ -40,8 +41,8 @@ func (r *request) subscribe(in *subscribeInput) (*onSubscription, error) {
 	if err := r.tolerateRedrive(queue, attributes[route.RedrivePolicy]); err != nil {
 		return nil, err
 	}
-	s, err := broker.AwaitValue(func(done func(*metadata.Subscription, error)) {
-		r.Broker.Metadata.SubscribeEndpoint(metadata.ClientFor(r.Caller, r.Call), r.topic, queue, attributes, done)
+	s, err := broker.AwaitValue(func(done func(*sns.Subscription, error)) {
+		r.Broker.SNS.SubscribeEndpoint(metadata.ClientFor(r.Caller, r.Call), r.topic, queue, attributes, done)
 	})
 	if err != nil {
 		return nil, err
@@ -76,7 +77,7 @@ func (r *request) unsubscribe(in *onSubscription) (*none, error) {
 		err = r.mayChangeSubscription(r.subscription.Queue)
 	}
 	if err == nil {
-		err = broker.Await(func(done func(error)) { r.Broker.Metadata.Unsubscribe(r.Call, r.subscription, done) })
+		err = broker.Await(func(done func(error)) { r.Broker.SNS.Unsubscribe(r.Call, r.subscription, done) })
 	}
 	if err != nil {
 		return r.unlessMissing(ofBroker(err))
@@ -93,7 +94,7 @@ func (r *request) setSubscriptionAttributes(in *setSubscriptionAttributesInput) 
 		return nil, err
 	}
 	return new(none), broker.Await(func(done func(error)) {
-		r.Broker.Metadata.AlterSubscription(metadata.ClientFor(r.Caller, r.Call), r.subscription, changed, done)
+		r.Broker.SNS.AlterSubscription(metadata.ClientFor(r.Caller, r.Call), r.subscription, changed, done)
 	})
 }
 
@@ -109,7 +110,7 @@ func (r *request) getSubscriptionAttributes(*onSubscription) (*attributesOutput,
 	return attributesOf(all), nil
 }
 
-func (r *request) describe(s *metadata.Subscription) listedSubscription {
+func (r *request) describe(s *sns.Subscription) listedSubscription {
 	topic := r.arnOf(s.Topic)
 	return listedSubscription{
 		onSubscription: onSubscription{topic + ":" + s.ID}, onTopic: onTopic{topic}, Owner: aws.AccountOf(s.Topic.Tenant),
@@ -126,17 +127,17 @@ func (r *request) listSubscriptions(in *listInput) (*listSubscriptionsOutput, er
 }
 
 func (r *request) listByTopic(in *listByTopicInput) (*listSubscriptionsOutput, error) {
-	return r.listSubscriptionsOf([]*metadata.SNSTopic{r.topic}, in.NextToken)
+	return r.listSubscriptionsOf([]*sns.Topic{r.topic}, in.NextToken)
 }
 
 // listSubscriptionsOf returns a page of the topics' subscriptions, sorted by topic and queue.
-func (r *request) listSubscriptionsOf(topics []*metadata.SNSTopic, token string) (*listSubscriptionsOutput, error) {
-	var all []metadata.Subscription
+func (r *request) listSubscriptionsOf(topics []*sns.Topic, token string) (*listSubscriptionsOutput, error) {
+	var all []sns.Subscription
 	for _, t := range topics {
-		all = append(all, r.Broker.Metadata.Subscriptions(t)...)
+		all = append(all, r.Broker.SNS.Subscriptions(t)...)
 	}
-	key := func(s metadata.Subscription) string { return s.Topic.Name + "\x00" + s.Queue + "\x00" + s.ID }
-	slices.SortFunc(all, func(a, b metadata.Subscription) int { return strings.Compare(key(a), key(b)) })
+	key := func(s sns.Subscription) string { return s.Topic.Name + "\x00" + s.Queue + "\x00" + s.ID }
+	slices.SortFunc(all, func(a, b sns.Subscription) int { return strings.Compare(key(a), key(b)) })
 	page, next, err := pageOf(all, token, key)
 	out := &listSubscriptionsOutput{NextToken: next}
 	for i := range page {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/sns"
 	"github.com/polylog-mq/polylog/internal/broker/sqsmessage"
 	"github.com/polylog-mq/polylog/internal/protocol/aws"
 	"github.com/polylog-mq/polylog/internal/state/access"
@@ -35,16 +36,16 @@ func (r *request) createTopic(in *createTopicInput) (*onTopic, error) {
 	if in.DataProtectionPolicy != "" {
 		return nil, invalid("DataProtectionPolicy: it is not supported")
 	}
-	spec := &metadata.SNSTopicSpec{Tenant: tenant, Name: in.Name, Region: r.Region, Attributes: mapOf(in.Attributes), Tags: tagsOf(in.Tags)}
+	spec := &sns.TopicSpec{Tenant: tenant, Name: in.Name, Region: r.Region, Attributes: mapOf(in.Attributes), Tags: tagsOf(in.Tags)}
 	err := cmp.Or(spec.Check(), r.tolerateTopic(spec.Attributes)) // an invalid request must not create the tenant
 	if err == nil && !m.Tenant(tenant) {
 		_, err = broker.AwaitValue(func(done func(bool, error)) { m.CreateTenant(r.Call, tenant, metadata.TenantInfo{}, done) })
 	}
 	if err == nil {
-		_, err = broker.AwaitValue(func(done func(bool, error)) { m.CreateSNSTopic(r.Call, spec, done) })
+		_, err = broker.AwaitValue(func(done func(bool, error)) { r.Broker.SNS.CreateTopic(r.Call, spec, done) })
 	}
 	if _, ok := errors.AsType[*broker.NotEquivalentError](err); ok {
-		if m.SNSTopic(tenant, in.Name) != nil {
+		if r.Broker.SNS.Topic(tenant, in.Name) != nil {
 			return nil, invalid("Name: the topic exists with an alternate exchange; use it without CreateTopic, or delete it: %s", err)
 		}
 		return nil, invalid("Name: an AMQP exchange that is no topic has this name: %s", err)
@@ -60,7 +61,7 @@ func (r *request) deleteTopic(in *onTopic) (*none, error) {
 	if err := r.findTopic(in.TopicARN, access.Delete); err != nil {
 		return r.unlessMissing(err)
 	}
-	return new(none), broker.Await(func(done func(error)) { r.Broker.Metadata.DeleteSNSTopic(r.Call, r.topic, done) })
+	return new(none), broker.Await(func(done func(error)) { r.Broker.SNS.DeleteTopic(r.Call, r.topic, done) })
 }
 
 // unlessMissing turns the failure to find what should be deleted into a success, unless the node
@@ -77,7 +78,7 @@ func (r *request) listTopics(in *listInput) (*listTopicsOutput, error) {
 	if err != nil {
 		return nil, err
 	}
-	page, next, err := pageOf(all, in.NextToken, func(t *metadata.SNSTopic) string { return t.Name })
+	page, next, err := pageOf(all, in.NextToken, func(t *sns.Topic) string { return t.Name })
 	out := &listTopicsOutput{NextToken: next}
 	for _, t := range page {
 		out.Topics = append(out.Topics, onTopic{r.arnOf(t)})
@@ -90,7 +91,7 @@ func (r *request) getTopicAttributes(*onTopic) (*attributesOutput, error) {
 	all := map[string]string{
 		"TopicArn": arn, "Owner": account, "DisplayName": "", "Policy": fmt.Sprintf(defaultPolicy, arn, account),
 		"EffectiveDeliveryPolicy": cmp.Or(set["DeliveryPolicy"], defaultDeliveryPolicy),
-		"SubscriptionsConfirmed":  strconv.Itoa(len(r.Broker.Metadata.Subscriptions(r.topic))), "SubscriptionsPending": "0", "SubscriptionsDeleted": "0",
+		"SubscriptionsConfirmed":  strconv.Itoa(len(r.Broker.SNS.Subscriptions(r.topic))), "SubscriptionsPending": "0", "SubscriptionsDeleted": "0",
 	}
 	if r.topic.FIFO {
 		all[route.ContentBasedDeduplication] = "false"
@@ -102,23 +103,23 @@ func (r *request) getTopicAttributes(*onTopic) (*attributesOutput, error) {
 	return attributesOf(all), nil
 }
 
-func (r *request) alterTopic(c *metadata.SNSTopicChange) (*none, error) {
+func (r *request) alterTopic(c *sns.TopicChange) (*none, error) {
 	if err := r.tolerateTopic(c.Attributes); err != nil {
 		return nil, err
 	}
-	return new(none), broker.Await(func(done func(error)) { r.Broker.Metadata.AlterSNSTopic(r.Call, r.topic, c, done) })
+	return new(none), broker.Await(func(done func(error)) { r.Broker.SNS.AlterTopic(r.Call, r.topic, c, done) })
 }
 
 func (r *request) setTopicAttributes(in *setTopicAttributesInput) (*none, error) {
-	return r.alterTopic(&metadata.SNSTopicChange{Attributes: map[string]string{in.Name: in.Value}})
+	return r.alterTopic(&sns.TopicChange{Attributes: map[string]string{in.Name: in.Value}})
 }
 
 func (r *request) tag(in *tagInput) (*none, error) {
-	return r.alterTopic(&metadata.SNSTopicChange{Tags: tagsOf(in.Tags)})
+	return r.alterTopic(&sns.TopicChange{Tags: tagsOf(in.Tags)})
 }
 
 func (r *request) untag(in *untagInput) (*none, error) {
-	return r.alterTopic(&metadata.SNSTopicChange{Untag: in.Keys})
+	return r.alterTopic(&sns.TopicChange{Untag: in.Keys})
 }
 
 func (r *request) listTags(*onResource) (*listTagsOutput, error) {

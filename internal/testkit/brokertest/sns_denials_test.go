@@ -8,6 +8,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/broker/sns"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/route"
@@ -36,7 +37,7 @@ func bindingDefiner(b metadata.Binding) definer {
 }
 
 func createDeniedTopic(n *Node, client shard.Client, done func(error)) {
-	n.Metadata.CreateSNSTopic(client, &metadata.SNSTopicSpec{Name: "t"}, func(_ bool, err error) { done(err) })
+	n.SNS.CreateTopic(client, &sns.TopicSpec{Name: "t"}, func(_ bool, err error) { done(err) })
 }
 
 func deadLetterToTopic(n *Node, client shard.Client, done func(error)) {
@@ -157,7 +158,7 @@ func TestARouteAndADeniedTopicRaceAtTwoNodes(t *testing.T) {
 
 func TestAGuardedDefinitionIsRetriedAfterAHarmlessChange(t *testing.T) {
 	n := startWithDenial(t)
-	n.Metadata.CreateSNSTopic(nil, &metadata.SNSTopicSpec{Name: "open"}, func(bool, error) {})
+	n.SNS.CreateTopic(nil, &sns.TopicSpec{Name: "open"}, func(bool, error) {})
 	n.wantAnswer(policyDefiner("^open$", "alternate-exchange", "amq.fanout").submit(n, "ann"), nil)
 	if x := n.Metadata.Exchange("", "open"); x.Alternate != "amq.fanout" {
 		t.Errorf("the policy does not apply: %+v", x)

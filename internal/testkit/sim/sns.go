@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
-	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/broker/sns"
 	"github.com/polylog-mq/polylog/internal/broker/sqsmessage"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/route"
@@ -36,13 +36,13 @@ type notifier struct {
 	tags               []string
 	subscribed         bool
 	// answer is the first result for the latest message that a node has returned, and previous that of the one before.
-	answer, previous queues.Notified
+	answer, previous sns.Notified
 	ending, ended    bool
 }
 
 // snsRequest is a request that is carried out at a node whose definitions are up to date. t is nil
 // if the topic does not exist.
-type snsRequest func(b *broker.Broker, t *metadata.SNSTopic, done func(error))
+type snsRequest func(b *broker.Broker, t *sns.Topic, done func(error))
 
 func (n *notifier) finish() { n.ending = true }
 
@@ -75,33 +75,33 @@ func (n *notifier) insist(request snsRequest, next func()) {
 				done(err)
 				return
 			}
-			request(b, b.Metadata.SNSTopic("", snsTopic), done)
+			request(b, b.SNS.Topic("", snsTopic), done)
 		})
 	}, again)
 }
 
-func createSNSTopic(b *broker.Broker, _ *metadata.SNSTopic, done func(error)) {
-	spec := &metadata.SNSTopicSpec{Name: snsTopic, Attributes: map[string]string{route.FIFOTopic: "true", route.ContentBasedDeduplication: "true"}}
-	b.Metadata.CreateSNSTopic(nil, spec, func(_ bool, err error) { done(err) })
+func createSNSTopic(b *broker.Broker, _ *sns.Topic, done func(error)) {
+	spec := &sns.TopicSpec{Name: snsTopic, Attributes: map[string]string{route.FIFOTopic: "true", route.ContentBasedDeduplication: "true"}}
+	b.SNS.CreateTopic(nil, spec, func(_ bool, err error) { done(err) })
 }
 
 // subscribing returns the request that declares a queue and subscribes it.
 func subscribing(queue string) snsRequest {
-	return func(b *broker.Broker, t *metadata.SNSTopic, done func(error)) {
+	return func(b *broker.Broker, t *sns.Topic, done func(error)) {
 		b.DeclareQueue(nil, &broker.QueueSpec{Name: queue, Durable: true, Settings: queues.DefaultQueueSettings()}, func(_ *queues.Queue, _ bool, err error) {
 			if err != nil {
 				done(err)
 				return
 			}
 			attributes := map[string]string{route.RawMessageDelivery: strconv.FormatBool(queue != snsWrapped)}
-			b.Metadata.Subscribe(nil, t, queue, attributes, func(_ *metadata.Subscription, err error) { done(err) })
+			b.SNS.Subscribe(nil, t, queue, attributes, func(_ *sns.Subscription, err error) { done(err) })
 		})
 	}
 }
 
 // subscriptionOf returns a queue's subscription, or nil.
-func subscriptionOf(b *broker.Broker, t *metadata.SNSTopic, queue string) *metadata.Subscription {
-	for _, s := range b.Metadata.Subscriptions(t) {
+func subscriptionOf(b *broker.Broker, t *sns.Topic, queue string) *sns.Subscription {
+	for _, s := range b.SNS.Subscriptions(t) {
 		if s.Queue == queue {
 			return &s
 		}
@@ -111,9 +111,9 @@ func subscriptionOf(b *broker.Broker, t *metadata.SNSTopic, queue string) *metad
 
 // refiltering returns the request that gives snsEven a new filter policy, which matches the same messages.
 func refiltering(version int) snsRequest {
-	return func(b *broker.Broker, t *metadata.SNSTopic, done func(error)) {
+	return func(b *broker.Broker, t *sns.Topic, done func(error)) {
 		policy := map[string]string{route.FilterPolicy: fmt.Sprintf(`{"rest":[0,"version %d"]}`, version)}
-		b.Metadata.AlterSubscription(nil, subscriptionOf(b, t, snsEven), policy, done)
+		b.SNS.AlterSubscription(nil, subscriptionOf(b, t, snsEven), policy, done)
 	}
 }
 
@@ -137,13 +137,13 @@ func (n *notifier) publish() {
 	if n.ended = n.ending; n.ended {
 		return
 	}
-	m := &queues.Notification{Message: sqsmessage.Message{
+	m := &sns.Notification{Message: sqsmessage.Message{
 		Body: fmt.Append(nil, n.published), Group: []byte("g"),
 		Attributes: []sqsmessage.Attribute{{Name: "rest", Type: "Number", Value: fmt.Append(nil, n.published%2)}},
 	}}
 	number := n.published
-	request := func(b *broker.Broker, t *metadata.SNSTopic, done func(error)) {
-		b.Queues.Notify(t.Exchange, m, func(result queues.Notified, err error) {
+	request := func(b *broker.Broker, t *sns.Topic, done func(error)) {
+		b.SNS.Notify(t.Exchange, m, func(result sns.Notified, err error) {
 			if err == nil && number == n.published {
 				n.answered(result)
 			}
@@ -152,7 +152,7 @@ func (n *notifier) publish() {
 	}
 	next := func() {
 		n.published++
-		n.previous, n.answer = n.answer, queues.Notified{}
+		n.previous, n.answer = n.answer, sns.Notified{}
 		n.w.after(around(n.w.clients, 50*time.Millisecond), n.publish)
 	}
 	if number%4 == 0 {
@@ -163,9 +163,9 @@ func (n *notifier) publish() {
 }
 
 // answered checks that all nodes give a message the same id and sequence number, and that the numbers grow.
-func (n *notifier) answered(result queues.Notified) {
+func (n *notifier) answered(result sns.Notified) {
 	result.Queues = 0
-	if n.answer == (queues.Notified{}) {
+	if n.answer == (sns.Notified{}) {
 		n.answer = result
 	}
 	if result != n.answer || result.SequenceNumber <= n.previous.SequenceNumber {
@@ -182,13 +182,13 @@ func (n *notifier) change() {
 	switch kind := n.w.clients.IntN(4); {
 	case kind == 0 && len(n.tags) < 40:
 		key := fmt.Sprint("tag ", n.changes)
-		n.insist(func(b *broker.Broker, t *metadata.SNSTopic, done func(error)) {
-			b.Metadata.AlterSNSTopic(nil, t, &metadata.SNSTopicChange{Tags: map[string]string{key: ""}}, done)
+		n.insist(func(b *broker.Broker, t *sns.Topic, done func(error)) {
+			b.SNS.AlterTopic(nil, t, &sns.TopicChange{Tags: map[string]string{key: ""}}, done)
 		}, func() { n.tags = append(n.tags, key); next() })
 	case kind == 1:
-		n.insist(func(b *broker.Broker, t *metadata.SNSTopic, done func(error)) {
+		n.insist(func(b *broker.Broker, t *sns.Topic, done func(error)) {
 			if s := subscriptionOf(b, t, snsPassing); s != nil {
-				b.Metadata.Unsubscribe(nil, s, done)
+				b.SNS.Unsubscribe(nil, s, done)
 				return
 			}
 			subscribing(snsPassing)(b, t, done)
@@ -208,7 +208,7 @@ func (n *notifier) verify() {
 		if at.broker.Metadata.Unroutable("", snsTopic).OvertakenAt != 0 {
 			n.w.fail("node %d reports a message of the SNS topic out of order, though each waits for the previous one", at.id)
 		}
-		tags := at.broker.Metadata.SNSTopic("", snsTopic).Tags()
+		tags := at.broker.SNS.Topic("", snsTopic).Tags()
 		for _, key := range n.tags {
 			if _, ok := tags[key]; !ok {
 				n.w.fail("node %d lacks the SNS topic's %s, which was acknowledged", at.id, key)

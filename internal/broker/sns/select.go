@@ -1,4 +1,4 @@
-package queues
+package sns
 
 import (
 	"cmp"
@@ -8,6 +8,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/polylog-mq/polylog/internal/broker/deadletter"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/broker/sqsmessage"
 	"github.com/polylog-mq/polylog/internal/lib/filterpolicy"
@@ -17,41 +18,11 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/unroutable"
 )
 
-// Selection decides by a message's content which queues of SNS topics receive it, and in which
-// form. A queue receives a message once: as it is if any matching binding is raw, and otherwise
-// wrapped. It also receives a dead letter for each missing queue that it stands in for. A Selection
-// is immutable.
-type Selection struct {
-	queues *Queues
-	// plain are the queues that receive every message as it is. No subscription leads to one.
-	plain         []*Queue
-	subscriptions []subscription
-	// repeats is set if several subscriptions lead to one queue.
-	repeats bool
-	// fifo is a FIFO topic that the message passes, or nil.
-	fifo *route.Exchange
-}
-
-// subscription is a binding with a filter policy or wrapped delivery, or one that names its queue.
-type subscription struct {
-	*route.Binding
-	topic *route.Exchange
-	recipient
-}
-
-// recipient receives a message at most once.
-type recipient struct {
-	// queue is nil if neither the subscription's queue nor its dead-letter queue can take messages.
-	queue *Queue
-	// missing is the name of the subscription's own queue if queue is its dead-letter queue, and otherwise "".
-	missing string
-}
-
 // selected is the outcome of a Selection for one message.
 type selected struct {
 	// raw are the queues that receive the message as it is. The envelopes lack their records. The caller may
 	// append to both.
-	raw       []*Queue
+	raw       []*queues.Queue
 	envelopes []Envelope
 	// letters are the dead letters, each for one queue and without its record.
 	letters []Envelope
@@ -61,89 +32,43 @@ type selected struct {
 	filtered bool
 }
 
-func (x *Queues) countUndelivered(topics []*route.Exchange) {
+func (x *Service) countUndelivered(topics []*route.Exchange) {
 	for _, t := range topics {
-		x.definitions.CountUnroutable(t.Tenant, t.Name, nil, unroutable.Undelivered)
+		x.meta.CountUnroutable(t.Tenant, t.Name, nil, unroutable.Undelivered)
 	}
 }
 
 // Envelope is a message wrapped by one topic or a dead letter of one subscription, and the queues that receive it.
 type Envelope struct {
 	Record record.Record
-	Queues []*Queue
+	Queues []*queues.Queue
 
-	// topic is nil if the message is not wrapped. missing is as in recipient.
+	// topic is nil if the message is not wrapped. missing is as in queues.Recipient.
 	topic   *route.Exchange
 	missing string
 }
 
-// addSelection adds the subscriptions that a lookup in the snapshot has found.
-func (routes *Routes) addSelection(x *Queues, snapshot *route.Snapshot, f *route.Found, key []byte) {
-	s := &Selection{queues: x, plain: slices.Clip(routes.Queues), fifo: f.FIFO}
-	isPlain := make(map[*Queue]bool, len(s.plain)+len(f.Subscriptions))
-	for _, q := range s.plain {
-		isPlain[q] = true
-	}
-	for _, b := range f.Subscriptions {
-		source, t := snapshot.ExchangeByID(b.Source), x.node.Topics.ByID(b.Dest.Topic)
-		if b.Queue != "" {
-			t = x.definitions.SubscriptionTarget(source, b)
-		}
-		if t == nil {
-			s.subscriptions = append(s.subscriptions, subscription{Binding: b, topic: source})
-			continue
-		}
-		to := recipient{queue: x.ofTopic(t, key)}
-		if b.Queue != "" && t.Name != b.Queue {
-			to.missing = b.Queue
-		}
-		plain, known := isPlain[to.queue]
-		if plain && to.missing == "" {
-			continue
-		}
-		if s.repeats = s.repeats || known; !known {
-			isPlain[to.queue], routes.Queues = false, append(routes.Queues, to.queue)
-		}
-		s.subscriptions = append(s.subscriptions, subscription{b, source, to})
-	}
-	if s.repeats {
-		slices.SortStableFunc(s.subscriptions, byPrecedence)
-	}
-	routes.Selection = s
-}
-
-// byPrecedence orders subscriptions so that a queue's first match decides: raw ones first, then by
-// their topics' names. Age must not count, because imports and mirrors create bindings in any order.
-func byPrecedence(a, b subscription) int {
-	switch {
-	case a.Wrapped == b.Wrapped:
-		return cmp.Compare(a.topic.Name, b.topic.Name)
-	case a.Wrapped:
-		return 1
-	}
-	return -1
-}
-
-// match evaluates the subscriptions for a message. Costly filtering stops if the client, which may be
-// nil, has disconnected.
-func (s *Selection) match(attributes []sqsmessage.Attribute, body []byte, client shard.Client) (to selected, err error) {
+// match evaluates the subscriptions for a message. A queue receives it once: as it is if any matching binding is raw,
+// and otherwise wrapped. It also receives a dead letter for each missing queue that it stands in for. Costly
+// filtering stops if the client, which may be nil, has disconnected.
+func match(s *queues.Selection, attributes []sqsmessage.Attribute, body []byte, client shard.Client) (to selected, err error) {
 	m := filterpolicy.Message{Attributes: make([]filterpolicy.Attribute, len(attributes)), Body: body}
 	for i := range attributes {
 		m.Attributes[i] = filterpolicy.Attribute{Name: attributes[i].Name, Type: attributes[i].Type, Value: attributes[i].Text()}
 	}
-	var served map[recipient]bool
-	if s.repeats {
-		served = map[recipient]bool{}
+	var served map[queues.Recipient]bool
+	if s.Repeats {
+		served = map[queues.Recipient]bool{}
 	}
-	to.raw = s.plain
-	for _, sub := range s.subscriptions {
-		if served[sub.recipient] {
+	to.raw = s.Plain
+	for _, sub := range s.Subscriptions {
+		if served[sub.Recipient] {
 			continue
 		}
 		if sub.Filter != nil {
 			switch matched, err := sub.Filter.Matches(&m); {
 			case err != nil:
-				return to, costlyError{sub.topic.Name, sub.queueName()}
+				return to, costlyError{sub.Topic.Name, queueName(sub)}
 			case m.Costly() && client != nil && client.Gone():
 				return to, errPublisherGone
 			case !matched:
@@ -151,40 +76,40 @@ func (s *Selection) match(attributes []sqsmessage.Attribute, body []byte, client
 				continue
 			}
 		}
-		if s.repeats && sub.queue != nil {
-			served[sub.recipient] = true
+		if s.Repeats && sub.Target != nil {
+			served[sub.Recipient] = true
 		}
 		to.add(sub)
 	}
 	return to, nil
 }
 
-func (s subscription) queueName() string {
-	if s.queue == nil {
+func queueName(s queues.Subscription) string {
+	if s.Target == nil {
 		return s.Queue
 	}
-	return s.queue.Name()
+	return s.Target.Name()
 }
 
 // add adds a subscription that matches the message.
-func (to *selected) add(sub subscription) {
+func (to *selected) add(sub queues.Subscription) {
 	switch n := len(to.envelopes); {
-	case sub.queue == nil:
-		if !slices.Contains(to.undelivered, sub.topic) {
-			to.undelivered = append(to.undelivered, sub.topic)
+	case sub.Target == nil:
+		if !slices.Contains(to.undelivered, sub.Topic) {
+			to.undelivered = append(to.undelivered, sub.Topic)
 		}
-	case sub.missing != "":
-		letter := Envelope{Queues: []*Queue{sub.queue}, missing: sub.missing}
+	case sub.Missing != "":
+		letter := Envelope{Queues: []*queues.Queue{sub.Target}, missing: sub.Missing}
 		if sub.Wrapped {
-			letter.topic = sub.topic
+			letter.topic = sub.Topic
 		}
 		to.letters = append(to.letters, letter)
 	case !sub.Wrapped:
-		to.raw = append(to.raw, sub.queue)
-	case n > 0 && to.envelopes[n-1].topic == sub.topic: // a topic's wrapped subscriptions are adjacent
-		to.envelopes[n-1].Queues = append(to.envelopes[n-1].Queues, sub.queue)
+		to.raw = append(to.raw, sub.Target)
+	case n > 0 && to.envelopes[n-1].topic == sub.Topic: // a topic's wrapped subscriptions are adjacent
+		to.envelopes[n-1].Queues = append(to.envelopes[n-1].Queues, sub.Target)
 	default:
-		to.envelopes = append(to.envelopes, Envelope{Queues: []*Queue{sub.queue}, topic: sub.topic})
+		to.envelopes = append(to.envelopes, Envelope{Queues: []*queues.Queue{sub.Target}, topic: sub.Topic})
 	}
 }
 
@@ -193,7 +118,8 @@ var errPublisherGone = fmt.Errorf("%w: the publisher disconnected while its mess
 // costlyError refuses a message whose filtering has reached its limit at a queue's subscription.
 type costlyError struct{ topic, queue string }
 
-func (costlyError) Unwrap() error { return route.ErrInvalidArgument }
+func (costlyError) Unwrap() error        { return route.ErrInvalidArgument }
+func (costlyError) Is(target error) bool { return target == filterpolicy.ErrTooCostly }
 
 func (e costlyError) Error() string {
 	return fmt.Sprintf("%v: shorten its arrays and strings, or simplify the policies of the SNS topic '%s' (stopped at that of the queue '%s')",
@@ -204,19 +130,19 @@ func (e costlyError) Error() string {
 // dead letters for the other queues. The results do not alias the record, and the caller may append to them. The
 // error wraps ErrInvalidArgument if the record passes a FIFO topic, is too costly to filter, or is
 // too large to be wrapped.
-func (s *Selection) Select(r *record.Record) (raw []*Queue, envelopes []Envelope, err error) {
-	if s.fifo != nil {
-		return nil, nil, invalidNotification("'%s' is an SNS FIFO topic, whose messages need a group: publish through SNS", s.fifo.Name)
+func (x *Service) Select(s *queues.Selection, r *record.Record) (raw []*queues.Queue, envelopes []Envelope, err error) {
+	if s.FIFO != nil {
+		return nil, nil, invalidNotification("'%s' is an SNS FIFO topic, whose messages need a group: publish through SNS", s.FIFO.Name)
 	}
 	headersOnly := *r
 	headersOnly.Value = nil
 	described := typedMessage(&headersOnly)
-	to, err := s.match(described.Attributes, r.Value, shard.NoClient)
+	to, err := match(s, described.Attributes, r.Value, shard.NoClient)
 	if err != nil {
 		return nil, nil, err
 	}
 	if raw, envelopes = to.raw, append(to.envelopes, to.letters...); len(raw)+len(envelopes) > 0 { // otherwise the caller counts the record as unroutable
-		s.queues.countUndelivered(to.undelivered)
+		x.countUndelivered(to.undelivered)
 	}
 	var wrapping *route.Exchange
 	for i := range envelopes {
@@ -232,8 +158,8 @@ func (s *Selection) Select(r *record.Record) (raw []*Queue, envelopes []Envelope
 			size, wrapping.Name, MaxNotification)
 	}
 	m := typedMessage(r)
-	e := sqsmessage.Envelope{Subject: m.Subject, Time: s.queues.node.Clock.Now().UnixMilli()}
-	if e.MessageID, err = s.queues.newMessageID(); err != nil {
+	e := sqsmessage.Envelope{Subject: m.Subject, Time: x.node.Clock.Now().UnixMilli()}
+	if e.MessageID, err = x.newMessageID(); err != nil {
 		return nil, nil, err
 	}
 	if uuid.Validate(m.FederatedID) == nil {
@@ -248,13 +174,10 @@ func (s *Selection) Select(r *record.Record) (raw []*Queue, envelopes []Envelope
 }
 
 // Unwrapped returns the queues that receive a record which the broker itself moves, and which must
-// be the same record, once, in all of them. It fails as Selection.Select does, and also if a queue wants
+// be the same record, once, in all of them. It fails as Select does, and also if a queue wants
 // the record wrapped.
-func (routes *Routes) Unwrapped(r *record.Record) ([]*Queue, error) {
-	if routes.Selection == nil {
-		return routes.Queues, nil
-	}
-	raw, envelopes, err := routes.Selection.Select(r)
+func (x *Service) Unwrapped(s *queues.Selection, r *record.Record) ([]*queues.Queue, error) {
+	raw, envelopes, err := x.Select(s, r)
 	for i := range envelopes {
 		switch topic, q := envelopes[i].topic, envelopes[i].Queues[0]; {
 		case topic != nil:
@@ -298,7 +221,7 @@ func typedMessage(r *record.Record) sqsmessage.Received {
 }
 
 // newMessageID returns a random UUID.
-func (x *Queues) newMessageID() (string, error) {
+func (x *Service) newMessageID() (string, error) {
 	var id uuid.UUID
 	if err := x.node.Random(id[:]); err != nil {
 		return "", err

@@ -1,40 +1,30 @@
-package metadata
+package sns
 
 import (
 	"fmt"
 
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/broker/sqsmessage"
 	"github.com/polylog-mq/polylog/internal/state/access"
-	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/route"
-	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
 // This file says where the messages of an SNS subscription go if it names its queue (ADR 62). The creator of a
 // queue of that name has not asked for them, so the subscription's author must be allowed to write to it.
 
-// keepsSubscriptions reports whether the SNS subscriptions of a topic outlive it. Those of temporary queues do not.
-// It is a part of Apply, so its answer for a given state must never change.
-func (m *machine) keepsSubscriptions(t *topic.Topic) bool {
-	return t != nil && m.members.Snapshot().FeatureLevel() >= member.Level3 && KeepsSubscriptions(definitionOf(t))
-}
-
-// KeepsSubscriptions reports whether the SNS subscriptions of a queue outlive it.
-func KeepsSubscriptions(q *route.Queue) bool { return q.Durable && !q.AutoDelete && !q.IsStream() }
-
-// SubscriptionTarget implements queues.Definitions.
-func (h Hooks) SubscriptionTarget(source *route.Exchange, b *route.Binding) *shard.Topic {
-	t, _ := h.meta.namedTarget(source, b, b.Queue)
+// SubscriptionTarget implements queues.SNS.
+func (x Hooks) SubscriptionTarget(source *route.Exchange, b *route.Binding) *shard.Topic {
+	t, _ := x.namedTarget(source, b, b.Queue)
 	if t == nil {
-		t, _ = h.meta.deadLetterTarget(source, b)
+		t, _ = x.deadLetterTarget(source, b)
 	}
 	return t
 }
 
 // SubscriptionProblem says why a subscription's queue receives nothing, or returns "". lost is set unless the
 // messages go to its dead-letter queue. It takes no lock.
-func (x *Metadata) SubscriptionProblem(s *Subscription) (problem string, lost bool) {
+func (x *Service) SubscriptionProblem(s *Subscription) (problem string, lost bool) {
 	if s.binding.Queue == "" {
 		return "", false
 	}
@@ -58,7 +48,7 @@ func DeadLetterQueue(tenant string, arguments route.Table) string {
 }
 
 // deadLetterTarget is namedTarget for a subscription's dead-letter queue.
-func (x *Metadata) deadLetterTarget(source *Exchange, b *route.Binding) (_ *shard.Topic, problem string) {
+func (x *Service) deadLetterTarget(source *route.Exchange, b *route.Binding) (_ *shard.Topic, problem string) {
 	name := DeadLetterQueue(source.Tenant, b.Arguments)
 	switch {
 	case name == "":
@@ -70,17 +60,17 @@ func (x *Metadata) deadLetterTarget(source *Exchange, b *route.Binding) (_ *shar
 }
 
 // namedTarget returns the queue of a name if a subscription may deliver to it, and otherwise what is wrong with it.
-func (x *Metadata) namedTarget(source *Exchange, b *route.Binding, name string) (_ *shard.Topic, problem string) {
-	t, author := x.node.Topics.ByName(source.Tenant, name), AuthorPrincipal(b.Author)
+func (x *Service) namedTarget(source *route.Exchange, b *route.Binding, name string) (_ *shard.Topic, problem string) {
+	t, author := x.node.Topics.ByName(source.Tenant, name), metadata.AuthorPrincipal(b.Author)
 	author.Tenant = source.Tenant
 	switch {
 	case t == nil:
 		return nil, "does not exist"
-	case CheckEndpoint(name, t.Definition, len(t.Partitions)) != nil || x.frozen.RestrictsLink(source.Tenant, name):
+	case CheckEndpoint(name, t.Definition, len(t.Partitions)) != nil || x.meta.Frozen().RestrictsLink(source.Tenant, name):
 		return nil, "is not one that SQS serves"
 	case !source.FIFO && isFIFOQueue(t):
 		return nil, "is a FIFO queue"
-	case b.Author != "" && x.AuthorizeUser(author, access.Produce, queueResource(source.Tenant, name)) != nil:
+	case b.Author != "" && x.meta.AuthorizeUser(author, access.Produce, access.Resource{Tenant: source.Tenant, Type: access.Topic, Name: name}) != nil:
 		return nil, fmt.Sprintf("may not be written by the subscriber '%s'", b.Author)
 	}
 	return t, ""
@@ -92,4 +82,13 @@ func isFIFOQueue(t *shard.Topic) bool {
 	}
 	s, err := shard.DeclaredSettings(t.Definition)
 	return err == nil && s.Grouped
+}
+
+// SubscriptionWarnings is Metadata.BindingWarnings for a subscription, and also says why its queue receives nothing.
+func (x *Service) SubscriptionWarnings(s *Subscription) []string {
+	warnings := x.meta.BindingWarnings(s.Topic.Exchange, s.binding.Arguments)
+	if problem, _ := x.SubscriptionProblem(s); problem != "" {
+		warnings = append(warnings, problem)
+	}
+	return warnings
 }

@@ -1,4 +1,4 @@
-package queues
+package sns
 
 import (
 	"errors"
@@ -8,6 +8,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/broker/sqsmessage"
 	"github.com/polylog-mq/polylog/internal/lib/awskey"
@@ -16,9 +17,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/unroutable"
 )
 
-// HeaderSNSMessageID holds the id of an SNS message without a group, which Kinesis shows as the partition
+// HeaderMessageID holds the id of an SNS message without a group, which Kinesis shows as the partition
 // key. SQS would show a record's key as a group, but omits this header: no attribute's name has a colon.
-const HeaderSNSMessageID = "sqs.sns:message-id"
+const HeaderMessageID = "sqs.sns:message-id"
 
 // Notification is a message for an SNS topic.
 type Notification struct {
@@ -101,7 +102,7 @@ func (n *Notification) CheckIDs(topic *route.Exchange) error {
 //
 // Notify blocks as Publish does with shard.CurrentSchemas, and done must not call it. Errors: those
 // of Check and Publish.Err, ErrUnknownExchange, ErrResharded.
-func (x *Queues) Notify(topic *route.Exchange, n *Notification, done func(Notified, error)) {
+func (x *Service) Notify(topic *route.Exchange, n *Notification, done func(Notified, error)) {
 	switch o, err := x.selectTargets(topic, n); {
 	case err != nil:
 		done(Notified{}, err)
@@ -114,7 +115,7 @@ func (x *Queues) Notify(topic *route.Exchange, n *Notification, done func(Notifi
 
 // outgoing is a notification whose queues are chosen.
 type outgoing struct {
-	queues   *Queues
+	service  *Service
 	topic    *route.Exchange
 	message  sqsmessage.Message
 	envelope sqsmessage.Envelope
@@ -129,17 +130,17 @@ type outgoing struct {
 }
 
 // selectTargets checks a notification, applies the filter policies, and gives it a new id.
-func (x *Queues) selectTargets(topic *route.Exchange, n *Notification) (*outgoing, error) {
+func (x *Service) selectTargets(topic *route.Exchange, n *Notification) (*outgoing, error) {
 	routes, err := x.routeNotification(topic, n)
 	if err != nil {
 		return nil, err
 	}
 	o := &outgoing{
-		queues: x, topic: topic, message: n.Message, client: n.Client, selected: selected{raw: routes.Queues}, candidates: len(routes.Queues),
+		service: x, topic: topic, message: n.Message, client: n.Client, selected: selected{raw: routes.Queues}, candidates: len(routes.Queues),
 		envelope: sqsmessage.Envelope{Region: n.Region, Subject: n.Subject, Time: x.node.Clock.Now().UnixMilli()},
 	}
 	if routes.Selection != nil {
-		if o.selected, err = routes.Selection.match(n.Attributes, n.Body, n.Client); err != nil {
+		if o.selected, err = match(routes.Selection, n.Attributes, n.Body, n.Client); err != nil {
 			return nil, err
 		}
 	}
@@ -164,7 +165,7 @@ func (o *outgoing) build() (forms []Envelope, parts []notifyPart, err error) {
 	if key == nil {
 		key = []byte(o.envelope.MessageID) // random, so that messages without a group spread
 	}
-	parts, err = o.queues.placeForms(o.topic, forms, key)
+	parts, err = o.service.placeForms(o.topic, forms, key)
 	return forms, parts, err
 }
 
@@ -183,9 +184,9 @@ func (o *outgoing) publish(done func(Notified, error)) {
 
 // countUnroutable counts the message if it misses a subscription, or has no queue at all.
 func (o *outgoing) countUnroutable(hasQueues bool) {
-	switch d := o.queues.definitions; {
+	switch d := o.service.meta; {
 	case o.undelivered != nil:
-		o.queues.countUndelivered(o.undelivered)
+		o.service.countUndelivered(o.undelivered)
 	case o.candidates == 0 && !o.filtered:
 		d.CountUnroutable(o.topic.Tenant, o.topic.Name, nil, unroutable.Dropped)
 	case !hasQueues:
@@ -194,11 +195,11 @@ func (o *outgoing) countUnroutable(hasQueues bool) {
 }
 
 // appendRawForms appends the records for the queues that receive a message without its envelope e.
-func appendRawForms(forms []Envelope, raw []*Queue, m *sqsmessage.Message, e *sqsmessage.Envelope) ([]Envelope, error) {
+func appendRawForms(forms []Envelope, raw []*queues.Queue, m *sqsmessage.Message, e *sqsmessage.Envelope) ([]Envelope, error) {
 	if slices.ContainsFunc(raw, isFederationQueue) {
-		links := slices.DeleteFunc(slices.Clone(raw), func(q *Queue) bool { return !isFederationQueue(q) })
+		links := slices.DeleteFunc(slices.Clone(raw), func(q *queues.Queue) bool { return !isFederationQueue(q) })
 		r := m.FederatedRecord(e)
-		r.Headers.Add(HeaderSNSMessageID, []byte(e.MessageID)) // also with a group, since the key does not cross the link
+		r.Headers.Add(HeaderMessageID, []byte(e.MessageID)) // also with a group, since the key does not cross the link
 		if size := r.MaxSize() - len(r.Value); size > maxFederatedHeaders {
 			return nil, invalidNotification("MessageAttributes: they take %d bytes, and the topic's federation link carries at most %d: move large values to the message",
 				size, maxFederatedHeaders)
@@ -224,44 +225,43 @@ func CheckForms(forms []Envelope, schemas shard.SchemaCheck) error {
 
 func checkEachForm(forms []Envelope, schemas shard.SchemaCheck) error {
 	for i := range forms {
-		batch, err := batchOf(forms[i].Record)
+		batch, err := queues.BatchOf(forms[i].Record)
 		if err != nil {
 			return err
 		}
-		p := Publish{Batch: batch, Targets: forms[i].Queues, Schemas: schemas}
-		if _, _, err := p.addTargets(); err != nil && !errors.Is(err, shard.ErrSchemaUnconfirmed) {
+		if err := queues.CheckBatch(batch, forms[i].Queues, schemas); err != nil && !errors.Is(err, shard.ErrSchemaUnconfirmed) {
 			return err
 		}
 	}
 	return nil
 }
 
-func isFederationQueue(q *Queue) bool {
+func isFederationQueue(q *queues.Queue) bool {
 	d := q.Definition()
 	return d != nil && d.Arguments.Text("x-internal-purpose") == "federation"
 }
 
-// withMessageID adds HeaderSNSMessageID to a record without a key.
+// withMessageID adds HeaderMessageID to a record without a key.
 func withMessageID(r record.Record, id string) record.Record {
 	if r.Key == nil {
-		r.Headers.Add(HeaderSNSMessageID, []byte(id))
+		r.Headers.Add(HeaderMessageID, []byte(id))
 	}
 	return r
 }
 
 // routeNotification checks a notification and returns its candidate queues. In a target of several
 // partitions, the candidate is an arbitrary one; see placeForms.
-func (x *Queues) routeNotification(topic *route.Exchange, n *Notification) (Routes, error) {
+func (x *Service) routeNotification(topic *route.Exchange, n *Notification) (queues.Routes, error) {
 	if err := n.Check(topic); err != nil {
-		return Routes{}, err
+		return queues.Routes{}, err
 	}
 	var headers route.Table // for headers exchanges that are bound to the topic
 	for _, a := range n.Attributes {
 		headers = route.AppendText(headers, a.Name, string(a.Value))
 	}
-	routes, _, err := x.NewRouter(topic.Tenant).lookup([]byte(topic.Name), nil, nil, headers)
-	if s := routes.Selection; s != nil && s.fifo != nil && !topic.FIFO {
-		return routes, invalidNotification("TopicArn: the standard topic '%s' is bound to the FIFO topic '%s'; remove that binding", topic.Name, s.fifo.Name)
+	routes, err := x.queueHooks.RouteOnce(topic.Tenant, topic.Name, headers)
+	if s := routes.Selection; s != nil && s.FIFO != nil && !topic.FIFO {
+		return routes, invalidNotification("TopicArn: the standard topic '%s' is bound to the FIFO topic '%s'; remove that binding", topic.Name, s.FIFO.Name)
 	}
 	return routes, err
 }
@@ -270,7 +270,7 @@ func (x *Queues) routeNotification(topic *route.Exchange, n *Notification) (Rout
 func (o *outgoing) publishParts(parts []notifyPart, schemas shard.SchemaCheck, done func(Notified, error)) {
 	o.countUnroutable(len(parts) > 0)
 	result := Notified{MessageID: o.envelope.MessageID, SequenceNumber: o.envelope.SequenceNumber}
-	done = o.queues.NotifyCounts.counting(o.candidates, done)
+	done = o.service.Counts.counting(o.candidates, done)
 	for i := range parts {
 		result.Queues += len(parts[i].queues)
 	}
@@ -281,31 +281,31 @@ func (o *outgoing) publishParts(parts []notifyPart, schemas shard.SchemaCheck, d
 			c.FormerKey = o.formerKey
 		}
 		c.Order = o.order
-		batch, err := batchOf(*r)
+		batch, err := queues.BatchOf(*r)
 		if err != nil {
 			answered(err)
 			continue
 		}
-		o.queues.Publish(&Publish{
-			Batch: batch, Targets: parts[i].queues, Info: BatchInfo{Bytes: int64(len(r.Value))},
-			Conditions: c, Schemas: schemas, Client: o.client, Done: func(p *Publish) { answered(p.namedError()) },
+		o.service.queues.Publish(&queues.Publish{
+			Batch: batch, Targets: parts[i].queues, Info: queues.BatchInfo{Bytes: int64(len(r.Value))},
+			Conditions: c, Schemas: schemas, Client: o.client, Done: func(p *queues.Publish) { answered(namedError(p)) },
 		})
 	}
 }
 
 // namedError returns p.Err with the name of the queue that caused it. A refusal by a queue's settings
 // has the name already, and one by this node concerns no particular queue.
-func (p *Publish) namedError() error {
+func namedError(p *queues.Publish) error {
 	if e, ok := errors.AsType[*shard.TargetError](p.Err); ok {
 		for _, q := range p.Targets {
 			if q.ID() == e.Target {
-				return q.deliveryError(p.Err)
+				return deliveryError(q, p.Err)
 			}
 		}
 	}
 	return p.Err
 }
 
-func (q *Queue) deliveryError(err error) error {
+func deliveryError(q *queues.Queue, err error) error {
 	return fmt.Errorf("delivery to the subscribed queue %q failed: %w", q.Name(), err)
 }

@@ -1,4 +1,4 @@
-package metadata
+package sns
 
 import (
 	"bytes"
@@ -6,7 +6,9 @@ import (
 	"errors"
 	"strings"
 
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
@@ -28,19 +30,19 @@ type subscribing struct {
 
 // authorOf returns the user for whom a client acts, or "".
 func authorOf(client shard.Client) string {
-	if c, ok := client.(UserClient); ok {
+	if c, ok := client.(metadata.UserClient); ok {
 		return c.Principal().Name
 	}
 	return ""
 }
 
 // subscribe checks a subscription, and creates it unless it exists. done gets the existing or the new binding.
-func (x *Metadata) subscribe(client shard.Client, r *subscribing, done func(*route.Binding, error)) {
+func (x *Service) subscribe(client shard.Client, r *subscribing, done func(*route.Binding, error)) {
 	var existing *route.Binding
-	x.proposeBuilt(client, nil, func() (cmd route.Command, err error) {
+	x.group.ChangeRoutes(client, nil, func() (cmd route.Command, err error) {
 		cmd, existing, err = x.subscribeCommand(client, r)
-		return cmd, wrapLimitError(err)
-	}, func(result routeResult, err error) {
+		return cmd, err
+	}, func(result route.Result, err error) {
 		switch b := cmp.Or(result.Binding, existing); {
 		case errors.Is(err, route.ErrStale), errors.Is(err, route.ErrUnknownBinding):
 			x.subscribe(client, r, done)
@@ -54,18 +56,18 @@ func (x *Metadata) subscribe(client shard.Client, r *subscribing, done func(*rou
 
 // subscribeCommand returns the command for a request, or nil, and the binding that the request repeats. Only the
 // group's loop calls it.
-func (x *Metadata) subscribeCommand(client shard.Client, r *subscribing) (route.Command, *route.Binding, error) {
-	m, c := x.machine, r.wanted
-	to := m.catalog.Lookup(c.Tenant, c.Destination)
+func (x *Service) subscribeCommand(client shard.Client, r *subscribing) (route.Command, *route.Binding, error) {
+	c := r.wanted
+	to := x.group.Catalog().Lookup(c.Tenant, c.Destination)
 	c.ByName = c.ByName || r.mayWait && to == nil
 	if err := x.checkSubscription(&c, nil, r.session); err != nil {
 		return nil, nil, err
 	}
-	candidates := m.subscriptionsOf(&c.Ends)
+	candidates := x.subscriptionsOf(&c.Ends)
 	old := route.FindSubscriptionOf(candidates, c.Key, c.Arguments)
 	if r.throughSNS {
 		if to != nil {
-			if err := CheckEndpoint(to.Name, definitionOf(to), len(to.Partitions)); err != nil {
+			if err := CheckEndpoint(to.Name, metadata.DefinitionOf(to), len(to.Partitions)); err != nil {
 				return nil, nil, err
 			}
 		} else if strings.HasSuffix(c.Destination, ".fifo") && !strings.HasSuffix(c.Source, ".fifo") {
@@ -83,10 +85,10 @@ func (x *Metadata) subscribeCommand(client shard.Client, r *subscribing) (route.
 
 // takeOver returns the command for a request that repeats a subscription, or nil. The caller, whose rights have just
 // been checked, becomes the author of one that has none or goes by name.
-func (x *Metadata) takeOver(client shard.Client, old *route.Binding, c *route.PutSubscription) route.Command {
+func (x *Service) takeOver(client shard.Client, old *route.Binding, c *route.PutSubscription) route.Command {
 	c.Key, c.Arguments, c.ByName = old.Key, old.Arguments, c.ByName && old.Queue != ""
 	isPlainBinding := old.Arguments.SNSAttributes() == nil
-	if isPlainBinding || old.HasAuthor && old.Queue == "" || x.CopyRefusal(client, &route.Unbind{Ends: c.Ends}) != nil {
+	if isPlainBinding || old.HasAuthor && old.Queue == "" || x.meta.CopyRefusal(client, &route.Unbind{Ends: c.Ends}) != nil {
 		return nil
 	}
 	return replacement(old, c)
@@ -101,12 +103,16 @@ func replacement(old *route.Binding, c *route.PutSubscription) route.Command {
 	return c
 }
 
-// subscriptionsOf returns the bindings between an exchange and a queue, which need not exist. Only the group's loop
+// subscriptionsOf returns the bindings between an exchange and a queue, which need not exist. Only the metadata group's loop
 // calls it.
-func (m *machine) subscriptionsOf(e *route.Ends) []*route.Binding {
-	source := m.routes.Snapshot().Exchange(e.Tenant, e.Source)
+func (x *Service) subscriptionsOf(e *route.Ends) []*route.Binding {
+	source := x.group.Routes().Snapshot().Exchange(e.Tenant, e.Source)
 	if source == nil {
 		return nil
 	}
-	return m.routes.SubscriptionsOf(source.ID, m.TopicID(e.Tenant, e.Destination), e.Destination)
+	var id record.TopicID
+	if t := x.group.Catalog().Lookup(e.Tenant, e.Destination); t != nil {
+		id = t.ID
+	}
+	return x.group.Routes().SubscriptionsOf(source.ID, id, e.Destination)
 }

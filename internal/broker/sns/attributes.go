@@ -1,4 +1,4 @@
-package metadata
+package sns
 
 import (
 	"bytes"
@@ -20,35 +20,35 @@ import (
 
 // This file checks the attributes of SNS topics and subscriptions, whichever protocol sets them.
 
-// snsError is a refusal in Amazon's words that wraps one of the broker's errors.
-type snsError struct {
+// refusal is a refusal in Amazon's words that wraps one of the broker's errors.
+type refusal struct {
 	text string
 	is   error
 }
 
-func (e *snsError) Error() string { return e.text }
-func (e *snsError) Unwrap() error { return e.is }
+func (e *refusal) Error() string { return e.text }
+func (e *refusal) Unwrap() error { return e.is }
 
 // ParameterError refuses a parameter of an SNS topic or subscription. SNS's clients expect the
 // parameter's name before the reason, and other front ends show only the reason.
 type ParameterError struct {
 	// Parameter is Amazon's text for the parameter.
 	Parameter string
-	snsError
+	refusal
 }
 
 func refusedParameter(parameter string, is error, format string, args ...any) error {
-	return &ParameterError{parameter, snsError{fmt.Sprintf(format, args...), is}}
+	return &ParameterError{parameter, refusal{fmt.Sprintf(format, args...), is}}
 }
 
-func invalidSNS(format string, args ...any) error {
-	return &snsError{fmt.Sprintf(format, args...), route.ErrInvalidArgument}
+func invalid(format string, args ...any) error {
+	return &refusal{fmt.Sprintf(format, args...), route.ErrInvalidArgument}
 }
 
 // ErrTooManyTags and ErrTooManyFilters tell two limits of SNS from its others. They wrap ErrPolicy.
 var (
-	ErrTooManyTags    error = &snsError{fmt.Sprintf("a topic has at most %d tags", maxTags), topic.ErrTooMany}
-	ErrTooManyFilters error = &snsError{fmt.Sprintf("a topic has at most %d filter policies", maxFilterPolicies), topic.ErrTooMany}
+	ErrTooManyTags    error = &refusal{fmt.Sprintf("a topic has at most %d tags", maxTags), topic.ErrTooMany}
+	ErrTooManyFilters error = &refusal{fmt.Sprintf("a topic has at most %d filter policies", maxFilterPolicies), topic.ErrTooMany}
 )
 
 // attributeRule describes an attribute.
@@ -108,17 +108,17 @@ func (rules attributeRules) parse(given map[string]string) (map[string]string, e
 		rule, known := rules[name]
 		switch value := given[name]; {
 		case !known:
-			return nil, invalidSNS("AttributeName: there is no attribute %.100q", name)
+			return nil, invalid("AttributeName: there is no attribute %.100q", name)
 		case len(value) > route.MaxTableLen:
-			return nil, invalidSNS("%s: it is longer than %d bytes", name, route.MaxTableLen)
+			return nil, invalid("%s: it is longer than %d bytes", name, route.MaxTableLen)
 		case !sqsmessage.IsText([]byte(value)):
-			return nil, invalidSNS("%s: %s", name, sqsmessage.InvalidCharacters)
+			return nil, invalid("%s: %s", name, sqsmessage.InvalidCharacters)
 		case value == "":
 			parsed[name] = ""
 		default:
 			var err error
 			if parsed[name], err = rule.parse(value); err != nil {
-				return nil, &snsError{name + ": " + err.Error(), errors.Join(route.ErrInvalidArgument, err)}
+				return nil, &refusal{name + ": " + err.Error(), errors.Join(route.ErrInvalidArgument, err)}
 			}
 		}
 	}
@@ -128,7 +128,7 @@ func (rules attributeRules) parse(given map[string]string) (map[string]string, e
 // checkSize returns nil if the arguments of a topic or a subscription can be stored.
 func checkSize(arguments route.Table) error {
 	if len(arguments) > route.MaxTableLen {
-		return invalidSNS("Attributes: together they are longer than %d bytes", route.MaxTableLen)
+		return invalid("Attributes: together they are longer than %d bytes", route.MaxTableLen)
 	}
 	return nil
 }
@@ -236,7 +236,7 @@ func encodeTags(tags map[string]string) (string, error) {
 	}
 	for key, value := range tags {
 		if key == "" || utf8.RuneCountInString(key) > maxTagKey || utf8.RuneCountInString(value) > maxTagValue || !sqsmessage.IsText([]byte(key+" "+value)) {
-			return "", invalidSNS("a tag's key has 1 to %d characters and its value at most %d, without control characters", maxTagKey, maxTagValue)
+			return "", invalid("a tag's key has 1 to %d characters and its value at most %d, without control characters", maxTagKey, maxTagValue)
 		}
 	}
 	encoded, _ := json.Marshal(tags) // cannot fail: only strings

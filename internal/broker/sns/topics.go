@@ -1,4 +1,4 @@
-package metadata
+package sns
 
 import (
 	"cmp"
@@ -7,27 +7,27 @@ import (
 	"maps"
 	"strings"
 
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/broker/sqsmessage"
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
-// SNSTopic is an immutable view of an SNS topic (ADR 62): a durable fanout exchange that is neither
-// internal nor auto-delete, and whose name SNS accepts.
-type SNSTopic struct{ *Exchange }
+// Topic is an immutable view of an SNS topic; see metadata.IsSNSTopic.
+type Topic struct{ *route.Exchange }
 
-// SNSTopicSpec describes an SNS topic to create.
-type SNSTopicSpec struct {
+// TopicSpec describes an SNS topic to create.
+type TopicSpec struct {
 	Tenant, Name string
 	// Region is the one that the envelopes of other protocols' messages name; "" is the default.
 	Region string
 	// Attributes have Amazon's names. A FIFO topic needs FifoTopic, and a name that ends in .fifo.
 	Attributes, Tags map[string]string
-	Trusts           Trust
+	Trusts           metadata.Trust
 }
 
-// SNSTopicChange is an atomic change of an SNS topic.
-type SNSTopicChange struct {
+// TopicChange is an atomic change of an SNS topic.
+type TopicChange struct {
 	// Attributes and Tags replace those of the same names. The value "" resets an attribute.
 	Attributes, Tags map[string]string
 	// Untag lists the keys of the tags to remove.
@@ -35,7 +35,7 @@ type SNSTopicChange struct {
 }
 
 // Attributes returns the attributes that were set, by Amazon's names, in a new map.
-func (t *SNSTopic) Attributes() map[string]string {
+func (t *Topic) Attributes() map[string]string {
 	all := map[string]string{}
 	for name, value := range t.Arguments.SNSAttributes() {
 		if name != tagsAttribute && name != route.Region {
@@ -46,7 +46,7 @@ func (t *SNSTopic) Attributes() map[string]string {
 }
 
 // Tags returns the tags, in a new map.
-func (t *SNSTopic) Tags() map[string]string {
+func (t *Topic) Tags() map[string]string {
 	var tags map[string]string
 	if json.Unmarshal([]byte(t.Arguments.SNSAttribute(tagsAttribute)), &tags) != nil || tags == nil {
 		return map[string]string{}
@@ -54,68 +54,62 @@ func (t *SNSTopic) Tags() map[string]string {
 	return tags
 }
 
-// asSNSTopic returns nil unless the exchange, which may be nil, is an SNS topic.
-func asSNSTopic(x *Exchange) *SNSTopic {
-	if x == nil || x.Type != route.Fanout.String() || !x.Durable || x.AutoDelete || x.Internal || checkTopicName(x.Name, x.FIFO) != nil {
+// asTopic returns nil unless the exchange, which may be nil, is an SNS topic.
+func asTopic(x *route.Exchange) *Topic {
+	if !metadata.IsSNSTopic(x) {
 		return nil
 	}
-	return &SNSTopic{x}
-}
-
-// IsSNSName reports whether an SNS topic can have the name.
-func IsSNSName(name string) bool {
-	return checkTopicName(name, strings.HasSuffix(name, ".fifo")) == nil
+	return &Topic{x}
 }
 
 func checkTopicName(name string, fifo bool) error {
 	const form = "must be made up of only uppercase and lowercase ASCII letters, numbers, underscores, and hyphens, and must be between 1 and %d characters long."
-	base, hasSuffix := strings.CutSuffix(name, ".fifo")
 	switch {
-	case base != "" && len(name) <= route.MaxNameLen && sqsmessage.IsName(base, "") && hasSuffix == fifo:
+	case metadata.IsSNSName(name) && strings.HasSuffix(name, ".fifo") == fifo:
 		return nil
 	case fifo:
-		return invalidSNS("Fifo Topic names must end with .fifo and "+form, route.MaxNameLen)
+		return invalid("Fifo Topic names must end with .fifo and "+form, route.MaxNameLen)
 	}
-	return invalidSNS("Topic names "+form, route.MaxNameLen)
+	return invalid("Topic names "+form, route.MaxNameLen)
 }
 
-// SNSTopic returns a tenant's SNS topic, nil if there is none of this name. It takes no lock.
-func (x *Metadata) SNSTopic(tenant, name string) *SNSTopic {
-	return asSNSTopic(x.Exchange(tenant, name))
+// Topic returns a tenant's SNS topic, nil if there is none of this name. It takes no lock.
+func (x *Service) Topic(tenant, name string) *Topic {
+	return asTopic(x.meta.Exchange(tenant, name))
 }
 
-// SNSTopics returns a tenant's SNS topics, sorted by name. It takes no lock.
-func (x *Metadata) SNSTopics(tenant string) (all []*SNSTopic) {
-	for exchange := range x.Exchanges(tenant) {
-		if t := asSNSTopic(exchange); t != nil {
+// Topics returns a tenant's SNS topics, sorted by name. It takes no lock.
+func (x *Service) Topics(tenant string) (all []*Topic) {
+	for exchange := range x.meta.Exchanges(tenant) {
+		if t := asTopic(exchange); t != nil {
 			all = append(all, t)
 		}
 	}
 	return all
 }
 
-// CreateSNSTopic creates an SNS topic. An existing one stays as it is, and must have the attributes
+// CreateTopic creates an SNS topic. An existing one stays as it is, and must have the attributes
 // and tags that s names, or the error wraps ErrNotEquivalent. Other errors: ErrUnknownTenant,
 // ErrInvalidArgument (also for a topic that a denial would not protect), ErrPolicy.
-func (x *Metadata) CreateSNSTopic(client shard.Client, s *SNSTopicSpec, done func(created bool, err error)) {
+func (x *Service) CreateTopic(client shard.Client, s *TopicSpec, done func(created bool, err error)) {
 	cmd, err := s.declaration()
 	if err != nil {
 		done(false, err)
 		return
 	}
-	x.declareSNSTopic(client, cmd, s.Trusts, done)
+	Hooks{x}.DeclareTopic(client, cmd, s.Trusts, done)
 }
 
-// Check returns the error with which CreateSNSTopic refuses an invalid name, attribute or tag.
-func (s *SNSTopicSpec) Check() error {
+// Check returns the error with which CreateTopic refuses an invalid name, attribute or tag.
+func (s *TopicSpec) Check() error {
 	cmd, err := s.declaration()
 	if err == nil {
-		_, err = checkSNSDeclaration(cmd)
+		_, err = checkDeclaration(cmd)
 	}
 	return err
 }
 
-func (s *SNSTopicSpec) declaration() (*route.DeclareExchange, error) {
+func (s *TopicSpec) declaration() (*route.DeclareExchange, error) {
 	all, err := parseTopicAttributes(s.Attributes)
 	if err != nil {
 		return nil, err
@@ -133,23 +127,23 @@ func (s *SNSTopicSpec) declaration() (*route.DeclareExchange, error) {
 func parseTopicAttributes(given map[string]string) (map[string]string, error) {
 	for _, own := range [...]string{tagsAttribute, route.Region} {
 		if _, ok := given[own]; ok {
-			return nil, invalidSNS("AttributeName: there is no attribute %q", own)
+			return nil, invalid("AttributeName: there is no attribute %q", own)
 		}
 	}
 	return topicRules.parse(given)
 }
 
-// checkSNSDeclaration returns the parsed attributes of a declaration, if it describes an SNS topic.
-func checkSNSDeclaration(cmd *route.DeclareExchange) (map[string]string, error) {
+// checkDeclaration returns the parsed attributes of a declaration, if it describes an SNS topic.
+func checkDeclaration(cmd *route.DeclareExchange) (map[string]string, error) {
 	if cmd.Type != route.Fanout.String() || !cmd.Durable || cmd.AutoDelete || cmd.Internal {
-		return nil, invalidSNS("x-sns- arguments need a durable fanout exchange that is neither auto-delete nor internal")
+		return nil, invalid("x-sns- arguments need a durable fanout exchange that is neither auto-delete nor internal")
 	}
 	all, err := topicRules.parse(cmd.Arguments.SNSAttributes())
 	if err != nil {
 		return nil, err
 	}
 	if cmd.Name != "" && route.Reserved(cmd.Name) {
-		return nil, &snsError{"Name: names that start with amq. are reserved", route.ErrReserved}
+		return nil, &refusal{"Name: names that start with amq. are reserved", route.ErrReserved}
 	}
 	fifo := all[route.FIFOTopic] == "true"
 	return all, cmp.Or(checkTopicName(cmd.Name, fifo), checkFIFOAttributes(all, fifo))
@@ -162,23 +156,23 @@ func checkFIFOAttributes(all map[string]string, fifo bool) error {
 	return nil
 }
 
-// declareSNSTopic checks and proposes a declaration.
-func (x *Metadata) declareSNSTopic(client shard.Client, cmd *route.DeclareExchange, trusts Trust, done func(created bool, err error)) {
-	asked, err := checkSNSDeclaration(cmd)
+// DeclareTopic implements metadata.SNS.
+func (x Hooks) DeclareTopic(client shard.Client, cmd *route.DeclareExchange, trusts metadata.Trust, done func(created bool, err error)) {
+	asked, err := checkDeclaration(cmd)
 	if err != nil {
 		done(false, err)
 		return
 	}
-	x.proposeBuilt(client, trusts, func() (route.Command, error) {
-		r, err := x.machine.routes.CheckDeclare(cmd)
+	x.group.ChangeRoutes(client, trusts, func() (route.Command, error) {
+		r, err := x.group.Routes().CheckDeclare(cmd)
 		switch {
 		case err != nil:
-			return nil, wrapLimitError(err)
+			return nil, err
 		case r.Created:
 			return cmd, nil
 		}
 		return nil, x.sameTopic(asked, r.Exchange)
-	}, func(r routeResult, err error) {
+	}, func(r route.Result, err error) {
 		if err == nil && r.Exchange != nil && !r.Created { // a concurrent declaration came first
 			err = x.sameTopic(asked, r.Exchange)
 		}
@@ -188,10 +182,10 @@ func (x *Metadata) declareSNSTopic(client shard.Client, cmd *route.DeclareExchan
 
 // sameTopic returns nil if an existing exchange is a topic with the attributes and tags that were
 // asked for.
-func (x *Metadata) sameTopic(asked map[string]string, exchange *Exchange) error {
-	t := asSNSTopic(exchange)
+func (x *Service) sameTopic(asked map[string]string, exchange *route.Exchange) error {
+	t := asTopic(exchange)
 	if t == nil {
-		return &snsError{"Name: an AMQP exchange that is no topic has this name; delete it, or choose another name", route.ErrNotEquivalent}
+		return &refusal{"Name: an AMQP exchange that is no topic has this name; delete it, or choose another name", route.ErrNotEquivalent}
 	}
 	if err := x.CheckProtected(t); err != nil {
 		return err
@@ -206,18 +200,18 @@ func (x *Metadata) sameTopic(asked map[string]string, exchange *Exchange) error 
 	}
 }
 
-// AlterSNSTopic changes a topic's attributes and tags. c must not be modified until done is called.
+// AlterTopic changes a topic's attributes and tags. c must not be modified until done is called.
 // Errors: ErrUnknownExchange, ErrInvalidArgument, ErrTooManyTags, ErrMirrored.
-func (x *Metadata) AlterSNSTopic(client shard.Client, t *SNSTopic, c *SNSTopicChange, done func(error)) {
+func (x *Service) AlterTopic(client shard.Client, t *Topic, c *TopicChange, done func(error)) {
 	x.alterRoute(client, func() (route.Command, error) {
-		now := x.machine.routes.ExchangeByID(t.ID)
+		now := x.group.Routes().ExchangeByID(t.ID)
 		if now == nil {
 			return nil, &route.NotFoundError{What: "exchange", Name: t.Name, Tenant: t.Tenant}
 		}
-		if err := x.CopyRefusal(client, &route.DeleteExchange{Tenant: t.Tenant, Name: t.Name}); err != nil {
+		if err := x.meta.CopyRefusal(client, &route.DeleteExchange{Tenant: t.Tenant, Name: t.Name}); err != nil {
 			return nil, err
 		}
-		all, err := c.appliedTo(&SNSTopic{now})
+		all, err := c.appliedTo(&Topic{now})
 		if err != nil {
 			return nil, err
 		}
@@ -225,18 +219,18 @@ func (x *Metadata) AlterSNSTopic(client shard.Client, t *SNSTopic, c *SNSTopicCh
 	}, done)
 }
 
-// CopySNSTopic gives an existing exchange the SNS attributes in the arguments of s and no others, and
+// CopyTopic gives an existing exchange the SNS attributes in the arguments of s and no others, and
 // keeps its bindings. It is for mirrors, whose source has allowed the change. Errors:
 // ErrUnknownExchange, ErrInvalidArgument.
-func (x *Metadata) CopySNSTopic(s *ExchangeSpec, done func(error)) {
+func (x *Service) CopyTopic(s *metadata.ExchangeSpec, done func(error)) {
 	x.alterRoute(shard.NoClient, func() (route.Command, error) {
-		now := x.machine.routes.Snapshot().Exchange(shard.TenantKey(s.Tenant), s.Name)
+		now := x.group.Routes().Snapshot().Exchange(shard.TenantKey(s.Tenant), s.Name)
 		if now == nil {
 			return nil, &route.NotFoundError{What: "exchange", Name: s.Name, Tenant: shard.TenantKey(s.Tenant)}
 		}
 		all := s.Arguments.SNSAttributes()
 		if len(all) > 0 {
-			if _, err := checkSNSDeclaration(s.declaration()); err != nil {
+			if _, err := checkDeclaration(s.Declaration()); err != nil {
 				return nil, err
 			}
 		}
@@ -245,7 +239,7 @@ func (x *Metadata) CopySNSTopic(s *ExchangeSpec, done func(error)) {
 }
 
 // alterExchange returns the command that gives an exchange the arguments, or nil if it has them.
-func alterExchange(now *Exchange, arguments route.Table) (cmd route.Command, err error) {
+func alterExchange(now *route.Exchange, arguments route.Table) (cmd route.Command, err error) {
 	if !maps.Equal(arguments.SNSAttributes(), now.Arguments.SNSAttributes()) {
 		cmd, err = &route.AlterExchange{ID: now.ID, Was: now.Arguments, Arguments: arguments}, checkSize(arguments)
 	}
@@ -253,17 +247,17 @@ func alterExchange(now *Exchange, arguments route.Table) (cmd route.Command, err
 }
 
 // appliedTo returns all attributes that the topic has after the change.
-func (c *SNSTopicChange) appliedTo(t *SNSTopic) (map[string]string, error) {
+func (c *TopicChange) appliedTo(t *Topic) (map[string]string, error) {
 	changed, err := parseTopicAttributes(c.Attributes)
 	if err != nil {
 		return nil, err
 	}
 	if value, ok := changed[route.FIFOTopic]; ok && (value == "true") != t.FIFO {
-		return nil, invalidSNS("%s: it cannot be changed after the topic is created", route.FIFOTopic)
+		return nil, invalid("%s: it cannot be changed after the topic is created", route.FIFOTopic)
 	}
 	all, tags := t.Attributes(), t.Tags()
 	if value, ok := changed[route.FIFOThroughputScope]; ok && value != route.ScopeMessageGroup && all[route.FIFOThroughputScope] == route.ScopeMessageGroup {
-		return nil, invalidSNS("%s: it cannot be changed back from %s", route.FIFOThroughputScope, route.ScopeMessageGroup)
+		return nil, invalid("%s: it cannot be changed back from %s", route.FIFOThroughputScope, route.ScopeMessageGroup)
 	}
 	maps.Copy(all, changed)
 	maps.Copy(tags, c.Tags)
@@ -280,17 +274,17 @@ func (c *SNSTopicChange) appliedTo(t *SNSTopic) (map[string]string, error) {
 	return all, checkFIFOAttributes(changed, t.FIFO)
 }
 
-// DeleteSNSTopic deletes a topic with its subscriptions. The queues keep their messages. Errors:
+// DeleteTopic deletes a topic with its subscriptions. The queues keep their messages. Errors:
 // ErrMirrored.
-func (x *Metadata) DeleteSNSTopic(client shard.Client, t *SNSTopic, done func(error)) {
-	x.DeleteExchange(client, t.Tenant, t.Name, false, done)
+func (x *Service) DeleteTopic(client shard.Client, t *Topic, done func(error)) {
+	x.meta.DeleteExchange(client, t.Tenant, t.Name, false, done)
 }
 
-// alterRoute proposes the command that build returns. build runs on the group's
-// loop, and again if the arguments that it read have changed before the command is applied. It
+// alterRoute proposes the command that build returns. build runs on the metadata
+// group's loop, and again if the arguments that it read have changed before the command is applied. It
 // returns no command if there is nothing to change.
-func (x *Metadata) alterRoute(client shard.Client, build func() (route.Command, error), done func(error)) {
-	x.proposeBuilt(client, nil, build, func(_ routeResult, err error) {
+func (x *Service) alterRoute(client shard.Client, build func() (route.Command, error), done func(error)) {
+	x.group.ChangeRoutes(client, nil, build, func(_ route.Result, err error) {
 		if errors.Is(err, route.ErrStale) {
 			x.alterRoute(client, build, done)
 			return
@@ -299,21 +293,12 @@ func (x *Metadata) alterRoute(client shard.Client, build func() (route.Command, 
 	})
 }
 
-// proposeBuilt is alterRoute without the retry. Without a command, done gets an empty result.
-func (x *Metadata) proposeBuilt(client shard.Client, trusts Trust, build func() (route.Command, error), done func(routeResult, error)) {
-	m := x.machine
-	m.changeBarrier(client, func(err error) {
-		var cmd route.Command
-		if err == nil {
-			cmd, err = build()
-		}
-		switch {
-		case err != nil:
-			done(routeResult{}, err)
-		case cmd == nil: // a concurrent request may have made the change, and not be answered yet
-			m.awaitReplicas(func() { done(routeResult{}, nil) })
-		default:
-			m.commitRoute(client, cmd, trusts, done)
-		}
-	})
+// CheckProtected returns an error that wraps ErrInvalidArgument if a denial matches the topic's name, but has not applied
+// to it because it has no SNS attributes. The denied user may then have bound to it. It takes no lock.
+func (x *Service) CheckProtected(t *Topic) error {
+	if !x.meta.Frozen().IsUnprotected(t.Exchange) {
+		return nil
+	}
+	return invalid("'%s' is a plain AMQP exchange, so the denial on that name does not protect it. Delete it, or have an "+
+		"administrator run `polylog sns alter %[1]s --tag reviewed=yes` and review its bindings, its alternate exchange and the routes to it", t.Name)
 }

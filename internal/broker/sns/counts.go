@@ -1,9 +1,9 @@
-package queues
+package sns
 
 import "sync/atomic"
 
-// NotifyCounts counts the successful calls of Notify on this node since its start.
-type NotifyCounts struct {
+// Counts counts the successful calls of Notify on this node since its start.
+type Counts struct {
 	Published atomic.Int64
 	// Delivered counts the queues that have a message, also from an earlier attempt that failed, and
 	// Filtered those whose filter policies have rejected it.
@@ -11,7 +11,7 @@ type NotifyCounts struct {
 }
 
 // counting wraps Notify's callback. candidates is the number of queues before filtering.
-func (c *NotifyCounts) counting(candidates int, done func(Notified, error)) func(Notified, error) {
+func (c *Counts) counting(candidates int, done func(Notified, error)) func(Notified, error) {
 	return func(n Notified, err error) {
 		if err == nil {
 			c.Published.Add(1)

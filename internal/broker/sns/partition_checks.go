@@ -1,4 +1,4 @@
-package metadata
+package sns
 
 import (
 	"fmt"
@@ -9,12 +9,12 @@ import (
 )
 
 // Each partition knows only its own deduplication keys, so the subscribers of an SNS FIFO topic must
-// have one partition. These checks run on the group's loop before a command is proposed. What they miss,
-// such as concurrent requests or a route through another exchange, is refused by Queues.Notify.
+// have one partition. These checks run on the metadata group's loop before a command is proposed. What they miss,
+// such as concurrent requests or a route through another exchange, is refused by Notify.
 
-// checkFIFOTarget refuses to bind a topic of several partitions to a FIFO topic. source may be nil.
-func checkFIFOTarget(source *Exchange, name string, partitions int) error {
-	if source == nil || !source.FIFO {
+// checkFIFOTarget refuses to bind a topic of several partitions to a FIFO topic.
+func checkFIFOTarget(source *route.Exchange, name string, partitions int) error {
+	if !source.FIFO {
 		return nil
 	}
 	return CheckFIFOPartitions(source.Name, name, partitions)
@@ -30,14 +30,14 @@ func CheckFIFOPartitions(source, target string, partitions int) error {
 		"%q has several partitions, across which the FIFO topic %q cannot deduplicate; use one partition or a standard topic", target, source)
 }
 
-// checkFIFOSources refuses to add partitions to a subscriber of a FIFO topic. t may be nil.
-func (m *machine) checkFIFOSources(t *topic.Topic) error {
+// CheckGrowth implements metadata.SNS. It refuses a subscriber of a FIFO topic.
+func (x Hooks) CheckGrowth(t *topic.Topic) error {
 	if t == nil {
 		return nil
 	}
-	bindings := m.routes.BindingsTo(route.Dest{Topic: t.ID})
+	bindings := x.group.Routes().BindingsTo(route.Dest{Topic: t.ID})
 	for b := range btree.All(bindings) {
-		if source := m.routes.Snapshot().ExchangeByID(b.Source); source != nil && source.FIFO {
+		if source := x.group.Routes().Snapshot().ExchangeByID(b.Source); source != nil && source.FIFO {
 			return fmt.Errorf("%w: %q subscribes to the SNS FIFO topic %q, which cannot deduplicate across partitions or shards; unsubscribe it first",
 				topic.ErrInvalidPartitions, t.Name, source.Name)
 		}

@@ -1,4 +1,4 @@
-package metadata
+package sns
 
 import (
 	"bytes"
@@ -10,6 +10,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/broker/sqsmessage"
 	"github.com/polylog-mq/polylog/internal/lib/immutable/btree"
@@ -22,12 +23,12 @@ import (
 var ErrFIFOQueue = refusedParameter("Invalid parameter: Endpoint", route.ErrInvalidArgument, "FIFO SQS Queues can not be subscribed to standard SNS topics")
 
 // Subscription is an immutable view of an SNS subscription: the binding of a topic to a queue,
-// whichever protocol created it. It is deleted with its topic; see keepsSubscriptions for its queue.
+// whichever protocol created it. It is deleted with its topic; see metadata.KeepsSubscriptions for its queue.
 type Subscription struct {
 	// ID is the UUID that ends the subscription's ARN. It is derived from names, so that it is the
 	// same in a mirror and after an import of definitions.
 	ID    string
-	Topic *SNSTopic
+	Topic *Topic
 	Queue string
 
 	binding *route.Binding
@@ -42,12 +43,12 @@ func (s *Subscription) Attributes() map[string]string {
 }
 
 // Subscriptions returns a topic's subscriptions, oldest first. It takes no lock.
-func (x *Metadata) Subscriptions(t *SNSTopic) (all []Subscription) {
+func (x *Service) Subscriptions(t *Topic) (all []Subscription) {
 	type ends struct{ queue, key string }
 	earlier := map[ends]int{} // AMQP can bind a queue several times, with different arguments
 	bindings := x.node.Routes.Snapshot().BindingsFrom(t.ID)
 	for b := range btree.All(bindings) {
-		if queue := x.queueOf(b); queue != "" {
+		if queue := x.meta.QueueOf(b); queue != "" {
 			all = append(all, newSubscription(t, queue, b, earlier[ends{queue, b.Key}]))
 			earlier[ends{queue, b.Key}]++
 		}
@@ -56,13 +57,13 @@ func (x *Metadata) Subscriptions(t *SNSTopic) (all []Subscription) {
 }
 
 // newSubscription describes a binding, given the number of older ones with the same ends and key.
-func newSubscription(t *SNSTopic, queue string, b *route.Binding, older int) Subscription {
+func newSubscription(t *Topic, queue string, b *route.Binding, older int) Subscription {
 	id := uuid.NewSHA1(uuid.Nil, fmt.Appendf(nil, "%q %q %q %d", t.Name, queue, b.Key, older))
 	return Subscription{ID: id.String(), Topic: t, Queue: queue, binding: b}
 }
 
 // Subscription returns a topic's subscription, nil if none has this id. It takes no lock.
-func (x *Metadata) Subscription(t *SNSTopic, id string) *Subscription {
+func (x *Service) Subscription(t *Topic, id string) *Subscription {
 	for _, s := range x.Subscriptions(t) {
 		if s.ID == id {
 			return &s
@@ -75,16 +76,16 @@ func (x *Metadata) Subscription(t *SNSTopic, id string) *Subscription {
 // which have Amazon's names, say otherwise. An existing subscription stays as it is, and must have
 // the given attributes, or the error wraps ErrNotEquivalent. Other errors: ErrUnknownExchange,
 // ErrUnknownQueue, ErrInvalidArgument, ErrLocked, ErrPolicy.
-func (x *Metadata) Subscribe(client shard.Client, t *SNSTopic, queue string, attributes map[string]string, done func(*Subscription, error)) {
+func (x *Service) Subscribe(client shard.Client, t *Topic, queue string, attributes map[string]string, done func(*Subscription, error)) {
 	x.subscribeQueue(client, t, queue, attributes, false, done)
 }
 
 // SubscribeEndpoint is Subscribe, except that the queue need not exist yet.
-func (x *Metadata) SubscribeEndpoint(client shard.Client, t *SNSTopic, queue string, attributes map[string]string, done func(*Subscription, error)) {
+func (x *Service) SubscribeEndpoint(client shard.Client, t *Topic, queue string, attributes map[string]string, done func(*Subscription, error)) {
 	x.subscribeQueue(client, t, queue, attributes, true, done)
 }
 
-func (x *Metadata) subscribeQueue(client shard.Client, t *SNSTopic, queue string, attributes map[string]string, mayWait bool, done func(*Subscription, error)) {
+func (x *Service) subscribeQueue(client shard.Client, t *Topic, queue string, attributes map[string]string, mayWait bool, done func(*Subscription, error)) {
 	asked, err := subscriptionRules.parse(attributes)
 	if err != nil {
 		done(nil, err)
@@ -127,14 +128,14 @@ func repeatsSubscribe(asked map[string]string, b *route.Binding) error {
 	return sameSubscription(asked, b)
 }
 
-// bindWithAttributes is Bind for a binding with SNS attributes. See bindAs for exactly.
-func (x *Metadata) bindWithAttributes(client shard.Client, b *Binding, by uint64, exactly bool, done func(error)) {
+// Bind implements metadata.SNS.
+func (x Hooks) Bind(client shard.Client, b *metadata.Binding, by uint64, exactly bool, done func(error)) {
 	asked, err := subscriptionRules.parse(b.Arguments.SNSAttributes())
 	if err != nil {
 		done(err)
 		return
 	}
-	wanted := route.PutSubscription{Ends: b.ends(), Author: authorOf(client)}
+	wanted := route.PutSubscription{Ends: b.Ends(), Author: authorOf(client)}
 	if exactly {
 		asked, wanted.Author, wanted.ByName = subscriptionRules.complete(asked), b.Author, b.ByName
 	}
@@ -142,23 +143,30 @@ func (x *Metadata) bindWithAttributes(client shard.Client, b *Binding, by uint64
 	x.subscribe(client, r, func(_ *route.Binding, err error) { done(err) })
 }
 
-// forSubscription returns the command to propose for a Bind or an Unbind, and the one that the guard
-// of copies must check. The released commands compare all arguments, so they would miss a subscription
-// whose attributes have been changed. Only the group's loop calls it.
-func (m *machine) forSubscription(cmd route.Command, b *Binding) (proposed, guarded route.Command) {
-	e := b.ends()
-	if e.ToExchange || asSNSTopic(m.routes.Snapshot().Exchange(e.Tenant, e.Source)) == nil {
-		return cmd, cmd
+// ForBinding implements metadata.SNS. Bind and Unbind compare all arguments, so they would miss a subscription whose
+// attributes have been changed.
+func (x Hooks) ForBinding(cmd route.Command, e route.Ends) (proposed, guarded route.Command, unsuitable error) {
+	source := x.group.Routes().Snapshot().Exchange(e.Tenant, e.Source)
+	if e.ToExchange || !metadata.IsSNSTopic(source) {
+		return cmd, cmd, nil
 	}
 	if _, binds := cmd.(*route.Bind); binds {
-		return &route.Subscribe{Ends: e}, cmd
+		if t := x.group.Catalog().Lookup(e.Tenant, e.Destination); t != nil {
+			unsuitable = checkFIFOTarget(source, t.Name, len(t.Partitions))
+		}
+		return &route.Subscribe{Ends: e}, cmd, unsuitable
 	}
-	old := route.FindSubscriptionOf(m.subscriptionsOf(&e), e.Key, e.Arguments)
+	old := route.FindSubscriptionOf(x.subscriptionsOf(&e), e.Key, e.Arguments)
 	if old == nil { // applying cmd reports a missing queue
-		return cmd, cmd
+		return cmd, cmd, nil
 	}
 	e.Arguments = old.Arguments
-	return &route.DeleteBinding{Number: old.Number}, &route.Unbind{Ends: e}
+	return &route.DeleteBinding{Number: old.Number}, &route.Unbind{Ends: e}, nil
+}
+
+// CheckPlain implements metadata.SNS.
+func (Hooks) CheckPlain(b *route.Binding) error {
+	return sameSubscription(subscriptionRules.complete(nil), b)
 }
 
 func sameSubscription(asked map[string]string, b *route.Binding) error {
@@ -169,29 +177,29 @@ func sameSubscription(asked map[string]string, b *route.Binding) error {
 }
 
 // checkSubscription returns nil if a subscription may be created, or may replace the binding old.
-// by is the caller's session, as in Bind. Only the group's loop calls it.
-func (x *Metadata) checkSubscription(c *route.PutSubscription, old *route.Binding, by uint64) error {
-	source := x.machine.routes.Snapshot().Exchange(c.Tenant, c.Source)
+// by is the caller's session, as in Bind. Only the metadata group's loop calls it.
+func (x *Service) checkSubscription(c *route.PutSubscription, old *route.Binding, by uint64) error {
+	source := x.group.Routes().Snapshot().Exchange(c.Tenant, c.Source)
 	switch {
 	case source == nil:
 		return &route.NotFoundError{What: "exchange", Name: c.Source, Tenant: c.Tenant}
-	case asSNSTopic(source) == nil || c.ToExchange:
-		return invalidSNS("x-sns- arguments are for the binding of a queue to an SNS topic")
+	case asTopic(source) == nil || c.ToExchange:
+		return invalid("x-sns- arguments are for the binding of a queue to an SNS topic")
 	}
 	if err := cmp.Or(x.checkSubscribedQueue(c, source, old == nil, by), checkSize(c.Arguments)); err != nil {
 		return err
 	}
 	filter, err := route.CompileFilter(c.Arguments.SNSAttribute(route.FilterPolicy), c.Arguments.SNSAttribute(route.FilterPolicyScope))
 	if err != nil {
-		return invalidSNS("%v", err)
+		return invalid("%v", err)
 	}
-	return x.machine.roomInTopic(source, x.machine.subscriptionsOf(&c.Ends), filter != nil)
+	return x.roomInTopic(source, x.subscriptionsOf(&c.Ends), filter != nil)
 }
 
 // checkSubscribedQueue is the part of checkSubscription about the queue. One that goes by name is checked
 // when a message is routed.
-func (x *Metadata) checkSubscribedQueue(c *route.PutSubscription, source *Exchange, isNew bool, by uint64) error {
-	to := x.machine.catalog.Lookup(c.Tenant, c.Destination)
+func (x *Service) checkSubscribedQueue(c *route.PutSubscription, source *route.Exchange, isNew bool, by uint64) error {
+	to := x.group.Catalog().Lookup(c.Tenant, c.Destination)
 	switch {
 	case c.ByName && (c.Destination == "" || len(c.Destination) > route.MaxNameLen || !sqsmessage.IsText([]byte(c.Destination))):
 		return refusedParameter("Endpoint", route.ErrInvalidArgument, "a queue's name has 1 to %d bytes of text", route.MaxNameLen)
@@ -200,7 +208,7 @@ func (x *Metadata) checkSubscribedQueue(c *route.PutSubscription, source *Exchan
 	case to == nil:
 		return &route.NotFoundError{What: "queue", Name: c.Destination, Tenant: c.Tenant}
 	}
-	if err := definitionOf(to).MayUse(x.owner(by), c.Tenant, c.Destination); err != nil {
+	if err := metadata.DefinitionOf(to).MayUse(x.group.Owner(by), c.Tenant, c.Destination); err != nil {
 		return err
 	}
 	if s, err := lease.DecodeSettings(to.Lease); err == nil && s.Grouped && !source.FIFO && isNew {
@@ -211,11 +219,11 @@ func (x *Metadata) checkSubscribedQueue(c *route.PutSubscription, source *Exchan
 
 // roomInTopic returns nil if a topic's limits allow a subscription of a queue, which has the bindings own, beside
 // those of other queues. Concurrent requests may exceed the limits by their number.
-func (m *machine) roomInTopic(t *Exchange, own []*route.Binding, filtered bool) error {
+func (x *Service) roomInTopic(t *route.Exchange, own []*route.Binding, filtered bool) error {
 	if !filtered && !t.FIFO {
 		return nil
 	}
-	others, filters, bindings := 0, 0, m.routes.BindingsFrom(t.ID)
+	others, filters, bindings := 0, 0, x.group.Routes().BindingsFrom(t.ID)
 	for b := range btree.All(bindings) {
 		if slices.Contains(own, b) {
 			continue
@@ -228,7 +236,7 @@ func (m *machine) roomInTopic(t *Exchange, own []*route.Binding, filtered bool) 
 	case filtered && filters >= maxFilterPolicies:
 		return ErrTooManyFilters
 	case t.FIFO && others >= maxFIFOSubscriptions:
-		return &snsError{fmt.Sprintf("a FIFO topic has at most %d subscriptions", maxFIFOSubscriptions), topic.ErrTooMany}
+		return &refusal{fmt.Sprintf("a FIFO topic has at most %d subscriptions", maxFIFOSubscriptions), topic.ErrTooMany}
 	}
 	return nil
 }
@@ -236,7 +244,7 @@ func (m *machine) roomInTopic(t *Exchange, own []*route.Binding, filtered bool) 
 // AlterSubscription replaces the given attributes of a subscription; the value "" resets one. Every
 // message is routed by either the old or the new attributes. Errors: ErrUnknownSubscription,
 // ErrInvalidArgument, ErrLocked, ErrTooManyFilters, ErrMirrored.
-func (x *Metadata) AlterSubscription(client shard.Client, s *Subscription, attributes map[string]string, done func(error)) {
+func (x *Service) AlterSubscription(client shard.Client, s *Subscription, attributes map[string]string, done func(error)) {
 	changed, err := subscriptionRules.parse(attributes)
 	if err != nil {
 		done(err)
@@ -263,18 +271,18 @@ func (x *Metadata) AlterSubscription(client shard.Client, s *Subscription, attri
 
 // CopySubscription gives an existing subscription the SNS attributes in the arguments of b and no
 // others, and its Author and ByName. It is for mirrors. Errors are those of AlterSubscription.
-func (x *Metadata) CopySubscription(b *Binding, done func(error)) {
+func (x *Service) CopySubscription(b *metadata.Binding, done func(error)) {
 	if _, err := subscriptionRules.parse(b.Arguments.SNSAttributes()); err != nil {
 		done(err)
 		return
 	}
 	x.alterRoute(shard.NoClient, func() (route.Command, error) {
-		c := &route.PutSubscription{Ends: b.ends(), Author: b.Author, ByName: b.ByName}
-		old := route.FindSubscriptionOf(x.machine.subscriptionsOf(&c.Ends), c.Key, c.Arguments)
+		c := &route.PutSubscription{Ends: b.Ends(), Author: b.Author, ByName: b.ByName}
+		old := route.FindSubscriptionOf(x.subscriptionsOf(&c.Ends), c.Key, c.Arguments)
 		if old == nil {
 			return nil, route.ErrUnknownBinding
 		}
-		if to := x.machine.catalog.Lookup(c.Tenant, c.Destination); old.Queue != "" && (to == nil || to.Mirror.Job == 0) {
+		if to := x.group.Catalog().Lookup(c.Tenant, c.Destination); old.Queue != "" && (to == nil || to.Mirror.Job == 0) {
 			c.ByName = true // the source's queue has no copy here
 		}
 		return replacement(old, c), x.checkSubscription(c, old, 0)
@@ -282,24 +290,24 @@ func (x *Metadata) CopySubscription(b *Binding, done func(error)) {
 }
 
 // Unsubscribe deletes a subscription. Errors: ErrUnknownSubscription, ErrLocked, ErrMirrored.
-func (x *Metadata) Unsubscribe(client shard.Client, s *Subscription, done func(error)) {
+func (x *Service) Unsubscribe(client shard.Client, s *Subscription, done func(error)) {
 	x.alterRoute(client, func() (route.Command, error) {
 		_, _, err := x.changeable(client, s)
 		return &route.DeleteBinding{Number: s.binding.Number}, err
 	}, done)
 }
 
-// changeable returns a subscription's present binding, if the client may change it. Only the group's
-// loop calls it.
-func (x *Metadata) changeable(client shard.Client, s *Subscription) (*route.Binding, route.Ends, error) {
-	b, to := x.machine.routes.Binding(s.binding.Number), x.machine.catalog.Lookup(s.Topic.Tenant, s.Queue)
+// changeable returns a subscription's present binding, if the client may change it. Only the metadata
+// group's loop calls it.
+func (x *Service) changeable(client shard.Client, s *Subscription) (*route.Binding, route.Ends, error) {
+	b, to := x.group.Routes().Binding(s.binding.Number), x.group.Catalog().Lookup(s.Topic.Tenant, s.Queue)
 	if b == nil || to == nil && b.Queue == "" {
 		return nil, route.Ends{}, route.ErrUnknownBinding
 	}
 	e := route.Ends{Tenant: s.Topic.Tenant, Source: s.Topic.Name, Destination: s.Queue, Key: b.Key, Arguments: b.Arguments}
 	var locked error
 	if b.Queue == "" {
-		locked = definitionOf(to).MayUse(x.owner(0), e.Tenant, e.Destination)
+		locked = metadata.DefinitionOf(to).MayUse(x.group.Owner(0), e.Tenant, e.Destination)
 	}
-	return b, e, cmp.Or(locked, x.CopyRefusal(client, &route.Unbind{Ends: e}))
+	return b, e, cmp.Or(locked, x.meta.CopyRefusal(client, &route.Unbind{Ends: e}))
 }

@@ -1,4 +1,4 @@
-package queues
+package sns
 
 import (
 	"crypto/sha256"
@@ -22,7 +22,7 @@ func sequenceNumber(ns uint64) string { return strconv.FormatUint(1e19+ns, 10) }
 
 // PublishingNode reports whether another node must publish a topic's messages, so that they have one order in all queues.
 // That is the leader of a FIFO topic's home shard, which is 0 during an election.
-func (x *Queues) PublishingNode(topic *route.Exchange) (home record.ShardID, leader record.NodeID, elsewhere bool) {
+func (x *Service) PublishingNode(topic *route.Exchange) (home record.ShardID, leader record.NodeID, elsewhere bool) {
 	home = x.node.Home(topic.Name)
 	s := x.node.Shard(home)
 	if !topic.FIFO || s == nil || !s.Shared() {
@@ -55,7 +55,7 @@ func (o *outgoing) publishInOrder(done func(Notified, error)) {
 		done(Notified{}, err)
 		return
 	}
-	o.queues.node.Claim(o.client, o.topic.Name, o.dedupKey, former, func(c dedup.Claim, err error) {
+	o.service.node.Claim(o.client, o.topic.Name, o.dedupKey, former, func(c dedup.Claim, err error) {
 		if err != nil {
 			done(Notified{}, err)
 			return
@@ -74,7 +74,7 @@ func (o *outgoing) publishClaimed(c dedup.Claim, done func(Notified, error)) {
 	e := &o.envelope
 	e.MessageID, e.SequenceNumber = claimedID(o.dedupKey, c), sequenceNumber(uint64(c.Number)*1000)
 	if c.Fulfilled {
-		o.queues.NotifyCounts.Published.Add(1)
+		o.service.Counts.Published.Add(1)
 		done(Notified{MessageID: e.MessageID, SequenceNumber: e.SequenceNumber}, nil)
 		return
 	}
@@ -88,7 +88,7 @@ func (o *outgoing) publishClaimed(c dedup.Claim, done func(Notified, error)) {
 	}
 	o.publishParts(parts, shard.LocalSchemas, func(result Notified, err error) {
 		if err == nil { // if this command is lost, the queues that have the message still drop a repeat
-			o.queues.node.Fulfill(o.topic.Name, o.dedupKey, c)
+			o.service.node.Fulfill(o.topic.Name, o.dedupKey, c)
 		}
 		done(result, err)
 	})
