@@ -245,7 +245,7 @@ func (m *machine) applyCatalog(now record.LogTime, payload []byte) error {
 	}
 	local := m.locals.Command()
 	var result topic.Result
-	if topic.NamesValidation(cmd) && m.members.Snapshot().FeatureLevel() < member.Level2 {
+	if topic.NamesValidation(cmd) && !m.members.Snapshot().Has(member.SchemaValidation) {
 		// Older versions logged such a command and refused it when they applied it, so a replay
 		// must refuse it too.
 		err = fmt.Errorf("%w: schema validation: %w", topic.ErrInvalidConfig, shard.ErrUpgradeUnfinished)

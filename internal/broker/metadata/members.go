@@ -58,12 +58,15 @@ func (m *machine) applyMember(now record.LogTime, payload []byte) error {
 	if recovery, ok := cmd.(*member.Recover); ok && err == nil {
 		m.backup.Recovered(recovery.Shard)
 	}
-	if before.FeatureLevel() < member.Level3 && m.members.Snapshot().FeatureLevel() >= member.Level3 {
-		m.startPolicyPass(nil) // dead-letter-strategy takes effect
+	after := m.members.Snapshot()
+	if !before.Has(member.DeadLetterStrategy) && after.Has(member.DeadLetterStrategy) {
+		m.startPolicyPass(nil)
+	}
+	if !before.Has(member.Trash) && after.Has(member.Trash) {
 		m.catalog.TrashBecameAvailable()
 	}
 	for _, n := range before.Nodes() {
-		if now := m.members.Snapshot().Node(n.ID); before.FeatureLevel() < member.Level2 || now == nil || !now.Retired {
+		if now := after.Node(n.ID); !before.Has(member.MovableReplicas) || now == nil || !now.Retired {
 			continue
 		}
 		// A retired node never starts again, so its exclusive queues are deleted now.

@@ -171,7 +171,7 @@ func (m *machine) mergePolicies(tenant, name string, q *route.Queue, declared *l
 			mergePolicy(&s, p.Definition, quorum, overflowDeclared)
 		}
 	}
-	s.AtLeastOnce = user != nil && user.Definition.Text("dead-letter-strategy") == "at-least-once" && m.members.Snapshot().FeatureLevel() >= member.Level3
+	s.AtLeastOnce = user != nil && user.Definition.Text("dead-letter-strategy") == "at-least-once" && m.members.Snapshot().Has(member.DeadLetterStrategy)
 	return &s
 }
 

@@ -70,7 +70,7 @@ func IsSNSTopic(x *Exchange) bool {
 // keepsSubscriptions reports whether the SNS subscriptions of a topic outlive it. Those of temporary queues do not.
 // It is a part of Apply, so its answer for a given state must never change.
 func (m *machine) keepsSubscriptions(t *topic.Topic) bool {
-	return t != nil && m.members.Snapshot().FeatureLevel() >= member.Level3 && KeepsSubscriptions(DefinitionOf(t))
+	return t != nil && m.members.Snapshot().Has(member.LastingSubscriptions) && KeepsSubscriptions(DefinitionOf(t))
 }
 
 // KeepsSubscriptions reports whether the SNS subscriptions of a queue outlive it.

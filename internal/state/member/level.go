@@ -20,11 +20,23 @@ type Capability uint8
 const (
 	// MovableReplicas means that a node need not have every shard, and can be retired.
 	MovableReplicas Capability = iota
+	// SchemaValidation means that a topic may have the settings of schema validation.
+	SchemaValidation
+	// Trash means that deleted objects can be kept for a while.
+	Trash
+	// DeadLetterStrategy means that a policy's dead-letter-strategy takes effect.
+	DeadLetterStrategy
+	// LastingSubscriptions means that an SNS subscription outlives its queue.
+	LastingSubscriptions
 	capabilities
 )
 
 var levels = [capabilities]uint32{
-	MovableReplicas: 2,
+	MovableReplicas:      2,
+	SchemaValidation:     2,
+	Trash:                3,
+	DeadLetterStrategy:   3,
+	LastingSubscriptions: 3,
 }
 
 // Level returns the feature level that brings the capability.
