@@ -14,7 +14,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/redisgroups"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
-	"github.com/polylog-mq/polylog/internal/protocol/redis"
+	"github.com/polylog-mq/polylog/internal/protocol/redis/fields"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/redisstream"
@@ -49,9 +49,9 @@ func (o *Operator) StreamEntries(ctx context.Context, key, from string, limit in
 	all, total := []apitypes.StreamEntry{}, 0
 	err = ScanEntries(ctx, log, start, func(id record.EntryID, r *record.Record) bool {
 		e := apitypes.StreamEntry{ID: FormatEntryID(id), Offset: int64(r.Offset), Fields: []apitypes.StreamField{}}
-		for fields := redis.Fields(r); len(fields) >= 2; fields = fields[2:] {
-			e.Fields = append(e.Fields, apitypes.StreamField{Name: fieldBytes(fields[0]), Value: fieldBytes(fields[1])})
-			total += len(fields[0]) + len(fields[1])
+		for rest := fields.Unpack(nil, r); len(rest) >= 2; rest = rest[2:] {
+			e.Fields = append(e.Fields, apitypes.StreamField{Name: fieldBytes(rest[0]), Value: fieldBytes(rest[1])})
+			total += len(rest[0]) + len(rest[1])
 		}
 		all = append(all, e)
 		return len(all) < limit && total < entryPageBytes

@@ -12,7 +12,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/bridge/connect/data"
 	"github.com/polylog-mq/polylog/internal/bridge/connect/plugin"
 	"github.com/polylog-mq/polylog/internal/bridge/job"
-	"github.com/polylog-mq/polylog/internal/protocol/redis"
+	"github.com/polylog-mq/polylog/internal/protocol/redis/fields"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
@@ -35,9 +35,9 @@ func (s *sinkRun) presented(r *plugin.SinkRecord) (_ record.Record, err error) {
 	case s.format == formatStored, r.Raw.Timestamp == job.DamagedTime, s.format == formatAuto && (!s.task.inputs[r.Input].isStream || !mayBeEntry(&r.Raw)):
 		return r.Raw, nil
 	case s.format == formatFields:
-		s.entry, err = appendFields(s.entry[:0], redis.Fields(&r.Raw))
+		s.entry, err = appendFields(s.entry[:0], fields.Unpack(nil, &r.Raw))
 	default:
-		s.entry = appendEntry(s.entry[:0], r.EntryID, redis.Fields(&r.Raw))
+		s.entry = appendEntry(s.entry[:0], r.EntryID, fields.Unpack(nil, &r.Raw))
 	}
 	return record.Record{Offset: r.Raw.Offset, Timestamp: r.Raw.Timestamp, Key: r.Raw.Key, Value: s.pipeline.arena.Copy(s.entry)}, err
 }

@@ -50,7 +50,7 @@ func (s *Server) newAdding() *adding {
 // entry that the shard may reject individually gets its own batch.
 func (s *session) add(st *stream, x *adds) {
 	fields, alone := x.fields, x.explicit || x.names != nil
-	r := s.packer.pack(fields)
+	r := s.packer.Pack(fields)
 	r.Timestamp = s.streak.began.UnixMilli()
 	a := s.openBatch(st)
 	if a != nil && (alone || x.trim != a.retry.trim || x.dontMake != a.retry.dontMake || a.builder.Size()+entrySize(&r, fields) > st.largest()) {

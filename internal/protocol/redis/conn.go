@@ -12,6 +12,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/lib/budget"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
+	"github.com/polylog-mq/polylog/internal/protocol/redis/fields"
 	"github.com/polylog-mq/polylog/internal/protocol/redis/resp"
 )
 
@@ -274,7 +275,7 @@ func (c *conn) fill() error {
 	if c.start == c.end {
 		c.start, c.end = 0, 0
 		if len(c.in) > c.kept(keptBuffer) {
-			c.in, c.session.packer = nil, packer{} // the packer's buffers have grown with the command
+			c.in, c.session.packer = nil, fields.Packer{} // the packer's buffers have grown with the command
 			c.parser.Release()
 		}
 	}

@@ -33,6 +33,6 @@
 // # Keys
 //
 // A stream key is the same object as an AMQP stream: a topic that is not a queue. An entry's
-// fields become the key, value and headers of a record (fields.go), and its id is the record's
+// fields become the key, value and headers of a record (package fields), and its id is the record's
 // entry id. Strings (strings.go) and sorted sets (zset.go) are items of the broker.
 package redis

@@ -116,7 +116,7 @@ func (s *session) addRefusal(q queued) string {
 
 // checkEntry returns why a stream would refuse an entry, or nil.
 func (s *session) checkEntry(st *stream, fields [][]byte) error {
-	r := s.packer.pack(fields)
+	r := s.packer.Pack(fields)
 	r.Timestamp = s.now()
 	var b record.Builder
 	b.Reset(record.Template(record.None))

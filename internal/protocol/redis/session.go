@@ -9,6 +9,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/keylocks"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/clock"
+	"github.com/polylog-mq/polylog/internal/protocol/redis/fields"
 	"github.com/polylog-mq/polylog/internal/protocol/redis/resp"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
@@ -30,7 +31,7 @@ type session struct {
 	aborted chan struct{}
 
 	streams map[string]*stream // by key
-	packer  packer
+	packer  fields.Packer
 	open    []*adding // batches being filled, at most one per stream
 	flying  []*adding // submitted to the broker
 	wrote   bool      // a batch was submitted since the last check for back-pressure

@@ -1,7 +1,6 @@
 package redis
 
 import (
-	"iter"
 	"net"
 	"strings"
 	"testing"
@@ -14,8 +13,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
-
-func splitWords(s string) iter.Seq[string] { return strings.FieldsSeq(s) }
 
 // forbid refuses one action on one type of resource.
 type forbid struct {

@@ -265,3 +265,6 @@ func (c *command) help(w *resp.Writer) {
 		w.Simple(l)
 	}
 }
+
+// fold returns a word in lower case, for comparing.
+func fold(b []byte) string { return strings.ToLower(string(b)) }

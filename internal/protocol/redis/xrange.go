@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/protocol/redis/fields"
 	"github.com/polylog-mq/polylog/internal/protocol/redis/resp"
 	"github.com/polylog-mq/polylog/internal/record"
 )
@@ -97,7 +98,11 @@ func (s *session) writeContent(i id, r *record.Record) {
 		s.NullArray()
 		return
 	}
-	s.fields = writeFields(&s.Writer, r, s.fields)
+	s.fields = fields.Unpack(s.fields[:0], r)
+	s.Array(len(s.fields))
+	for _, f := range s.fields {
+		s.Bulk(f)
+	}
 }
 
 // insertArray inserts the header of an array of n values at mark, for arrays whose length is

@@ -1,4 +1,4 @@
-package redis
+package fields
 
 import (
 	"bytes"
@@ -36,7 +36,7 @@ func TestFieldsComeBack(t *testing.T) {
 		"", "key", "value", "payload", "body", "data", "a", "b", "\xff", "é", "\"\\\n\x01", "redis.fields", "amqp.x", "{}", "\x00",
 		"header.key", "header.value", "header.header.key", "header.body",
 	}
-	var p packer
+	var p Packer
 	for range 50_000 {
 		fields := make([][]byte, 2*(1+rng.IntN(5)))
 		if rng.IntN(50) == 0 {
@@ -48,8 +48,8 @@ func TestFieldsComeBack(t *testing.T) {
 				fields[i] = fmt.Append(nil, rng.Uint64())
 			}
 		}
-		r := stored(t, p.pack(fields))
-		got := unpack(nil, &r)
+		r := stored(t, p.Pack(fields))
+		got := Unpack(nil, &r)
 		if !slices.EqualFunc(got, fields, slices.Equal[[]byte]) {
 			t.Fatalf("%q comes back as %q", fields, got)
 		}
@@ -66,12 +66,12 @@ func TestReadableForOthers(t *testing.T) {
 		{"name Ada age 36", `{"name":"Ada","age":"36"}`, ""},
 		{"key k name Ada", `{"key":"k","name":"Ada"}`, "k"},
 	} {
-		var p packer
+		var p Packer
 		var fields [][]byte
-		for _, w := range slices.Collect(splitWords(c.fields)) {
+		for _, w := range strings.Fields(c.fields) {
 			fields = append(fields, []byte(w))
 		}
-		if r := p.pack(fields); string(r.Value) != c.value || string(r.Key) != c.key {
+		if r := p.Pack(fields); string(r.Value) != c.value || string(r.Key) != c.key {
 			t.Errorf("%s: %q=%q", c.fields, r.Key, r.Value)
 		}
 	}
@@ -83,10 +83,10 @@ func TestForeignRecords(t *testing.T) {
 	var h record.Headers
 	h.Add("trace", []byte("1"))
 	r := record.Record{Key: []byte("k"), Value: []byte("v"), Headers: h}
-	if got := fmt.Sprintf("%q", unpack(nil, &r)); got != `["key" "k" "value" "v" "trace" "1"]` {
+	if got := fmt.Sprintf("%q", Unpack(nil, &r)); got != `["key" "k" "value" "v" "trace" "1"]` {
 		t.Errorf("the fields are %s", got)
 	}
-	if got := unpack(nil, &record.Record{}); len(got) != 2 {
+	if got := Unpack(nil, &record.Record{}); len(got) != 2 {
 		t.Errorf("an empty record has the fields %q", got)
 	}
 	for range 50_000 {
@@ -98,7 +98,7 @@ func TestForeignRecords(t *testing.T) {
 		var h record.Headers
 		h.Add(headerFields, layout)
 		h.Add("x", nil)
-		if got := unpack(nil, &record.Record{Value: value, Headers: h}); len(got)%2 != 0 || len(got) == 0 {
+		if got := Unpack(nil, &record.Record{Value: value, Headers: h}); len(got)%2 != 0 || len(got) == 0 {
 			t.Fatalf("layout %v of %q: %q", layout, value, got)
 		}
 	}
@@ -107,22 +107,22 @@ func TestForeignRecords(t *testing.T) {
 // A key or header that a Kafka program adds to an entry's record appears as an extra field, and
 // does not hide an original field.
 func TestForwardedEntries(t *testing.T) {
-	var p packer
-	r := stored(t, p.pack([][]byte{[]byte("name"), []byte("Ada"), []byte("age"), []byte("36")}))
+	var p Packer
+	r := stored(t, p.Pack([][]byte{[]byte("name"), []byte("Ada"), []byte("age"), []byte("36")}))
 	r.Key = []byte("k")
 	r.Headers.Add("hop", []byte("1"))
 	r.Headers.Add("name", []byte("Bob"))
-	if got := fmt.Sprintf("%s", unpack(nil, &r)); got != "[name Ada age 36 key k hop 1 header.name Bob]" {
+	if got := fmt.Sprintf("%s", Unpack(nil, &r)); got != "[name Ada age 36 key k hop 1 header.name Bob]" {
 		t.Errorf("the fields are %s", got)
 	}
 }
 
 func TestAnAddedKeyIsNotHiddenByAnAddedHeader(t *testing.T) {
-	var p packer
-	r := stored(t, p.pack(bytes.Fields([]byte("value v header.key h"))))
+	var p Packer
+	r := stored(t, p.Pack(bytes.Fields([]byte("value v header.key h"))))
 	r.Key = []byte("k")
 	r.Headers.Add("key", []byte("x"))
-	if got := fmt.Sprintf("%s", unpack(nil, &r)); got != "[value v header.key h header.header.key x key k]" {
+	if got := fmt.Sprintf("%s", Unpack(nil, &r)); got != "[value v header.key h header.header.key x key k]" {
 		t.Errorf("the fields are %s", got)
 	}
 }
@@ -140,8 +140,8 @@ func TestForwardedHeaders(t *testing.T) {
 		{"value v value w", "", "key", "[value v value w header.key x]"},
 		{"a 1 b 2", "", "a header.a value", "[a 1 b 2 header.a x header.header.a x header.value x]"},
 	} {
-		var p packer
-		written := stored(t, p.pack(bytes.Fields([]byte(c.fields))))
+		var p Packer
+		written := stored(t, p.Pack(bytes.Fields([]byte(c.fields))))
 		r := record.Record{Key: written.Key, Value: written.Value}
 		if c.dropped == "key" {
 			r.Key = nil
@@ -154,7 +154,7 @@ func TestForwardedHeaders(t *testing.T) {
 		for name := range strings.FieldsSeq(c.added) {
 			r.Headers.Add(name, []byte("x"))
 		}
-		if got := fmt.Sprintf("%s", unpack(nil, &r)); got != c.want {
+		if got := fmt.Sprintf("%s", Unpack(nil, &r)); got != c.want {
 			t.Errorf("%+v: got %s", c, got)
 		}
 	}
@@ -166,7 +166,7 @@ func TestLayoutWithoutPadding(t *testing.T) {
 	r := record.Record{Value: []byte("p")}
 	r.Headers.Add(headerFields, []byte("\x01\x00\x00body"))
 	r.Headers.Add("body", []byte("q"))
-	if got := fmt.Sprintf("%s", unpack(nil, &r)); got != "[body p body q]" {
+	if got := fmt.Sprintf("%s", Unpack(nil, &r)); got != "[body p body q]" {
 		t.Errorf("the fields are %s", got)
 	}
 }

@@ -1,19 +1,16 @@
-package redis
+// Package fields converts the fields of a stream entry to a record that other protocols can read, and back
+// (docs/reference/mapping.md). Any list of fields survives the round trip, and any record has fields.
+package fields
 
 import (
 	"bytes"
 	"encoding/binary"
 	"slices"
 	"strconv"
-	"strings"
 	"unicode/utf8"
 
-	"github.com/polylog-mq/polylog/internal/protocol/redis/resp"
 	"github.com/polylog-mq/polylog/internal/record"
 )
-
-// This file converts an entry's fields to a record that other protocols can read, and back
-// (docs/reference/mapping.md).
 
 // headerFields is the header that describes how an entry's fields are laid out in its record.
 // Without it the fields are the key, the value and the headers, in this order.
@@ -44,16 +41,16 @@ var payloads = [...]string{"value", "payload", "body", "data"}
 // The names of a record's key and value as fields; read only.
 var keyField, valueField = []byte("key"), []byte(payloads[0])
 
-// packer converts fields to records, reusing its buffers.
-type packer struct {
+// Packer converts fields to records, reusing its buffers.
+type Packer struct {
 	headers record.Headers
 	value   []byte
 	layout  []byte
 }
 
-// pack returns the record for fields, which alternate names and values. The record aliases the
+// Pack returns the record for fields, which alternate names and values. The record aliases the
 // packer and fields, and is valid until the next call.
-func (p *packer) pack(fields [][]byte) record.Record {
+func (p *Packer) Pack(fields [][]byte) record.Record {
 	p.headers.Reset()
 	payload, key := places(fields)
 	switch {
@@ -185,7 +182,7 @@ func uniqueText(fields [][]byte) bool {
 	return true
 }
 
-func (p *packer) packObject(fields [][]byte, key int) record.Record {
+func (p *Packer) packObject(fields [][]byte, key int) record.Record {
 	v := append(p.value[:0], '{')
 	for i := 0; i < len(fields); i += 2 {
 		if i > 0 {
@@ -197,7 +194,7 @@ func (p *packer) packObject(fields [][]byte, key int) record.Record {
 	return p.whole(layoutJSON, fields, key)
 }
 
-func (p *packer) packList(fields [][]byte, key int) record.Record {
+func (p *Packer) packList(fields [][]byte, key int) record.Record {
 	v := p.value[:0]
 	for _, f := range fields {
 		v = append(binary.AppendUvarint(v, uint64(len(f))), f...)
@@ -207,7 +204,7 @@ func (p *packer) packList(fields [][]byte, key int) record.Record {
 }
 
 // whole returns a record whose value, p.value, encodes all the fields in the given layout.
-func (p *packer) whole(layout byte, fields [][]byte, key int) record.Record {
+func (p *Packer) whole(layout byte, fields [][]byte, key int) record.Record {
 	p.layout = append(p.layout[:0], layout)
 	p.headers.Add(headerFields, p.layout)
 	r := record.Record{Value: p.value, Headers: p.headers}
@@ -273,13 +270,9 @@ func unquote(b []byte) (s, rest []byte, ok bool) {
 	return s, b[1:], true
 }
 
-// Fields returns the fields that Redis clients see in a record, names and values in turn. They
+// Unpack appends to dst the fields that Redis clients see in a record, names and values in turn. They
 // alias the record.
-func Fields(r *record.Record) [][]byte { return unpack(nil, r) }
-
-// unpack appends the fields of a record to dst, names and values in turn. They alias the
-// record.
-func unpack(dst [][]byte, r *record.Record) [][]byte {
+func Unpack(dst [][]byte, r *record.Record) [][]byte {
 	layout, _ := r.Headers.Get(headerFields)
 	start := len(dst)
 	if len(layout) > 0 {
@@ -295,7 +288,7 @@ func unpack(dst [][]byte, r *record.Record) [][]byte {
 		if ok {
 			return appendAdded(dst, start, r, layout[0] != layoutPlaces)
 		}
-		dst = dst[:start] // the layout header was not written by packer.pack
+		dst = dst[:start] // the layout header was not written by Packer.Pack
 	}
 	if r.Key != nil {
 		dst = append(dst, keyField, r.Key)
@@ -443,16 +436,3 @@ func unpackList(dst [][]byte, b []byte) ([][]byte, bool) {
 	}
 	return dst, len(dst) > start && (len(dst)-start)%2 == 0
 }
-
-// writeFields writes the fields of a record. list is scratch space.
-func writeFields(w *resp.Writer, r *record.Record, list [][]byte) [][]byte {
-	list = unpack(list[:0], r)
-	w.Array(len(list))
-	for _, f := range list {
-		w.Bulk(f)
-	}
-	return list
-}
-
-// fold returns a word in lower case, for comparing.
-func fold(b []byte) string { return strings.ToLower(string(b)) }
