@@ -60,6 +60,7 @@ func (n *network) play(steps string) {
 	}
 }
 
+// This test and those of reported stops begin with an outage: without marks, only what is known of a stop counts.
 func TestSubscribersAreDroppedIfANodeStopsWithoutLeaving(t *testing.T) {
 	const dropped, restart = "node_restarted:1", " leave settle down restart up settle "
 	for name, c := range map[string]struct{ before, after, want string }{
@@ -84,7 +85,7 @@ func TestSubscribersAreDroppedIfANodeStopsWithoutLeaving(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			n := newNetwork(t, 2)
-			n.play(c.before)
+			n.play("outage " + c.before)
 			subscriber := n.subscribe(2, "", Channel, "a")
 			n.play("settle " + c.after + " settle")
 			n.expect(subscriber, strings.Fields(c.want)...)
@@ -107,7 +108,7 @@ func TestALeavingNodeDeliversItsBacklogFirst(t *testing.T) {
 func TestARestartedNodeLearnsOfEarlierStops(t *testing.T) {
 	for meanwhile, want := range map[string]string{"": "", "restart publish": "node_restarted:1"} {
 		n := newNetwork(t, 3)
-		n.play("publish settle leave settle")
+		n.play("outage publish settle leave settle")
 		n.restart(3, 2)
 		n.settle()
 		n.restart(2, 3) // no process that received the leave is left
@@ -120,7 +121,7 @@ func TestARestartedNodeLearnsOfEarlierStops(t *testing.T) {
 func TestAReportedStopSparesOnlyLaterSubscribers(t *testing.T) {
 	n := newNetwork(t, 3)
 	earlier := n.subscribe(2, "", Channel, "a")
-	n.play("settle down publish leave settle wait")
+	n.play("outage settle down publish leave settle wait")
 	later := n.subscribe(2, "", Channel, "a")
 	n.hubs[2].Linked(3, true)
 	n.hubs[3].Linked(2, true)

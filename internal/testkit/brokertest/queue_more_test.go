@@ -488,10 +488,12 @@ func TestConsumerTimeout(t *testing.T) {
 func TestColdQueue(t *testing.T) {
 	reads := 0
 	var waiting []func()
+	background := func(f func()) { f() } // the start has work of its own
 	n := Start(t, Options{
 		Store:  func(o *store.Options) { o.TailBytes = 16 << 10 },
-		Broker: func(o *broker.Options) { o.Background = func(f func()) { reads++; waiting = append(waiting, f) } },
+		Broker: func(o *broker.Options) { o.Background = func(f func()) { background(f) } },
 	})
+	background = func(f func()) { reads++; waiting = append(waiting, f) }
 	q := n.CreateQueue("q", func(s *queues.QueueSettings) { s.MaxPriority = 1 })
 	const records = 2000 // several read-ahead pieces per priority
 	for i := range records {
