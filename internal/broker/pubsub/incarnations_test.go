@@ -48,6 +48,7 @@ func (n *network) play(steps string) {
 			h.MarkFirstStart()
 		case "settle":
 			n.settle()
+			n.clock.Advance(0) // marks are read from a timer
 		case "wait":
 			n.clock.Advance(absenceTimeout * 2 / 3)
 		case "up", "down":

@@ -90,7 +90,7 @@ type fakeStore struct {
 
 func (fakeStore) Health() store.Health { return store.Health{} }
 
-func (fakeStore) Format() uint32 { return 1 }
+func (fakeStore) LogStart(record.PartitionID) record.Offset { return 0 }
 
 func (s fakeStore) AddRuns(_ record.ShardID, _ record.Index, runs []store.Run) {
 	for _, r := range runs {
@@ -155,6 +155,7 @@ func lead(tb testing.TB, change func(*QueueSettings)) (*fakeShard, *Queue) {
 		Topic: 1, Revision: 1, Settings: settings, Partitions: []topic.PartitionDefinition{{ID: underTest}},
 	}}}
 	f.apply(shard.KindTopic, define.AppendTo(nil))
+	f.apply(shard.KindTopic, new(topic.StartAccounting).AppendTo(nil)) // the leader would propose it to a real group
 	unleased, _ := topic.NewSettings(nil)
 	n.Show(&shard.Topic{Name: "work", ID: 1, UUID: [16]byte{1}, Settings: unleased, Partitions: []*shard.Partition{f.Partition(underTest)}})
 	n.Show(&shard.Topic{Name: "dead", ID: 2, UUID: [16]byte{2}, Settings: unleased, Partitions: []*shard.Partition{n.Handle(elsewhere, n.Shard(2))}})
@@ -354,10 +355,10 @@ func TestDeadLettersAreSentAgain(t *testing.T) {
 	f.clock.Advance(shard.ResendDelay)
 	f.run()
 	for _, err := range []error{replica.ErrNotLeader, replica.ErrUnknown, nil} {
-		if len(f.sent) != 1 || f.sent[0].to != 2 || f.sent[0].kind != shard.KindMove {
+		if len(f.sent) != 1 || f.sent[0].to != 2 || f.sent[0].kind != shard.KindCountedMove {
 			t.Fatalf("under way: %+v", f.sent)
 		}
-		m, bad := decodeMove(shard.KindMove, f.sent[0].body)
+		m, bad := decodeMove(shard.KindCountedMove, f.sent[0].body)
 		if bad != nil || len(m.letters) != 1 || m.letters[0].targets[0].Partition != elsewhere {
 			t.Fatalf("sent %+v, %v", m, bad)
 		}

@@ -5,11 +5,13 @@ import (
 	"testing"
 
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/replica"
 )
 
 // Leader and epoch are read atomically while leaders change.
 func TestLeaderAndEpochAreOfOneMoment(t *testing.T) {
 	x := newFixture(t)
+	x.s.node.Host = new(replica.Host)
 	p := x.s.Partition(1)
 	leaderOf := func(term record.Term) record.NodeID { return record.NodeID(2 + term%2) }
 	x.s.SetLeader(false, leaderOf(1), 1)

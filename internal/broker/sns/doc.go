@@ -1,4 +1,4 @@
-// Package sns holds the rules of SNS topics and subscriptions, and publishes to them (ADR 62, ADR 79).
+// Package sns holds the rules of SNS topics and subscriptions, and publishes to them (ADR 62).
 //
 // It stores nothing of its own. A topic is a fanout exchange and a subscription is a binding, both with x-sns-
 // arguments, and a message exists only in the queues that receive it.
