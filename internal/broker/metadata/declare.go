@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -181,7 +182,7 @@ func (m *machine) updateIndexes(cmd topic.CatalogCommand, t *topic.Topic) {
 			delete(m.queues, t.Tenant)
 		}
 	}
-	if owner := definitionOf(t).Owner; owner != (route.Owner{}) {
+	if owner := DefinitionOf(t).Owner; owner != (route.Owner{}) {
 		switch {
 		case created:
 			m.owned[owner] = append(m.owned[owner], t.ID)
@@ -203,8 +204,8 @@ func (m *machine) removeOwned(owner route.Owner, id topic.ID) {
 	}
 }
 
-// definitionOf returns a queue's declaration. A plain topic counts as a durable queue.
-func definitionOf(t *topic.Topic) *route.Queue {
+// DefinitionOf returns a queue's declaration. A plain topic counts as a durable queue.
+func DefinitionOf(t *topic.Topic) *route.Queue {
 	q, err := route.DecodeQueue(t.Attributes)
 	if err != nil { // not declared as a queue
 		return &route.Queue{Durable: true}
@@ -245,16 +246,13 @@ type QueueSpec struct {
 	// Refusal, if not nil, is returned instead of creating the queue. If a queue of this
 	// name exists, the declaration is compared with it as usual.
 	Refusal error
-	// NeedsKafkaName refuses the creation with ErrUpgradeUnfinished if the queue's usual Kafka
-	// name is taken and the feature level is too low to give the queue an alias.
-	NeedsKafkaName bool
 }
 
 // DeclareQueue creates a queue, or a stream if the arguments say so, unless it
 // exists; see broker.Broker.DeclareQueue.
 func (x *Metadata) DeclareQueue(client shard.Client, s *QueueSpec, done func(t *shard.Topic, created bool, err error)) {
 	d := &declaration{tenant: shard.TenantKey(s.Tenant), name: s.Name, settings: s.Settings, protocolAttributes: s.ProtocolAttributes, refusal: s.Refusal, done: done}
-	d.client, d.needsKafkaName = client, s.NeedsKafkaName
+	d.client = client
 	d.queue = route.Queue{
 		Durable: s.Durable && !s.Exclusive, AutoDelete: s.AutoDelete, Exclusive: s.Exclusive, Arguments: s.Arguments,
 	}
@@ -310,8 +308,6 @@ type declaration struct {
 	refusal            error         // why it cannot be created
 	waited             time.Duration // see retryIfOwnerUnreachable
 	done               func(t *shard.Topic, created bool, err error)
-
-	needsKafkaName bool // see QueueSpec
 }
 
 func (m *machine) finishDeclaration(d *declaration, created bool, t *topic.Topic, err error) {
@@ -358,7 +354,7 @@ func (m *machine) declare(d *declaration) {
 
 // equivalent checks a declaration against the existing queue of that name.
 func (d *declaration) equivalent(t *topic.Topic, tenant *route.Tenant) error {
-	current := definitionOf(t)
+	current := DefinitionOf(t)
 	if t.Attributes == nil && d.queue.IsStream() {
 		if len(t.Partitions) > 1 {
 			return fmt.Errorf("%w: '%s' in vhost '%s' has more than one partition", shard.ErrNotQueue, d.name, route.TenantName(d.tenant))
@@ -400,7 +396,9 @@ func (m *machine) createQueue(d *declaration) {
 		m.finishDeclaration(d, false, nil, err)
 		return
 	}
-	m.nameAndPropose(d, cmd)
+	// topic.Spelling can map two objects to one Kafka name. The later one gets an alias, if Kafka clients see it.
+	cmd.Distinct = cmd.KafkaName() != "" && !d.queue.Exclusive
+	m.proposeQueue(d, cmd)
 }
 
 func (m *machine) proposeQueue(d *declaration, cmd *topic.CreateTopic) {
@@ -481,15 +479,14 @@ func (m *machine) whenAllSettled(topics []*topic.Topic, done func(error)) {
 func (m *machine) bind(client shard.Client, cmd route.Command, x *Binding, by uint64, done func(routeResult, error)) {
 	tenant, name := shard.TenantKey(x.Tenant), x.Destination
 	m.changeBarrier(client, func(err error) {
-		proposed, guarded := m.forSubscription(cmd, x)
-		if err == nil {
-			err = m.meta.CopyRefusal(client, guarded)
+		if err != nil {
+			done(routeResult{}, err)
+			return
 		}
+		proposed, guarded, unsuitable := m.meta.sns.ForBinding(cmd, x.Ends())
+		err = m.meta.CopyRefusal(client, guarded)
 		if t := m.catalog.Lookup(tenant, name); err == nil && !x.ToExchange && t != nil {
-			err = definitionOf(t).MayUse(m.meta.owner(by), tenant, name)
-			if _, subscribes := proposed.(*route.Subscribe); subscribes && err == nil {
-				err = checkFIFOTarget(m.routes.Snapshot().Exchange(tenant, x.Source), t.Name, len(t.Partitions))
-			}
+			err = cmp.Or(DefinitionOf(t).MayUse(m.meta.owner(by), tenant, name), unsuitable)
 		}
 		if err != nil {
 			done(routeResult{}, err)
@@ -527,7 +524,7 @@ func (m *machine) restoreQueues() {
 			continue
 		}
 		m.queues[t.Tenant]++
-		if owner := definitionOf(t).Owner; owner != (route.Owner{}) {
+		if owner := DefinitionOf(t).Owner; owner != (route.Owner{}) {
 			m.owned[owner] = append(m.owned[owner], t.ID)
 		}
 	}

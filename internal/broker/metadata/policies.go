@@ -27,9 +27,7 @@ func (x *Metadata) PutPolicy(client shard.Client, p *Policy, done func(created b
 	}
 	cmd := &route.PutPolicy{Policy: *p}
 	cmd.Tenant = shard.TenantKey(p.Tenant)
-	x.withAuthor(&cmd.Author, func() {
-		x.machine.proposeRoute(client, cmd, func(r routeResult, err error) { done(r.Created, err) })
-	}, func(err error) { done(false, err) })
+	x.machine.proposeRoute(client, cmd, func(r routeResult, err error) { done(r.Created, err) })
 }
 
 // DeletePolicy deletes a policy. ErrUnknownPolicy.
@@ -110,7 +108,7 @@ func (m *machine) continuePass() {
 		p.last = t.ID
 		left -= 1 + len(p.scopes)
 		if slices.ContainsFunc(p.scopes, func(s *route.QueueScope) bool {
-			return s == nil || m.routes.InScope(s, t.Tenant, t.Name, definitionOf(t))
+			return s == nil || m.routes.InScope(s, t.Tenant, t.Name, DefinitionOf(t))
 		}) {
 			left -= settingsCost + m.routes.MatchesPerQueue(t.Tenant)
 			m.reconcileTopic(t)
@@ -129,7 +127,7 @@ func (m *machine) reconcileQueue(t *topic.Topic) {
 	if t.Attributes == nil || !m.Leads() {
 		return
 	}
-	q := definitionOf(t)
+	q := DefinitionOf(t)
 	if t.Lease == nil {
 		m.reconcileStream(t, q)
 		return
@@ -173,7 +171,7 @@ func (m *machine) mergePolicies(tenant, name string, q *route.Queue, declared *l
 			mergePolicy(&s, p.Definition, quorum, overflowDeclared)
 		}
 	}
-	s.AtLeastOnce = user != nil && user.Definition.Text("dead-letter-strategy") == "at-least-once" && m.members.Snapshot().FeatureLevel() >= member.Level3
+	s.AtLeastOnce = user != nil && user.Definition.Text("dead-letter-strategy") == "at-least-once" && m.members.Snapshot().Has(member.DeadLetterStrategy)
 	return &s
 }
 

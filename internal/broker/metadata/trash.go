@@ -8,7 +8,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/lease"
-	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/route"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
@@ -18,7 +17,7 @@ import (
 // TrashOptions configures the trash. The zero value is the default.
 type TrashOptions struct {
 	// Retention is how long the objects that this node deletes are kept. If it is nil, that is
-	// DefaultTrashRetention, or 0 in a cluster that had topics before feature level 3.
+	// DefaultTrashRetention, or 0 in a cluster that had topics before it had a trash.
 	Retention *time.Duration
 	// AnyAge also keeps the objects that clients delete soon after their creation. It is for tests.
 	AnyAge bool
@@ -79,12 +78,9 @@ func deleterOf(client shard.Client) Deleter {
 	return Deleter{Client: client}
 }
 
-// TrashRetention returns how long the objects that this node deletes are kept, 0 if there is no trash. It never
-// raises the feature level, because a deletion must not end the way back to the previous release.
+// TrashRetention returns how long the objects that this node deletes are kept, 0 if there is no trash.
 func (x *Metadata) TrashRetention() time.Duration {
 	switch chosen := x.opts.Trash.Retention; {
-	case x.node.FeatureLevel() < member.Level3:
-		return 0
 	case chosen != nil:
 		return min(*chosen, topic.MaxTrashMs*time.Millisecond)
 	case x.trashByDefault.Load():
@@ -100,10 +96,7 @@ func (x *Metadata) WhyPermanent(t *shard.Topic) string {
 
 // whyPermanent is WhyPermanent for an object's declaration, which may be nil, and its settings.
 func (x *Metadata) whyPermanent(q *route.Queue, s *topic.Settings) string {
-	switch {
-	case x.node.FeatureLevel() < member.Level3:
-		return "the trash needs 'polylog cluster finish-upgrade'"
-	case x.TrashRetention() <= 0:
+	if x.TrashRetention() <= 0 {
 		return "trash.retention is 0"
 	}
 	return whyUnkept(q, s)
@@ -129,7 +122,7 @@ func (x *Metadata) deletion(client shard.Client, t *topic.Topic) (topic.CatalogC
 		return nil, fmt.Errorf("only an administrator may delete a copy: %w", &CopyError{What: "'" + t.Name + "'", Mirror: x.mirrorName(t.Mirror)})
 	}
 	young := !x.opts.Trash.AnyAge && x.node.Clock.Now().Sub(time.UnixMilli(int64(t.Created))) < minTrashAge
-	if d.Disposal == Permanent || d.Disposal == TrashIfOld && young || x.whyPermanent(definitionOf(t), t.Settings) != "" {
+	if d.Disposal == Permanent || d.Disposal == TrashIfOld && young || x.whyPermanent(DefinitionOf(t), t.Settings) != "" {
 		return &topic.DeleteTopic{UUID: t.UUID}, nil
 	}
 	return &topic.TrashTopic{UUID: t.UUID, KeepMs: x.TrashRetention().Milliseconds()}, nil
@@ -211,7 +204,7 @@ func (m *machine) planRestore(cmd *topic.RestoreTopic, replace bool) (r Restored
 	}
 	name := cmp.Or(cmd.Name, t.Name)
 	if other := m.catalog.Lookup(t.Tenant, name); other != nil && replace {
-		if why := whyUnkept(definitionOf(other), other.Settings); why != "" {
+		if why := whyUnkept(DefinitionOf(other), other.Settings); why != "" {
 			return r, fmt.Errorf("%w: %q cannot go to the trash, because %s; delete it first", topic.ErrTopicExists, name, why)
 		}
 		cmd.Replace = topic.TrashTopic{UUID: other.UUID, KeepMs: cmp.Or(m.meta.TrashRetention().Milliseconds(), int64(t.Trash.Until-t.Trash.At))}

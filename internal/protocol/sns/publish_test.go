@@ -10,6 +10,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/broker/sns"
 )
 
 const raw = "RawMessageDelivery=True"
@@ -52,7 +53,7 @@ func TestInvalidMessagesReachNoQueue(t *testing.T) {
 	topic, fifo := c.topic("t"), c.topic("t.fifo", "FifoTopic=true")
 	c.subscribe(topic, "q")
 	c.subscribe(fifo, "q")
-	half := strings.Repeat("x", queues.MaxNotification/2)
+	half := strings.Repeat("x", sns.MaxNotification/2)
 	for part, parameters := range map[string][]string{
 		"Empty message":                       {topic},
 		"Message too long":                    attributed(topic, half, "a", "String", half),
@@ -139,12 +140,6 @@ func TestRetryFillsTheGaps(t *testing.T) {
 
 func TestConcurrentPublishersHaveOneOrder(t *testing.T) {
 	c := newClient(t)
-	t.Run("level 2", func(t *testing.T) { publishConcurrently(t, newClient(t)) })
-	c.raiseLevel()
-	publishConcurrently(t, c)
-}
-
-func publishConcurrently(t *testing.T, c *client) {
 	topic := c.topic("t.fifo", "FifoTopic=true", "ContentBasedDeduplication=true")
 	for _, queue := range []string{"a.fifo", "b.fifo", "c.fifo"} {
 		c.subscribe(topic, queue)
