@@ -76,6 +76,10 @@ func (m *Manager) upgradeWaitsFor(s *member.Snapshot) string {
 	if missing == nil {
 		return ""
 	}
-	return fmt.Sprintf("the cluster has the data of an earlier release, and serves no clients until all its nodes run this version. It cannot reach node %s: "+
-		"start it or, if it is lost, replace it with --cluster-replace or retire it", listed(missing))
+	remedy := "replace it with --cluster-replace"
+	if s.Size() > member.Replicas || slices.ContainsFunc(missing, s.IsGateway) {
+		remedy += ", or retire it by its id"
+	}
+	return fmt.Sprintf("the cluster has the data of an earlier release, and serves no clients until all its nodes run this version. "+
+		"It cannot reach node %s: start it or, if it is lost, %s", listed(missing), remedy)
 }

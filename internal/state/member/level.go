@@ -73,9 +73,3 @@ func (s *Snapshot) require(c Capability) error {
 	}
 	return nil
 }
-
-// The numbers that the remaining branches for earlier levels use.
-const (
-	Level2 = 2
-	Level3 = 3
-)

@@ -48,12 +48,12 @@ func TestEveryADRHasAStatus(t *testing.T) {
 func TestADRWithoutStatusIsFound(t *testing.T) {
 	const folder = "docs/adr/"
 	got, err := adrsWithoutStatus(fstest.MapFS{
-		folder + "README.md":       {Data: []byte("# Decisions\n")},
-		folder + "0001-good.md":    {Data: []byte("# 1. Good\n\nStatus: accepted. Builds on 2.\n")},
-		folder + "0002-none.md":    {Data: []byte("# 2. None\n\n## Context\n")},
-		folder + "0003-unknown.md": {Data: []byte("# 3. Unknown\n\nStatus: perhaps.\n")},
+		folder + "README.md":            {Data: []byte("# Decisions\n")},
+		folder + "0001-good.md":         {Data: []byte("# 1. Good\n\nStatus: accepted. Builds on 2.\n")},
+		folder + "0002-none.md":         {Data: []byte("# 2. None\n\n## Context\n")},
+		folder + "0003-produce-path.md": {Data: []byte("# 3. Unknown\n\nStatus: perhaps.\n")},
 	})
-	if want := []string{folder + "0002-none.md", folder + "0003-unknown.md"}; err != nil || !slices.Equal(got, want) {
+	if want := []string{folder + "0002-none.md", folder + "0003-produce-path.md"}; err != nil || !slices.Equal(got, want) {
 		t.Errorf("found %v and the error %v, want %v", got, err, want)
 	}
 }

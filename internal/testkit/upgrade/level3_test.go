@@ -3,7 +3,6 @@ package upgrade
 import (
 	"encoding/xml"
 	"fmt"
-	"path/filepath"
 	"slices"
 
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
@@ -111,4 +110,15 @@ func (n *node) startMirroredJobs() {
 	n.do("POST /v1/mirrors/main/start-jobs", object{}, nil)
 	n.execute("INSERT INTO numbers VALUES (7); FLUSH;")
 	n.selects("SELECT * FROM tally;", `[7,2]`)
+}
+
+// Deleting frees the disk at once in a folder that was in use before there was a trash, as it did then.
+func TestOnlyLaterFoldersHaveATrashByDefault(t *testing.T) {
+	t.Parallel()
+	for release, want := range map[string]bool{"11a9b49f": false, "3c981189": true} {
+		n := open(t, filepath.Join("testdata", release, "stopped.tar.zst"), 0)
+		if kept := n.s.Broker().Metadata.TrashRetention(); (kept > 0) != want {
+			t.Errorf("a folder of %s keeps deleted objects for %s", release, kept)
+		}
+	}
 }
