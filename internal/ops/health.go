@@ -144,8 +144,8 @@ func (m *Meter) Health(ctx context.Context, s Node, asked Checkup) (apitypes.Hea
 		if state == Serving {
 			r := c.report(ctx, running)
 			result.Status, result.Message, result.Harm, result.Findings = r.status, r.message, r.harm, r.findings
-		} else if state == Starting && s.Broker() == nil && len(report.Checks) == 0 {
-			result.Message += ": " + s.WaitsFor()
+		} else if why := s.WaitsFor(); state == Starting && why != "" && len(report.Checks) == 0 {
+			result.Message += ": " + why
 		}
 		if envfault.On(envfault.HealthStaysOK) {
 			result.Status = ok

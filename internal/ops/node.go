@@ -61,7 +61,7 @@ type Lifecycle interface {
 	State() State
 	// Await waits for a limited time until the node serves, and returns an error if it does not.
 	Await(context.Context) error
-	// WaitsFor says why a starting node has no Broker yet.
+	// WaitsFor says what a starting node waits for. Once it has a Broker, that may be "".
 	WaitsFor() string
 }
 

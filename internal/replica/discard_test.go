@@ -47,11 +47,13 @@ func TestAStarvedFollowerDiscards(t *testing.T) {
 		c.run(time.Second)
 		return answered
 	}
+	f.host.AwaitUpgrade()
 	f.mem().full, l.machine().lacksFirst = true, true
 	c.must(l.propose(100, 30, 10))
 	if c.run(5 * time.Second); stored(0) != 10 || f.group().Starved() || !serves() {
 		t.Fatal("the follower is starved although the feature level does not allow that")
 	}
+	f.host.Upgraded()
 	if c.run(5 * time.Second); stored(0) != 0 || stored(1) != 10 || serves() {
 		t.Fatalf("the follower has %d deleted and %d live records, or serves them", stored(0), stored(1))
 	}

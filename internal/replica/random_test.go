@@ -201,6 +201,7 @@ func (s *storm) calm() {
 	}
 	s.leader()
 	s.cluster.run(5 * time.Second)
+	s.leader().host.ReviewTime() // as a server does every second; a leader that follows a rewind waits for it
 	s.must(s.leader().propose(1<<40, 3, 10))
 	s.converge()
 	s.sameData()

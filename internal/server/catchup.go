@@ -7,11 +7,18 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
-// twoWaysToUpgrade is the advice for membership.ErrOlderNode.
-const twoWaysToUpgrade = "start this node with its former version again. Then either upgrade node by node to 1.0.0, run 'polylog cluster finish-upgrade', " +
-	"and continue with this version; or stop all nodes, and start all of them with this version"
+// waysToUpgrade returns the advice for membership.ErrOlderNode, given the folder's data format.
+func waysToUpgrade(format uint32) string {
+	const ways = "upgrade node by node to 1.0.0, run 'polylog cluster finish-upgrade', and continue with this version; " +
+		"or stop all nodes, and start all of them with this version"
+	if format >= member.OldestLevel { // an earlier attempt was interrupted
+		return "this folder needs 1.0.0 or later already. Either " + ways
+	}
+	return "start this node with its former version again. Then either " + ways
+}
 
 // awaitLevel waits until the feature level allows clients. An old cluster reaches it only with all its nodes,
 // so there is no timeout.

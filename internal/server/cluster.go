@@ -15,6 +15,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/cluster/membership"
 	"github.com/polylog-mq/polylog/internal/cluster/transport"
 	"github.com/polylog-mq/polylog/internal/lib/textfile"
+	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/state/member"
@@ -158,8 +159,19 @@ func (s *Server) joinSeeds(ctx context.Context, e *entry, secret []byte) error {
 	return err
 }
 
-// WaitsFor says why a starting server has no Broker yet.
+// upgradeWaitsFor says which nodes a starting server's cluster needs to raise its feature level, or returns "".
+func (s *Server) upgradeWaitsFor() string {
+	if m := s.Members(); m != nil && s.State() == ops.Starting {
+		return m.UpgradeWaitsFor()
+	}
+	return ""
+}
+
+// WaitsFor says what a starting server waits for. Once it has a Broker, that may be "".
 func (s *Server) WaitsFor() string {
+	if s.Broker() != nil {
+		return s.upgradeWaitsFor()
+	}
 	if reason := s.rebuilding.Load(); reason != nil {
 		return *reason
 	}

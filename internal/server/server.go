@@ -170,8 +170,12 @@ func (s *Server) startOrClose(ctx context.Context) error {
 	return err
 }
 
-// Await waits up to startTime for the server to serve, and returns an error if it does not.
+// Await waits up to startTime for the server to serve, and returns an error if it does not. It
+// does not wait for other nodes to be upgraded, since the request would take effect long after its client has given up.
 func (s *Server) Await(ctx context.Context) error {
+	if why := s.upgradeWaitsFor(); why != "" {
+		return errors.New(why)
+	}
 	ctx, cancel := context.WithTimeout(ctx, startTime)
 	defer cancel()
 	select {
@@ -423,7 +427,7 @@ func (s *Server) fail(err error) {
 	if errors.Is(err, transport.ErrLevel) {
 		err = &Refusal{Setting: "data.dir", Err: err, Way: "start this node with the version that the others run"}
 	} else if errors.Is(err, membership.ErrOlderNode) {
-		err = &Refusal{Setting: "data.dir", Err: err, Way: twoWaysToUpgrade}
+		err = &Refusal{Setting: "data.dir", Err: err, Way: waysToUpgrade(s.store.Format())}
 	} else if errors.Is(err, transport.ErrRetired) || errors.Is(err, member.ErrRetired) {
 		err = &Refusal{Setting: "data.dir", Err: err, Way: "the cluster no longer needs this folder; the machine can join again with an empty one"}
 	} else if _, ok := errors.AsType[*membership.TurnedAway](err); ok {

@@ -178,7 +178,7 @@ func (w *world) startThree() []*node {
 			}
 		}
 	}
-	w.until("all nodes are ready", func() bool { return !slices.ContainsFunc(all, func(n *node) bool { return !n.ready() }) })
+	w.until("the metadata has a leader", func() bool { return all[0].leaderOf(record.MetadataShard).Metadata.Controller() != 0 })
 	info := member.Info{Peers: "host:1", Level: member.HighestLevel}
 	for _, cmd := range []member.Command{
 		&member.Found{Node: 1, Key: []byte("1"), Authority: member.Authority{Certificate: []byte("c"), Key: []byte("k")}, Info: info},
@@ -188,6 +188,7 @@ func (w *world) startThree() []*node {
 			all[0].leaderOf(record.MetadataShard).Metadata.ChangeMembers(cmd, func(_ member.Result, err error) { done(err) })
 		})
 	}
+	w.until("all nodes are ready", func() bool { return !slices.ContainsFunc(all, func(n *node) bool { return !n.ready() }) })
 	return all
 }
 

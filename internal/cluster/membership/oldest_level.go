@@ -62,7 +62,9 @@ func (m *Manager) neededForOldest(s *member.Snapshot, n *member.Node) bool {
 	return !s.Leaving(n) && (slices.Contains(voters, n.ID) || slices.Contains(learners, n.ID))
 }
 
-// upgradeWaitsFor says which nodes keep the cluster below member.OldestLevel, or returns "".
+// UpgradeWaitsFor says which nodes keep the cluster below member.OldestLevel, or returns "".
+func (m *Manager) UpgradeWaitsFor() string { return m.upgradeWaitsFor(m.members()) }
+
 func (m *Manager) upgradeWaitsFor(s *member.Snapshot) string {
 	if !s.Founded() || !s.BelowOldestLevel() {
 		return ""

@@ -3,7 +3,9 @@ package upgrade
 import (
 	"encoding/xml"
 	"fmt"
+	"path/filepath"
 	"slices"
+	"testing"
 
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 )

@@ -105,6 +105,10 @@ func (n *node) wantNoService(kafkaAddress string, level uint32) *atomic.Bool {
 	}()
 
 	n.wantOutput(0, "--cluster-replace", "cluster", "status")
+	// A change must be refused at once. If it waited, it would take effect long after its client has given up.
+	if code := n.call("guest:guest", "PUT", "/v1/queues/late", object{}, nil); code != http.StatusServiceUnavailable {
+		n.t.Errorf("creating a queue answers %d", code)
+	}
 	if code := n.call("guest:guest", "GET", "/readyz", nil, nil); code != http.StatusServiceUnavailable {
 		n.t.Errorf("/readyz answers %d", code)
 	}

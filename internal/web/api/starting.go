@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -30,7 +31,7 @@ func whileStarting(n ops.Node, next http.Handler) http.Handler {
 			return
 		}
 		if !n.Trusts(listen.Caller(r)) {
-			fail(w, ops.Errorf(ops.Unavailable, "%w", errors.New("the server is starting; its log says what it waits for")))
+			fail(w, ops.Errorf(ops.Unavailable, "%w", errors.New(cmp.Or(upgradeWaitsFor(n), "the server is starting; its log says what it waits for"))))
 			return
 		}
 		answer := apitypes.Cluster{Why: n.WaitsFor(), Nodes: []apitypes.ClusterNode{}, Shards: []apitypes.ClusterShard{}}
@@ -43,4 +44,12 @@ func whileStarting(n ops.Node, next http.Handler) http.Handler {
 		answer.Health, answer.Unavailable = apitypes.ClusterStarting, false
 		writeJSON(w, http.StatusOK, answer)
 	})
+}
+
+// upgradeWaitsFor returns the one reason for a slow start that any client may learn, as it does from Node.Await.
+func upgradeWaitsFor(n ops.Node) string {
+	if n.Broker() == nil {
+		return ""
+	}
+	return n.WaitsFor()
 }
