@@ -35,8 +35,9 @@ type levelWaiter struct {
 // metadata group's loop calls it.
 func (n *Node) PublishLevel(s *member.Snapshot) {
 	atomicptr.Store(&n.level.members, s)
-	if !s.BelowOldestLevel() && n.Host != nil {
+	if !s.BelowOldestLevel() && n.Host != nil && n.Host.AwaitsUpgrade() {
 		n.Host.Upgraded()
+		n.metadata.proposalQueue.resume() // the node's start waits there; the shards' queues retry by themselves
 	}
 	n.publishLayout(s)
 	n.startAnnouncing()

@@ -159,6 +159,15 @@ func (l *proposalQueue) requestOpen() {
 	l.requested = l.m.node.send(l.leader, l.m.id, x)
 }
 
+// resume opens a queue whose commands have waited for the upgrade.
+func (l *proposalQueue) resume() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !l.open && !l.requested {
+		l.requestOpen()
+	}
+}
+
 // handleNext handles the leader's reply to requestOpen. It is called on the group's loop.
 func (l *proposalQueue) handleNext(from record.NodeID, x *peerMessage) {
 	var callbacks []func()

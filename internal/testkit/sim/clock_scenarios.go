@@ -137,7 +137,7 @@ func (w *world) transferAfterRewind() {
 			w.after(5*time.Millisecond, watch)
 		}
 	}
-	w.after(10*time.Second, func() {
+	w.after(10300*time.Millisecond, func() { // just before the leader compares clocks, so that it learns of it first
 		w.setClocks(0)
 		watch()
 	})

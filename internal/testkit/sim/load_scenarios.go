@@ -107,21 +107,20 @@ func (w *world) readBack(t *shard.Topic, at record.Offset) {
 
 // spreadLoneTopic doubles a cluster that has one topic. Each node must get its part of that topic.
 func (w *world) spreadLoneTopic() {
-	replicas := map[record.NodeID]int{}
-	count := func(t *shard.Topic) {
-		for _, p := range t.Partitions {
+	var partitions []*shard.Partition
+	w.after(3*time.Second, func() {
+		w.createThen(func(t []*shard.Topic) {
+			partitions = t[0].Partitions
+			w.addNodes(3)
+		}, topicOf("lone", 6))
+	})
+	w.expect("six nodes have two to four of the topic's replicas each", func() bool {
+		replicas := map[record.NodeID]int{}
+		for _, p := range partitions {
 			for _, v := range w.roster.latest.Placement(p.Shard()).Voters {
 				replicas[v]++
 			}
 		}
-	}
-	w.after(3*time.Second, func() {
-		w.createThen(func(t []*shard.Topic) {
-			w.addNodes(3)
-			w.when(func() bool { return w.changing == "" && w.roster.unbalanced() == "" }, func() { count(t[0]) })
-		}, topicOf("lone", 6))
-	})
-	w.expect("six nodes have two to four of the topic's replicas each", func() bool {
 		w.note("the topic's replicas: %v", replicas)
 		return len(w.nodes) == 6 && !slices.ContainsFunc(w.nodes, func(n *node) bool { return replicas[n.id] < 2 || replicas[n.id] > 4 })
 	})
