@@ -1,17 +1,20 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"net/url"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/polylog-mq/polylog/internal/lib/display"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 )
 
@@ -26,7 +29,8 @@ func (a *App) healthCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "health", Short: "Show whether the server is healthy and its consumers keep up", Args: arguments(0, 0),
 		Long: "Run all health checks. The exit code is 1 if any is critical; warnings do not affect it.\n" +
-			"'polylog check' runs one check, with thresholds of your own. -o wide and -o json list all findings.",
+			"The worst findings follow the table, each with its cause, evidence and next step. -o wide and -o json list\n" +
+			"all findings and notes. 'polylog check' runs one check, with thresholds of your own.",
 		Example: "  polylog health --watch\n  polylog health --exit-when-healthy     in a script, after a restart",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if watch || untilHealthy {
@@ -37,6 +41,7 @@ func (a *App) healthCommand() *cobra.Command {
 	}
 	cmd.Flags().BoolVarP(&watch, "watch", "w", false, "keep polling, and print a report whenever a status changes")
 	cmd.Flags().BoolVarP(&untilHealthy, "exit-when-healthy", "e", false, "watch until the server is healthy")
+	cmd.AddCommand(a.healthMute(), a.healthUnmute(), a.healthExpect(), a.healthRules())
 	return a.formatFlag(a.adminFlags(cmd, &c))
 }
 
@@ -60,14 +65,57 @@ func (a *App) showHealth(h apitypes.Health, heading string) error {
 		worstFirst := func(x, y apitypes.Check) int { return y.Harm.Compare(x.Harm) }
 		for _, c := range slices.SortedStableFunc(slices.Values(h.Checks), worstFirst) {
 			t.row(c.Name, c.Status, c.Message)
-			if wide && len(c.Findings) > 1 {
-				for _, f := range c.Findings {
-					t.row(c.Name, c.Status, "- "+f.Message)
-				}
-			}
 		}
-		return t.flush()
+		if err := t.flush(); err != nil {
+			return err
+		}
+		showFindings(w, &h, wide)
+		return nil
 	})
+}
+
+// shownFindings is how many findings 'health' explains without -o wide.
+const shownFindings = 5
+
+func showFindings(w io.Writer, h *apitypes.Health, wide bool) {
+	var found []apitypes.Finding
+	for _, c := range h.Checks {
+		found = append(found, c.Findings...)
+	}
+	critical := func(f *apitypes.Finding) int { return strings.Count(f.Severity, apitypes.StatusCritical) }
+	slices.SortStableFunc(found, func(x, y apitypes.Finding) int { return cmp.Or(critical(&y)-critical(&x), y.Harm.Compare(x.Harm)) })
+	all := slices.Concat(found, h.Muted, h.Notes)
+	shown := all
+	if !wide {
+		shown = all[:min(len(found)+len(h.Muted), shownFindings)]
+	}
+	for i := range shown {
+		showFinding(w, &shown[i])
+	}
+	if len(shown) < len(all) {
+		fmt.Fprintf(w, "\n%d more (notes: %d); -o wide lists all\n", len(all)-len(shown), len(h.Notes))
+	}
+}
+
+// showFinding omits what a finding lacks, as those of an older server do.
+func showFinding(w io.Writer, f *apitypes.Finding) {
+	title := f.Code + " " + apitypes.HealthRule{Kind: f.Object.Kind, Name: f.Object.Name}.Object()
+	switch {
+	case f.MutedBy != nil:
+		title += " (muted " + ruleTerm(f.MutedBy) + ")"
+	case f.Severity == "note":
+		title += " (note)"
+	}
+	var evidence []string
+	for _, e := range f.Evidence {
+		evidence = append(evidence, e.Name+" "+e.Value)
+	}
+	fmt.Fprintf(w, "\n%s\n", display.Escape(strings.TrimSpace(title), ""))
+	for _, line := range [][2]string{{"problem", f.Message}, {"cause", f.Cause}, {"evidence", strings.Join(evidence, ", ")}, {"next", f.Remedy}} {
+		if line[1] != "" {
+			fmt.Fprintf(w, "  %-10s%s\n", line[0], display.Escape(line[1], ""))
+		}
+	}
 }
 
 // watchHealth polls the health checks. It treats an unreachable server as a status, so it
@@ -129,12 +177,15 @@ func (a *App) checkCommand() *cobra.Command {
 		a.check("permissions", "Succeed if no denial on a topic makes SNS refuse other users", nil),
 		a.check("queues [QUEUE]", "Succeed if no queue is full", nil),
 		a.check("lag [GROUP]", "Succeed if no record has waited long for a group", func(f *pflag.FlagSet) {
-			f.Duration("max-lag", apitypes.DefaultMaxLag, "how long a record may wait")
+			f.Duration("max-lag", apitypes.DefaultMaxLag, "how long a record may wait; if given, it overrides the rules")
 		}),
 		a.check("losses [NAME]", "Succeed if no group has missed records, no dead letter was lost, and no FIFO topic was out of order, in the last hour", nil),
 		a.check("dead-letters [QUEUE]", "Succeed if no queue or share group has dead letters", func(f *pflag.FlagSet) {
 			f.Uint32("max-messages", 0, "how many messages each may hold")
-			f.Duration("max-lag", apitypes.DefaultMaxLag, "how long an expired message may wait for its target's first consumer")
+			f.Duration("max-lag", apitypes.DefaultMaxLag, "has no effect: the check flows reports messages that wait for a consumer")
+		}),
+		a.check("flows [NAME]", "Succeed if queues, sinks and queries keep up, no queue has lost messages, and no routing key keeps being dropped", func(f *pflag.FlagSet) {
+			f.Duration("max-lag", apitypes.DefaultMaxLag, "how long a message may wait; if given, it overrides the rules")
 		}),
 	)
 }
@@ -151,7 +202,11 @@ func (a *App) check(use, short string, define func(thresholds *pflag.FlagSet)) *
 		Use: use, Short: short, Args: arguments(0, 0),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			query := url.Values{"checks": {cmd.Name()}, "name": args}
-			thresholds.VisitAll(func(f *pflag.Flag) { query.Set(f.Name, f.Value.String()) })
+			thresholds.VisitAll(func(f *pflag.Flag) {
+				if f.Changed { // a threshold in the request overrides the rules
+					query.Set(f.Name, f.Value.String())
+				}
+			})
 			return a.reportHealth(cmd.Context(), &c, query, fmt.Errorf("the check %s has failed", cmd.Name()))
 		},
 	}

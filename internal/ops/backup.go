@@ -10,6 +10,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/cluster/backup"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/ops/health"
 )
 
 // Operator.BackUp stops waiting for its cut when this node has uploaded nothing for the given
@@ -33,13 +34,26 @@ func (o *Operator) Backup() (apitypes.Backup, error) {
 
 // DescribeBackup is Operator.Backup without the permission check. The node must have a Broker.
 func DescribeBackup(n Node) apitypes.Backup {
-	d := describeBackup(new(n.Backup().Status()))
+	d, _ := ObserveBackup(n)
+	return d
+}
+
+// ObserveBackup is DescribeBackup, and also returns the warnings as conditions.
+func ObserveBackup(n Node) (apitypes.Backup, []health.Condition) {
+	status := n.Backup().Status()
+	d := describeBackup(&status)
+	c := conditions{theCluster, backupConditions(&d, &status)}
 	if d.Enabled && !d.Encrypted {
-		d.Warnings = append(d.Warnings, storedSecretsWarning(n)...)
+		for _, text := range storedSecretsWarning(n) {
+			c.add(health.BackupUnencrypted, "%s", text)
+		}
 	}
 	found := n.Operations().findings.get()
-	d.Warnings = append(d.Warnings, found.backupWarnings(d.Oldest)...)
-	return d
+	for _, text := range found.backupWarnings(d.Oldest) {
+		c.add(health.BackupDamaged, "%s", text)
+	}
+	d.Warnings = messagesOf(c.all)
+	return d, c.all
 }
 
 func describeBackup(s *backup.Status) apitypes.Backup {
@@ -58,7 +72,6 @@ func describeBackup(s *backup.Status) apitypes.Backup {
 	if s.Err != nil {
 		d.Error = strings.ReplaceAll(s.Err.Error(), "\n", "; ")
 	}
-	d.Warnings = backupWarnings(&d, s)
 	return d
 }
 

@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -10,6 +11,8 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/cluster/membership"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/ops/health"
+	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
 )
 
@@ -32,15 +35,11 @@ func (o *Operator) ResetClock(ctx context.Context) (apitypes.Clock, error) {
 	return describeClock(o.node), nil
 }
 
-func checkClock(_ context.Context, c *checkup) (status, message string) {
-	clock := describeClock(c.node)
-	return clock.Status, clock.Message
-}
-
 func describeClock(node Node) apitypes.Clock {
 	s := node.Members().ClockStatus()
 	c := apitypes.Clock{Time: s.Now.UTC(), Nodes: clockErrors(s.Offsets), Shards: clockErrors(s.Ahead)}
-	c.Status, c.Message = judgeClock(&s)
+	found := ClockConditions(&s)
+	c.Status, c.Message = health.SeverityOf(found).Status(), cmp.Or(strings.Join(messagesOf(found), "; "), ClockIsRight)
 	return c
 }
 
@@ -52,34 +51,29 @@ func clockErrors[ID ~uint32 | ~uint64](ahead map[ID]time.Duration) []apitypes.Cl
 	return all
 }
 
-// judgeClock is the health check.
-func judgeClock(s *membership.ClockStatus) (status, message string) {
-	now := s.Now.UTC().Format(time.RFC3339)
-	var found []string
-	status = warning
+// ClockIsRight describes a clock without conditions.
+const ClockIsRight = "log time follows the clock"
+
+// ClockConditions returns what is wrong with cluster time and the nodes' clocks.
+func ClockConditions(s *membership.ClockStatus) []health.Condition {
+	now, c := s.Now.UTC().Format(time.RFC3339), conditions{object: theCluster}
 	switch {
 	case s.Trust != replica.TimeTrusted:
-		status, found = critical, append(found, "no majority of the nodes has agreed on the time, so nothing expires: start the missing nodes, or correct the clocks")
+		c.add(health.TimeUnknown, "no majority of the nodes has agreed on the time, so nothing expires: start the missing nodes, or correct the clocks")
 	case len(s.Ahead) > 0:
-		status, found = critical, append(found, fmt.Sprintf("log time is %s ahead of the clock, so nothing expires and the disk may fill: "+
-			"if it is %s now, run 'polylog clock reset'; otherwise correct the clock", apitypes.ClockSpan(slices.Max(slices.Collect(maps.Values(s.Ahead)))), now))
+		c.add(health.LogTimeAhead, "log time is %s ahead of the clock, so nothing expires and the disk may fill: "+
+			"if it is %s now, run 'polylog clock reset'; otherwise correct the clock", apitypes.ClockSpan(slices.Max(slices.Collect(maps.Values(s.Ahead)))), now)
 	case s.Disputed:
-		found = append(found, "no majority of the nodes agrees on the time, which continues from their last agreement: correct the clocks")
+		c.add(health.TimeDisputed, "no majority of the nodes agrees on the time, which continues from their last agreement: correct the clocks")
 	}
-	if s.HoldLeft > 0 && status != critical { // otherwise nothing expires anyway
-		found = append(found, describeHold(s, now))
+	if s.HoldLeft > 0 && s.Trust == replica.TimeTrusted && len(s.Ahead) == 0 { // otherwise nothing expires anyway
+		c.add(health.RetentionHeld, "%s", describeHold(s, now))
 	}
-	var nodes []finding
 	for _, e := range clockErrors(s.Offsets) {
-		nodes = append(nodes, finding{weight: max(e.AheadMs, -e.AheadMs), text: fmt.Sprintf("the clock of node %d is %s", e.ID, e.Text())})
+		c.object = NodeObject(record.NodeID(e.ID))
+		c.add(health.ClockWrong, "the clock of node %d is %s: cluster time is used instead, but check the time synchronization", e.ID, e.Text())
 	}
-	if _, text := summarize(nodes, ""); text != "" {
-		found = append(found, text+": cluster time is used instead, but check the time synchronization")
-	}
-	if len(found) == 0 {
-		return ok, "log time follows the clock"
-	}
-	return status, strings.Join(found, "; ")
+	return c.all
 }
 
 func describeHold(s *membership.ClockStatus, now string) string {

@@ -37,7 +37,7 @@ func DescribeCluster(node Node) apitypes.Cluster {
 	}
 	answer.Health, answer.Why = status.Health()
 	answer.Unavailable, answer.Warning = status.Unavailable(), status.Warning()
-	if c := describeClock(node); c.Status != ok {
+	if c := describeClock(node); c.Status != apitypes.StatusOK {
 		answer.Clock = &c
 	}
 	answer.Moves, answer.Settled = DescribeMoves(&status), status.Settled

@@ -3,9 +3,7 @@ package ops
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/polylog-mq/polylog/internal/bridge/connect"
 	"github.com/polylog-mq/polylog/internal/bridge/connect/plugin"
@@ -13,10 +11,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/bridge/connect/webhook"
 	"github.com/polylog-mq/polylog/internal/bridge/job"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
-	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/ops/reach"
 	"github.com/polylog-mq/polylog/internal/state/access"
-	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
 // Connectors holds the operations on a tenant's connectors. Administrators may use all. Users with the tag
@@ -218,37 +214,4 @@ func (c *Connectors) Delete(ctx context.Context, name string, forget bool) (rema
 	}
 	remains = c.service.Remains(c.tenant, name, forget)
 	return remains, aboutConnectors(c.service.Delete(ctx, c.tenant, name, forget))
-}
-
-// checkConnectors warns of every connector that has a problem, also of a paused or deleted one.
-func checkConnectors(ctx context.Context, c *checkup) report {
-	service := c.node.Connectors()
-	connectors, states := service.All(), map[string]int{}
-	var found []finding
-	for i, st := range service.Statuses(ctx, connectors) {
-		state, name := strings.ToLower(st.Connector.State), fmt.Sprintf("%q", st.Name)
-		if tenant := connectors[i].Tenant(); tenant != "" {
-			name += " in " + route.TenantName(tenant)
-		}
-		if st.Connector.State == rest.Running && !st.Healthy {
-			states["starting"]++
-		} else {
-			states[state]++
-		}
-		if len(st.Problems) > 0 {
-			found = append(found, finding{harm: connectorHarm(&st), text: fmt.Sprintf("%s (%s): %s", name, state, st.Problems[0])})
-		}
-	}
-	return reportFindings(found, fmt.Sprintf("%d running, %d starting, %d paused or stopped", states["running"], states["starting"], states["paused"]+states["stopped"]))
-}
-
-// connectorHarm ranks a connector that has a problem. A task has a trace if it has failed or retries an error.
-func connectorHarm(st *rest.Status) apitypes.Harm {
-	switch {
-	case st.Lost > 0:
-		return loss
-	case st.Connector.State == rest.Failed, slices.ContainsFunc(st.Tasks, func(t rest.TaskStatus) bool { return t.Trace != "" }):
-		return stoppedFlow
-	}
-	return ""
 }

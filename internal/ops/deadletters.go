@@ -2,19 +2,12 @@ package ops
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"iter"
-	"math"
 	"slices"
 
 	"github.com/polylog-mq/polylog/internal/broker"
-	"github.com/polylog-mq/polylog/internal/broker/deadletter"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
-	"github.com/polylog-mq/polylog/internal/broker/shard"
-	"github.com/polylog-mq/polylog/internal/record"
-	"github.com/polylog-mq/polylog/internal/record/removal"
 )
 
 // DeadLetterQueues returns each queue that dead letters go to, with the queues that they
@@ -80,149 +73,17 @@ func deadLetterTargets(ctx context.Context, b *broker.Broker, r *queues.Router, 
 // Queues that have a dead-letter target themselves are omitted: they are steps of a retry loop.
 // A queue that is its own target, as under a policy for all queues, is no such step.
 func ParkingQueues(ctx context.Context, b *broker.Broker) (final []*queues.Queue) {
-	for _, p := range waitingPlaces(ctx, b) {
-		if !p.chained {
-			final = append(final, p.queue)
+	for q, sources := range DeadLetterQueues(ctx, b) {
+		if s := q.Settings(); s == nil || !s.DeadLetter || slices.Contains(sources, q) {
+			final = append(final, q)
 		}
 	}
 	return final
 }
 
-// waitingPlace is a queue in which the dead letters of its sources can stay.
-type waitingPlace struct {
-	queue   *queues.Queue
-	sources []*queues.Queue
-	// chained is set if the queue has a dead-letter target itself, but no message TTL. A dead letter loses
-	// its own TTL, so only a consumer moves it on from there.
-	chained bool
-}
-
-// waitingPlaces returns ParkingQueues and the chained targets.
-func waitingPlaces(ctx context.Context, b *broker.Broker) (all []waitingPlace) {
-	for q, sources := range DeadLetterQueues(ctx, b) {
-		s := q.Settings()
-		if final := s == nil || !s.DeadLetter || slices.Contains(sources, q); final || s.MessageTTL < 0 {
-			all = append(all, waitingPlace{q, sources, !final})
-		}
-	}
-	return all
-}
-
-func isDeadLetter(r *record.Record) bool {
-	_, is := r.Headers.Get(deadletter.HeaderDeaths)
-	return is
-}
-
-// wasConsumed reports whether a consumer has ever settled a message of a queue. Unlike the queue's stats, its
-// account, which may be nil, outlasts a restart.
-func wasConsumed(a *removal.Account) bool {
-	return a != nil && a.Acknowledged+a.Removed.Of(removal.Rejected)+a.Removed.Of(removal.DeliveryLimit) > 0
-}
-
-// failedLetters returns the test for the dead letters in a chained target. A message that has last expired in a queue
-// that nobody consumes comes from a retry or delay queue, and is ordinary work, unless the target has never had a
-// consumer either, although a message has waited there for Checkup.MaxLag.
-func (p *waitingPlace) failedLetters(ctx context.Context, c *checkup) (func(*record.Record) bool, error) {
-	parts := []*shard.Partition{p.queue.Partition()}
-	for _, q := range p.sources {
-		parts = append(parts, q.Partition())
-	}
-	all, err := c.accounts(ctx, parts, shard.CountsOnly)
-	if err != nil {
-		return nil, err
-	}
-	own := all[0].Queue
-	unused := own != nil && !wasConsumed(own) && own.Removed.Of(removal.Unknown)+p.queue.Stats().Unacked == 0
-	if unused && c.meter.OldestMessage(ctx, p.queue) >= c.MaxLag {
-		return isDeadLetter, nil
-	}
-	consumed := map[string]bool{}
-	for i, q := range p.sources {
-		s := q.Stats()
-		consumed[q.Name()] = s.Consumers+s.Delivered > 0 || wasConsumed(all[i+1].Queue)
-	}
-	return func(r *record.Record) bool {
-		history, _ := deadletter.Deaths(r) // a malformed history is a client's own header
-		return len(history) > 0 && (history[0].Reason != "expired" || consumed[history[0].Queue])
-	}, nil
-}
-
-// count is countDeadLetters for a queue whose counts are current. A chained target that has consumers is a
-// step of a retry loop, and counts as empty. unread is 0 if no source has ever dead-lettered a message.
-func (p *waitingPlace) count(ctx context.Context, c *checkup) (n, unread int64, err error) {
-	if s := p.queue.Stats(); s.Ready <= 0 || p.chained && s.Consumers > 0 {
-		return 0, 0, nil
-	}
-	if err := Recount(ctx, p.sources); err != nil {
-		return 0, 0, err
-	}
-	counts := isDeadLetter
-	if p.chained {
-		if counts, err = p.failedLetters(ctx, c); err != nil {
-			return 0, 0, err
-		}
-	}
-	n, unread, err = countDeadLetters(p.queue, counts)
-	if !slices.ContainsFunc(p.sources, func(q *queues.Queue) bool { return q.Stats().Letters > 0 }) {
-		unread = 0
-	}
-	return n, unread, err
-}
-
-// countDeadLetters reads at most the newest maxCountedRecords records of a queue, and stops
-// after about maxCountedBytes.
-const (
-	maxCountedRecords = 10_000
-	maxCountedBytes   = 16 << 20
-)
-
-// countDeadLetters returns how many of a queue's ready messages were dead-lettered; clients may
-// also publish to a dead-letter target. Messages beyond the read limit are counted only if all
-// the messages read were dead letters. Health does not depend on the bucket: if it would have to be
-// read, all messages count. unread is the number of messages that were neither read nor counted.
-func countDeadLetters(q *queues.Queue, counts func(*record.Record) bool) (n, unread int64, err error) {
-	ready := q.Stats().Ready
-	log, err := q.Partition().Log()
-	if err != nil {
-		return 0, 0, err
-	}
-	from := max(log.LastStable()-maxCountedRecords, 0)
-	r := q.Browse(from)
-	r.NoWait = true
-	defer r.Close()
-	var letters, records int64
-	whole := false
-	for bytes := 0; bytes < maxCountedBytes && records < maxCountedRecords; {
-		more, err := r.Fill()
-		if errors.Is(err, broker.ErrCold) || errors.Is(err, broker.ErrBucket) {
-			return ready, 0, nil
-		}
-		if err != nil && !q.Deleted() {
-			return 0, 0, err
-		}
-		if !more {
-			whole = from <= log.LogStartOffset()
-			break
-		}
-		bytes += r.Buffered()
-		for rec := r.Take(); rec != nil; rec = r.Take() {
-			if records++; counts(rec) {
-				letters++
-			}
-		}
-	}
-	if letters == records && letters > 0 {
-		return ready, 0, nil
-	}
-	if !whole { // otherwise the missing messages were consumed meanwhile
-		unread = max(ready-records, 0)
-	}
-	return min(letters, ready), unread, nil
-}
-
-// missingTarget describes a queue's dead-letter target, such as "queue 'failed'", if it does not exist. Otherwise it
+// MissingTarget describes a queue's dead-letter target, such as "queue 'failed'", if it does not exist. Otherwise it
 // returns "". The target of a mirror's copy does not count, since nothing is dead-lettered before the copy opens.
-func missingTarget(b *broker.Broker, q *queues.Queue) string {
+func MissingTarget(b *broker.Broker, q *queues.Queue) string {
 	s := q.Settings()
 	if s == nil { // this node has no replica, and knows only the declaration
 		s = new(q.OwnSettings())
@@ -239,8 +100,8 @@ func missingTarget(b *broker.Broker, q *queues.Queue) string {
 	return ""
 }
 
-// fateOfDeadLetters says what happens to the dead letters of a queue whose target is missing.
-func fateOfDeadLetters(q *queues.Queue) string {
+// FateOfDeadLetters says what happens to the dead letters of a queue whose target is missing.
+func FateOfDeadLetters(q *queues.Queue) string {
 	if q.OwnSettings().ReceiveLimit > 0 {
 		return "messages are delivered again and again until you create it"
 	}
@@ -250,14 +111,16 @@ func fateOfDeadLetters(q *queues.Queue) string {
 	return "dead letters are dropped until you create it"
 }
 
-// missingTargets returns a finding for each queue or topic whose dead-letter target does not exist. A non-empty name
-// limits the result to the queue of that name.
-func missingTargets(b *broker.Broker, name string) (found []finding) {
-	for _, q := range deadLetterSources(b, name) {
-		if target := missingTarget(b, q); target != "" && q.Partition().Number() == 0 {
-			text := fmt.Sprintf("the dead-letter %s of %q in vhost %q does not exist: %s", target, q.Name(), q.Tenant(), fateOfDeadLetters(q))
-			found = append(found, finding{stoppedFlow, math.MaxInt64, text})
+// deadLetterSources returns the queues, and the partitions consumed as queues, that have a dead-letter target.
+func deadLetterSources(b *broker.Broker) (all []*queues.Queue) {
+	for tenant := range b.Metadata.Tenants() {
+		for t := range b.Metadata.TopicsOf(tenant) {
+			for _, q := range b.QueuesOf(tenant, t.Name) {
+				if s := q.Settings(); s != nil && s.DeadLetter {
+					all = append(all, q)
+				}
+			}
 		}
 	}
-	return found
+	return all
 }

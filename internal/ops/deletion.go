@@ -30,7 +30,7 @@ func (o *Operator) deleter(ctx context.Context, permanent bool) shard.Client {
 // inTrash describes an object that was just deleted if it went to the trash, and otherwise returns nil.
 func (o *Operator) inTrash(deleted *shard.Topic) *apitypes.InTrash {
 	if t := o.broker.Metadata.InTrash(deleted.ID); t != nil {
-		return apitypes.NewInTrash(uint64(t.ID), timeOf(t.Trash.Until))
+		return apitypes.NewInTrash(uint64(t.ID), TimeOf(t.Trash.Until))
 	}
 	return nil
 }

@@ -5,7 +5,7 @@
 //
 // Larger subjects have packages of their own: groups, mirrors, search, browse and schemas. Each has
 // an Operator that embeds this one, so all ask for permissions in the same way. A few functions and
-// methods here are exported only for them.
+// methods here are exported only for them, and for package checkup, which collects what the Monitor judges.
 //
 // Nothing is counted per message: each call reads state that the broker keeps anyway. Calls read
 // this node's replicas, so every node can report on the whole cluster. Only the Sampler and the

@@ -12,6 +12,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
+// maxFindings bounds the objects that a list of warnings names.
+const maxFindings = 3
+
 // findings holds the problems that this node's verifications have found, for the health checks.
 // It is safe for concurrent use.
 type findings struct {

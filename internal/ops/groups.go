@@ -10,6 +10,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/ops/health"
 	"github.com/polylog-mq/polylog/internal/ops/lag"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/group"
@@ -69,6 +70,8 @@ type Group struct {
 	Behind                               time.Duration
 	// PendingFor is how long the oldest pending entry of a Redis group has waited for its acknowledgement.
 	PendingFor time.Duration
+	// PendingOwner is the consumer that holds that entry, or "".
+	PendingOwner string
 	// Compacted is set if the lag of a Redis group may include records that compaction has removed. Only a read of
 	// the whole backlog could tell.
 	Compacted bool
@@ -122,6 +125,15 @@ type Position struct {
 // Name returns topic/number.
 func (p *Position) Name() string { return partName(p.Topic, p.Number) }
 
+// Found returns how many waiting records of a partition without a commit were there before the group. It is 0 once a
+// commit has shown that the group reads such records.
+func (p *Position) Found() int64 {
+	if !p.NoCommit || !p.facts.Tracked {
+		return 0
+	}
+	return min(max(p.facts.CountedTo-p.At, 0), p.Lag)
+}
+
 // Committed returns At, or lag.NoCommit.
 func (p *Position) Committed() int64 {
 	if p.NoCommit {
@@ -140,8 +152,8 @@ func (p *Position) SetProgress(facts lag.Partition) {
 	}
 }
 
-// timeOf converts a log time, and returns the zero time for 0.
-func timeOf(at record.LogTime) time.Time {
+// TimeOf converts a log time, and returns the zero time for 0.
+func TimeOf(at record.LogTime) time.Time {
 	if at == 0 {
 		return time.Time{}
 	}
@@ -149,10 +161,10 @@ func timeOf(at record.LogTime) time.Time {
 }
 
 // MissedRecently reports whether the group is below a log start offset, or has moved past missed records
-// within LossWarningTime.
+// within health.LossTime.
 func (g *Group) MissedRecently(now time.Time) bool {
 	return slices.ContainsFunc(g.Positions, func(p Position) bool {
-		return p.Missed > 0 && (p.BelowStart || now.Sub(p.MissedAt) < LossWarningTime)
+		return p.Missed > 0 && (p.BelowStart || now.Sub(p.MissedAt) < health.LossTime)
 	})
 }
 
@@ -162,9 +174,9 @@ func (g *Group) BacklogDeletedRecently(now time.Time) bool {
 }
 
 // BacklogDeletedRecently reports whether there is a DeletedBacklog, and the first commit is still due or lies
-// within LossWarningTime.
+// within health.LossTime.
 func (p *Position) BacklogDeletedRecently(now time.Time) bool {
-	return p.DeletedBacklog > 0 && (p.NoCommit || now.Sub(p.MissedAt) < LossWarningTime)
+	return p.DeletedBacklog > 0 && (p.NoCommit || now.Sub(p.MissedAt) < health.LossTime)
 }
 
 // MissedReason says what Missed counts. For a consumer group it is an estimate of the loss, because a
@@ -174,16 +186,6 @@ func (g *Group) MissedReason() string {
 		return "deleted before commit"
 	}
 	return "deleted before delivery"
-}
-
-// WaitingWithoutCommit returns the number of partitions that have lag and no commit.
-func (g *Group) WaitingWithoutCommit() (n int) {
-	for i := range g.Positions {
-		if p := &g.Positions[i]; p.NoCommit && p.Lag > 0 {
-			n++
-		}
-	}
-	return n
 }
 
 func partName(topic string, number int32) string { return topic + "/" + strconv.Itoa(int(number)) }
@@ -239,7 +241,7 @@ func (m *Meter) complete(b *broker.Broker, g *Group) {
 	for i := range g.Positions {
 		p := &g.Positions[i]
 		if p.Lag > 0 {
-			p.Behind = m.age(b.QueueOf(p.Log), record.Offset(max(p.At, p.Start)))
+			p.Behind = m.Age(b.QueueOf(p.Log), record.Offset(max(p.At, p.Start)))
 		}
 	}
 	g.sumPositions()

@@ -114,7 +114,7 @@ func kafkaGroup(b *broker.Broker, s *broker.GroupSurvey) Group {
 	}
 	for _, m := range s.Missed {
 		if p := read.ofID(m.Topic, m.Name, m.Partition); p != nil {
-			p.facts.Tracked, p.facts.Counted, p.facts.CountedTo, p.MissedAt = true, m.Count, int64(m.CountedTo), timeOf(m.At)
+			p.facts.Tracked, p.facts.Counted, p.facts.CountedTo, p.MissedAt = true, m.Count, int64(m.CountedTo), TimeOf(m.At)
 			p.facts.Backlog, p.facts.DeletedBacklog = m.Backlog, m.DeletedBacklog
 		}
 	}

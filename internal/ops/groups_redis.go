@@ -41,7 +41,7 @@ func (m *Meter) redisGroups(ctx context.Context, b *broker.Broker, log *shard.Pa
 		}
 		p.At = max(p.At, p.Start)
 		if first := info.Groups[i].Entries; len(first) > 0 {
-			g.PendingFor = m.pendingFor(b, log, &first[0], info.Start)
+			g.PendingFor, g.PendingOwner = m.pendingFor(b, log, &first[0], info.Start), first[0].Owner
 		}
 		all, next = append(all, g), append(next, record.Offset(p.At))
 	}
@@ -64,10 +64,10 @@ func (m *Meter) redisGroups(ctx context.Context, b *broker.Broker, log *shard.Pa
 // claimed or released counts from its append. Otherwise one that fails at each consumer would always look new.
 func (m *Meter) pendingFor(b *broker.Broker, log *shard.Partition, e *redisgroups.PendingEntry, start record.Offset) (waited time.Duration) {
 	if e.Delivered > 0 {
-		waited = max(m.Now().Sub(timeOf(e.Delivered)), 0)
+		waited = max(m.Now().Sub(TimeOf(e.Delivered)), 0)
 	}
 	if e.Count > 1 || e.Delivered == 0 {
-		waited = max(waited, m.age(b.QueueOf(log), max(e.Offset, start)))
+		waited = max(waited, m.Age(b.QueueOf(log), max(e.Offset, start)))
 	}
 	return waited
 }
@@ -76,7 +76,7 @@ func (m *Meter) pendingFor(b *broker.Broker, log *shard.Partition, e *redisgroup
 func redisGroup(log *shard.Partition, from *redisgroups.GroupInfo, ends *redisstream.Ends) Group {
 	t := log.Topic()
 	g := Group{GroupID: GroupID{Tenant: t.Tenant, Name: from.Name, Stream: t.Name, Partition: log.Number()}, Kind: Redis, Leader: log.Leader()}
-	p := Position{Topic: t.Name, Number: log.Number(), Log: log, Pending: int64(from.Pending), MissedAt: timeOf(from.Missed.At)}
+	p := Position{Topic: t.Name, Number: log.Number(), Log: log, Pending: int64(from.Pending), MissedAt: TimeOf(from.Missed.At)}
 	p.Start, p.End = int64(ends.Start), int64(ends.End)
 	p.facts = lag.Partition{Committed: int64(max(from.Position.Unread(ends), from.Missed.CountedTo)), Start: p.Start, End: p.End, Counted: from.Missed.Count}
 	g.Positions = []Position{p}

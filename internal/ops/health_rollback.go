@@ -6,11 +6,12 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/ops/health"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
 // RollbackWatch looks for a sign that a single node has started on an older state of its data: a reader that continues
-// beyond the end of a partition. It watches for LossWarningTime after Begin, because a later reader is more likely to have
+// beyond the end of a partition. It watches for health.LossTime after Begin, because a later reader is more likely to have
 // chosen its offset. The zero value watches nothing. It is safe for concurrent use.
 type RollbackWatch struct {
 	mu    sync.Mutex
@@ -52,7 +53,7 @@ func (w *RollbackWatch) Begin(b *broker.Broker, now time.Time) {
 func (w *RollbackWatch) Status(now time.Time) (watching bool, sign RollbackSign) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return len(w.ends) > 0 && now.Sub(w.began) < LossWarningTime, w.sign
+	return len(w.ends) > 0 && now.Sub(w.began) < health.LossTime, w.sign
 }
 
 // Restore takes the sign from before a restart.
@@ -68,7 +69,7 @@ func (w *RollbackWatch) ReadBeyondEnd(p record.PartitionID, offset record.Offset
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	at, watched := w.ends[p]
-	if !watched || now.Sub(w.began) >= LossWarningTime {
+	if !watched || now.Sub(w.began) >= health.LossTime {
 		return ""
 	}
 	w.ends, w.sign.At = nil, now
@@ -76,15 +77,4 @@ func (w *RollbackWatch) ReadBeyondEnd(p record.PartitionID, offset record.Offset
 		"which ended at %d. If so, offsets are assigned again, and the readers of all topics must be moved back; see docs/operate/recovery.md",
 		offset, at.number, at.topic, at.end)
 	return w.sign.Text
-}
-
-// rollbackLosses returns the finding of a recent sign.
-func (c *checkup) rollbackLosses() []finding {
-	w := &c.meter.Rollback
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if c.Name != "" || w.sign.Text == "" || c.meter.Now().Sub(w.sign.At) >= LossWarningTime {
-		return nil
-	}
-	return []finding{{harm: loss, text: w.sign.Text}}
 }

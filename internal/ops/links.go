@@ -82,6 +82,9 @@ func (o *Operator) Links(ctx context.Context) ([]LinkStatus, error) {
 	return askLinks(ctx, o.node, o.Tenant)
 }
 
+// AllLinks is Operator.Links for all vhosts, without the permission check.
+func AllLinks(ctx context.Context, n Node) ([]LinkStatus, error) { return askLinks(ctx, n, allVhosts) }
+
 func askLinks(ctx context.Context, n Node, vhost string) (all []LinkStatus, _ error) {
 	b := n.Broker()
 	controller := b.Metadata.Controller()

@@ -23,8 +23,6 @@ type Meter struct {
 	// The cache has two generations. When Meter.recent is full, it becomes Meter.older. An
 	// entry that is looked up in Meter.older is copied into Meter.recent.
 	recent, older map[place]int64
-
-	queries queryWatch
 }
 
 // place is the key of a cached time.
@@ -39,9 +37,9 @@ type place struct {
 // maxCached bounds each generation of a Meter's cache.
 const maxCached = 1 << 15
 
-// age returns how long ago the first record at or after offset o was appended, or 0 if there is
+// Age returns how long ago the first record at or after offset o was appended, or 0 if there is
 // no such record.
-func (m *Meter) age(q *queues.Queue, o record.Offset) time.Duration {
+func (m *Meter) Age(q *queues.Queue, o record.Offset) time.Duration {
 	return m.since(place{partition: q.ID(), offset: o}, func() int64 { return q.AppendTime(o) })
 }
 

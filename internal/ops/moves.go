@@ -2,7 +2,6 @@ package ops
 
 import (
 	"context"
-	"fmt"
 	"strconv"
 
 	"github.com/polylog-mq/polylog/internal/broker"
@@ -30,28 +29,6 @@ func DescribeMoves(s *membership.Status) []apitypes.ClusterMove {
 		all = append(all, move)
 	}
 	return all
-}
-
-// checkPlacement warns of shards that lack a living replica, and of moves that cannot advance.
-func checkPlacement(s *membership.Status) report {
-	moves := DescribeMoves(s)
-	var found []finding
-	if n := s.UnderReplicated(); n > 0 {
-		found = append(found, finding{weight: 1, text: fmt.Sprintf("%d of %d shards have fewer than three living replicas", n, len(s.Shards))})
-	}
-	blocked := map[string][]record.ShardID{} // by the obstacle
-	for _, m := range moves {
-		if m.State == apitypes.MoveBlocked {
-			blocked[m.Why] = append(blocked[m.Why], record.ShardID(m.Shard))
-		}
-	}
-	for why, shards := range blocked {
-		found = append(found, finding{text: fmt.Sprintf("%s cannot move (%s)", shardList(shards), why)})
-	}
-	if len(moves) == 0 {
-		return reportFindings(found, "no shard is moving")
-	}
-	return reportFindings(found, fmt.Sprintf("moves under way or waiting: %d", len(moves)))
 }
 
 // RetireNodes permanently removes nodes from the cluster, or none if it refuses. A node with data is

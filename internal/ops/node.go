@@ -72,8 +72,9 @@ type Components interface {
 	Audit() *audit.Log
 	Budget() *budget.Budget
 	Calls() *membership.Calls
-	// Meter, Sampler, Operations and Searches are shared by all front ends, and also available from the start.
+	// Meter, Monitor, Sampler, Operations and Searches are shared by all front ends, and also available from the start.
 	Meter() *Meter
+	Monitor() *Monitor
 	Sampler() *Sampler
 	Operations() *Operations
 	Searches() *Searches

@@ -60,8 +60,8 @@ func (all *Operations) describe(ctx context.Context, tenant string) []apitypes.O
 	return list
 }
 
-// failures returns the error of each queue whose latest operation has failed and is still listed.
-func (all *Operations) failures() map[*queues.Queue]string {
+// Failures returns the error of each queue whose latest operation has failed and is still listed.
+func (all *Operations) Failures() map[*queues.Queue]string {
 	failed := map[*queues.Queue]string{}
 	for _, op := range all.list() {
 		delete(failed, op.from)

@@ -72,7 +72,8 @@ func AllParameters(b *broker.Broker, vhosts []string) []Parameter {
 	for _, p := range b.Metadata.Parameters() {
 		vhost := route.TenantName(p.Tenant)
 		switch p.Component {
-		case parameter.Global, parameter.UserLimits, parameter.TenantLimits, parameter.TenantMetadata, mirror.OwnedComponent, inactiveJobComponent, federation.LedgerComponent:
+		case parameter.Global, parameter.UserLimits, parameter.TenantLimits, parameter.TenantMetadata, mirror.OwnedComponent, inactiveJobComponent, federation.LedgerComponent,
+			healthRuleComponent:
 		default:
 			if slices.Contains(vhosts, vhost) {
 				all = append(all, Parameter{vhost, p.Component, p.Name, p.Value, p.Author})
@@ -155,6 +156,9 @@ func (d *Definer) PutParameter(ctx context.Context, p *Parameter) (created bool,
 func (d *Definer) DeleteParameter(ctx context.Context, component, vhost, name string) error {
 	if component == parameter.TenantLimits {
 		return d.SetLimits(ctx, component, vhost, nil)
+	}
+	if component == healthRuleComponent { // a rule needs the rights of its object
+		return broker.ErrUnknownParameter
 	}
 	return d.deleteValue(ctx, metadata.ParameterKey{Component: component, Tenant: vhost, Name: name})
 }

@@ -62,10 +62,10 @@ func localSetup(n Node) nodeSetup {
 	b := n.Broker()
 	memory := b.Health().Memory
 	s := nodeSetup{Setup: n.Setup(), Node: uint64(b.NodeID()), Plaintext: plaintextSettings(n.Listening()), RefuseAbove: memory.Limit, MemoryLow: memory.Low}
-	if status, message := checkCertificates(n.Listening(), time.Now(), apitypes.DefaultCertificateDays); status != ok {
+	if code, message := FirstExpiry(n.Listening(), time.Now(), apitypes.DefaultCertificateDays); code != "" {
 		s.Certificates = message
 	}
-	if clock := describeClock(n); clock.Status != ok {
+	if clock := describeClock(n); clock.Status != apitypes.StatusOK {
 		s.Clock = clock.Message
 	}
 	status := n.Backup().Status()
@@ -73,7 +73,7 @@ func localSetup(n Node) nodeSetup {
 	s.NoBackup, s.NoBackupKey = !backup.Enabled, backup.Enabled && !backup.Encrypted && !b.Gateway()
 	backup.Encrypted = true // a missing key is a finding of its own
 	verified := n.Operations().findings.get()
-	s.Backup = strings.Join(append(backupWarnings(&backup, &status), verified.backupWarnings(backup.Oldest)...), "; ")
+	s.Backup = strings.Join(append(messagesOf(backupConditions(&backup, &status)), verified.backupWarnings(backup.Oldest)...), "; ")
 	return s
 }
 
@@ -226,7 +226,7 @@ var memoryRules = []nodeRule{{
 	apitypes.ReviewFailed,
 	func(s *nodeSetup) string {
 		return problemIf(s.MemoryBytes > 0 && float64(s.RefuseAbove) > maxMemoryPercent/100.0*float64(s.MemoryBytes),
-			"memory.refuse-above is %s of %s, so the process can be killed before it refuses messages", size(s.RefuseAbove), size(s.MemoryBytes))
+			"memory.refuse-above is %s of %s, so the process can be killed before it refuses messages", Size(s.RefuseAbove), Size(s.MemoryBytes))
 	},
 	"lower memory.refuse-above; the default is 60%",
 }, {

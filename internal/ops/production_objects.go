@@ -90,7 +90,7 @@ type queueReview struct{ noTarget, lostTarget, noLimit objectList }
 func reviewQueues(ctx context.Context, r *review) (found []apitypes.ReviewFinding) {
 	b := r.operator.broker
 	consumedTopics := map[string][]*queues.Queue{}
-	for _, q := range deadLetterSources(b, "") {
+	for _, q := range deadLetterSources(b) {
 		if t := q.Topic(); t != nil && t.Definition == nil {
 			consumedTopics[t.Tenant] = append(consumedTopics[t.Tenant], q)
 		}

@@ -123,8 +123,8 @@ func (o *Operator) describeQueue(ctx context.Context, q *queues.Queue) (apitypes
 	}
 	out := o.summarizeQueue(q, silent)
 	out.Settings = describeSettings(q)
-	if target := missingTarget(o.broker, q); target != "" {
-		out.Warnings = []string{"the dead-letter " + target + " does not exist: " + fateOfDeadLetters(q)}
+	if target := MissingTarget(o.broker, q); target != "" {
+		out.Warnings = []string{"the dead-letter " + target + " does not exist: " + FateOfDeadLetters(q)}
 	}
 	if out.AtLeastOnce = q.AtLeastOnce(); !out.Unknown {
 		out.DeadLettersStuck, out.Account = stuckDeadLetters(ctx, q), o.queueAccount(ctx, q)

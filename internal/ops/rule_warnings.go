@@ -1,7 +1,6 @@
 package ops
 
 import (
-	"context"
 	"fmt"
 	"slices"
 
@@ -26,7 +25,7 @@ func (o *Operator) RuleWarnings(list []apitypes.Rule) ([]string, error) {
 	rules = slices.DeleteFunc(rules, func(r access.Rule) bool { return r.Type != access.Topic || r.PrincipalType != "" })
 	for _, x := range o.broker.Metadata.Frozen().Obstructions() {
 		if i := slices.IndexFunc(rules, func(r access.Rule) bool { return r.Deny && r.Covers(x.Topic) }); i >= 0 {
-			warnings = append(warnings, describeObstruction(&x, rules[i]))
+			warnings = append(warnings, DescribeObstruction(&x, rules[i]))
 		}
 	}
 	for _, r := range rules {
@@ -69,8 +68,8 @@ func (o *Operator) missingPublishes(r access.Rule) (warnings []string) {
 	return warnings
 }
 
-// describeObstruction says what one of an obstruction's denials does to other users, and how to end that.
-func describeObstruction(x *frozen.Obstruction, r access.Rule) string {
+// DescribeObstruction says what one of an obstruction's denials does to other users, and how to end that.
+func DescribeObstruction(x *frozen.Obstruction, r access.Rule) string {
 	return fmt.Sprintf("The rule %q makes SNS refuse every user's publishes to %q, which is a plain exchange. If the exchange is meant, "+
 		"replace the rule: polylog permission deny %q %s --exchange %[2]q. If the topic is meant, review the exchange's bindings, then: "+
 		"polylog sns alter %[2]q --tag reviewed=yes", r, x.Topic, r.Principal, exchangeOperation(r.Operation))
@@ -86,15 +85,4 @@ func exchangeOperation(o access.Operation) access.Operation {
 	default:
 		return o
 	}
-}
-
-// checkPermissions warns while a denial on a topic makes SNS refuse other users.
-func checkPermissions(_ context.Context, c *checkup) report {
-	var found []finding
-	for _, x := range c.node.Broker().Metadata.Frozen().Obstructions() {
-		if len(x.Denials) > 0 { // the rule may have been deleted meanwhile
-			found = append(found, finding{text: describeObstruction(&x, x.Denials[0])})
-		}
-	}
-	return reportFindings(found, "no denial stops other users")
 }

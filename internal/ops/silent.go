@@ -127,14 +127,14 @@ func (s Silent) Err() error {
 	if len(s) == 0 {
 		return nil
 	}
-	return Errorf(Unavailable, "no leader answers for %s, of which this node has no replica; 'polylog cluster status' shows the cause", shardList(s))
+	return Errorf(Unavailable, "no leader answers for %s, of which this node has no replica; 'polylog cluster status' shows the cause", ShardList(s))
 }
 
 // maxNamedShards is the number of shards that a message names.
 const maxNamedShards = 8
 
-// shardList returns "shard 1", "shards 1, 2" or "shards 1, 2, ... and 7 more".
-func shardList(ids []record.ShardID) string {
+// ShardList returns "shard 1", "shards 1, 2" or "shards 1, 2, ... and 7 more".
+func ShardList(ids []record.ShardID) string {
 	if len(ids) == 1 {
 		return fmt.Sprint("shard ", ids[0])
 	}

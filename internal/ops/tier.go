@@ -12,6 +12,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/broker/tiers"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/ops/health"
+	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/tier"
 	"github.com/polylog-mq/polylog/internal/store"
 	"github.com/polylog-mq/polylog/internal/store/bucket"
@@ -38,30 +40,44 @@ func (o *Operator) Tier() (apitypes.Tier, error) {
 
 // DescribeTier is Operator.Tier without the permission check. The node must have a Broker.
 func DescribeTier(n Node) apitypes.Tier {
+	d, _ := ObserveTier(n)
+	return d
+}
+
+// ObserveTier is DescribeTier, and also returns the warnings as conditions.
+func ObserveTier(n Node) (apitypes.Tier, []health.Condition) {
 	b, backup := n.Broker(), n.Backup().Status()
 	ctx, cancel := context.WithTimeout(context.Background(), usageTime)
 	defer cancel()
 	_, _ = broker.AwaitValueContext(ctx, func(done func(bool, error)) { // the status names the shards that are late
 		b.Tiers.RenewUsage(func() { done(true, nil) })
 	})
-	facts := tierFacts{Status: b.Tiers.Status(), disk: b.Health().Health, stopped: backup.Stopped, now: time.Now()}
+	facts := tierFacts{Status: b.Tiers.Status(), disk: b.Health().Health, stopped: backup.Stopped, now: time.Now(), node: b.NodeID()}
 	if !backup.Paused { // a drill reads the original's objects on purpose
 		facts.disowned = backup.Disowned
 	}
 	found := n.Operations().findings.get()
 	facts.finding = found.tierWarning(b)
-	facts.stalled = stalledReaders(b, isTieredFailure)
+	for _, f := range b.FailedReads() {
+		if !errors.Is(f.Err, broker.ErrMalformed) {
+			facts.stalled = append(facts.stalled, StalledRead(f))
+		}
+	}
+	slices.Sort(facts.stalled)
 	if cold := b.Cold(); cold != nil {
 		facts.reads = cold.Status()
 	}
-	d := facts.describe()
-	d.Node = uint64(b.NodeID())
-	return d
+	all := facts.conditions()
+	if more := len(facts.stalled) - maxFindings; more > 0 {
+		facts.stalled = append(facts.stalled[:maxFindings], fmt.Sprintf("the readers of %d more partitions are stalled", more))
+	}
+	return facts.describe(), all
 }
 
 // tierFacts is what the parts of a node know about object storage at one moment.
 type tierFacts struct {
 	tiers.Status
+	node    record.NodeID
 	reads   store.ColdStatus
 	disk    store.Health
 	stopped []uint64
@@ -70,19 +86,19 @@ type tierFacts struct {
 	disowned []uint64
 	finding  string
 	// stalled has an element for each partition whose readers cannot continue.
-	stalled []finding
+	stalled []string
 }
 
 func (f *tierFacts) describe() apitypes.Tier {
 	d := apitypes.Tier{
-		Enabled: f.URL != "", URL: f.URL, NextURL: f.NextURL,
+		Node: uint64(f.node), Enabled: f.URL != "", URL: f.URL, NextURL: f.NextURL,
 		Objects: f.Objects, Bytes: f.Bytes, ReleasedObjects: f.Released, WaitingBytes: f.WaitingBytes, SlowedMs: f.Slowed.Milliseconds(),
 		CacheBytes: f.reads.CachedBytes, CacheLimitBytes: f.reads.CacheLimit,
 		TierTraffic: apitypes.TierTraffic{
 			Uploads: f.UploadedObjects, UploadedBytes: f.UploadedBytes, FailedUploads: f.FailedUploads, DeletedObjects: f.DeletedObjects,
 			Reads: int64(f.reads.Loads), ReadBytes: int64(f.reads.LoadedBytes), FailedReads: int64(f.reads.Failures),
 		},
-		FailingMs: f.FailingFor.Milliseconds(), StoppedTimelines: timelineNames(f.stopped), Warnings: f.warnings(),
+		FailingMs: f.FailingFor.Milliseconds(), StoppedTimelines: timelineNames(f.stopped), Warnings: messagesOf(f.conditions()),
 	}
 	if d.Enabled {
 		d.Timeline = timelineName(f.Timeline)

@@ -5,6 +5,9 @@ import "github.com/polylog-mq/polylog/internal/ops"
 // Meter returns the meter that the console, the APIs and the metrics share.
 func (s *Server) Meter() *ops.Meter { return &s.meter }
 
+// Monitor returns the history and the latest findings of the health checks.
+func (s *Server) Monitor() *ops.Monitor { return &s.monitor }
+
 // Sampler returns the sampler of queue rates.
 func (s *Server) Sampler() *ops.Sampler {
 	s.newSampler.Do(func() { s.sampler = ops.NewSampler(s) })

@@ -5,6 +5,7 @@ import (
 	"net"
 
 	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/ops/checkup"
 	"github.com/polylog-mq/polylog/internal/protocol/sns"
 	"github.com/polylog-mq/polylog/internal/server/config"
 )
@@ -72,7 +73,7 @@ func (s *Server) startProtocols() error {
 	ops.ServeOperations(s)
 	ops.ServeLinks(s)
 	ops.ServeSetup(s)
-	ops.ServeReplicas(s)
+	checkup.ServeReplicas(s)
 	sns.ServeForwarded(s.Broker(), &s.calls)
 	return nil
 }

@@ -10,7 +10,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/ops/checkup"
+	"github.com/polylog-mq/polylog/internal/ops/health"
 )
 
 // lossesAfterFetch fetches from the topic orders, and returns the message of the check losses.
@@ -31,11 +32,12 @@ func lossesAfterFetch(t *testing.T, s *Server, offset int64) string {
 	if err != nil || binary.BigEndian.Uint32(size) == 0 {
 		t.Fatal("no answer: ", err)
 	}
-	h, err := s.meter.Health(t.Context(), s, ops.Checkup{Checks: []string{"losses"}})
+	h, err := checkup.Run(t.Context(), s, &checkup.Request{Request: health.Request{Checks: []string{"losses"}}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	return h.Checks[0].Status + ": " + h.Checks[0].Message
+	check := h.Report(nil).Checks[0]
+	return check.Status + ": " + check.Message
 }
 
 func TestAReaderBeyondTheEndOfACopiedFolderIsReported(t *testing.T) {

@@ -52,7 +52,7 @@ func openAPI(t *testing.T, c client) (d *document, text string) {
 func TestOpenAPIDescribesEveryRoute(t *testing.T) {
 	d, text := openAPI(t, *serve(t))
 	ids := map[string]bool{}
-	patterns := slices.Collect(maps.Keys(api.Routes(nil, nil)))
+	patterns := slices.Collect(maps.Keys(api.Routes(nil)))
 	for _, r := range rabbitapi.LocalRoutes() {
 		patterns = append(patterns, r.Pattern)
 	}

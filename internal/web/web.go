@@ -62,7 +62,7 @@ func refuseCrossOrigin(w http.ResponseWriter, r *http.Request) {
 // routes returns the handlers by pattern, except RabbitMQ's API and the console's pages. The
 // parameter home is the handler for browsers that request /.
 func routes(n ops.Node, meter *ops.Meter, home http.Handler) map[string]http.Handler {
-	all := api.Routes(n, meter)
+	all := api.Routes(n)
 	all["GET /{$}"] = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if strings.Contains(r.Header.Get("Accept"), "text/") {
 			home.ServeHTTP(w, r)
@@ -72,7 +72,7 @@ func routes(n ops.Node, meter *ops.Meter, home http.Handler) map[string]http.Han
 	})
 	all["GET /livez"] = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { answerProbe(w, alive(n)) })
 	all["GET /readyz"] = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { answerReadiness(w, r, n) })
-	all["GET /healthz"] = api.Health(n, meter, http.StatusServiceUnavailable)
+	all["GET /healthz"] = api.Health(n, http.StatusServiceUnavailable)
 	for pattern, h := range metrics.Pages(n, meter) {
 		all[pattern] = api.RequireMonitor(n, h)
 	}

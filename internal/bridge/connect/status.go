@@ -226,3 +226,25 @@ func (s *Service) inspect(c *Connector) ([]plugin.Fact, error) {
 	s.mu.Unlock()
 	return latest.result()
 }
+
+// SinkPosition is how far a sink has written one partition.
+type SinkPosition struct {
+	Partition *shard.Partition
+	// Next is the first offset that is not committed as written, or -1 before the first commit.
+	Next int64
+}
+
+// SinkPositions returns a sink's position in each partition of its topics. A source has none.
+func (s *Service) SinkPositions(ctx context.Context, c *Connector) (all []SinkPosition, _ error) {
+	if !c.spec.Sink {
+		return nil, nil
+	}
+	p, err := s.wholeProgressOf(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	for _, in := range s.inputsOf(p.Tenant(), p.spec) {
+		all = append(all, SinkPosition{in.Partition, p.offsetIn(in)})
+	}
+	return all, nil
+}

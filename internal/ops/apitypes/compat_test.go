@@ -35,6 +35,12 @@ func TestNoFieldLeaves(t *testing.T) {
 		Permission{},
 		NewToken{},
 		Token{},
+		Health{},
+		Check{},
+		Finding{},
+		HealthObject{},
+		Evidence{},
+		HealthRule{},
 	} {
 		kind := reflect.TypeOf(body)
 		for f := range kind.Fields() {

@@ -105,6 +105,11 @@ func subscriptionCase(title, raw string) entryCase {
 	}
 }
 
+func healthRuleCase(title, code string) entryCase {
+	entry := `{"kind":"queue","name":"NAME","mute":"` + code + `"}`
+	return entryCase{title: "health rule, " + title, part: "health_rules", entry: entry, v1: "POST /v1/health/rules"}
+}
+
 func (c entryCase) after(file string) entryCase {
 	c.needs = file
 	return c
@@ -159,6 +164,8 @@ var entryCases = []entryCase{
 	objectCase("valid", "topic_configs", `"config":{"retention.ms":"-1"}`, "", "").after(aQueue),
 	objectCase("without its object", "topic_configs", `"config":{"retention.ms":"-1"}`, "", ""),
 	objectCase("without its object", "kafka_names", `"kafka_name":"other"`, "", ""),
+	healthRuleCase("valid", "READER_BEHIND"),
+	healthRuleCase("unknown code", "SLOW"),
 	subscriptionCase("valid", "true"),
 	subscriptionCase("no boolean", "maybe"),
 	{title: "SQL, valid", part: "sql_statements", entry: "{\"statement\":\"CREATE TYPE `NAME` AS INT;\"}"},

@@ -249,6 +249,10 @@ var kinds = []kind{
 		traits: traits{part: "sql_statements", noun: "SQL statement", strict: true, inOrder: true, fields: statementFields()},
 		list:   (*exporting).statements, put: (*statementInfo).definition,
 	},
+	&kindOf[healthRuleInfo]{
+		traits: traits{part: "health_rules", noun: "health rule", strict: true, inOrder: true, fields: "vhost kind name stream mute max_lag reason"},
+		list:   (*exporting).healthRules, put: (*healthRuleInfo).definition,
+	},
 	&kindOf[parameterInfo]{
 		traits: traits{part: "parameters", noun: "parameter", inOrder: true, always: true, fields: "vhost component name value polylog_author"},
 		list:   (*exporting).parameters, put: (*parameterInfo).definition,

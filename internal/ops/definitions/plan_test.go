@@ -101,6 +101,8 @@ sns_subscriptions {"vhost":"V","topic":"x#.fifo","queue":"a#"}
 parameters {"vhost":"V","component":"federation-upstream","name":"s#","value":{"uri":"amqp://"}}
 parameters {"vhost":"V","component":"shovel","name":"s#","value":{}}
 parameters {"vhost":"v#","component":"vhost-limits","name":"limits","value":{"max-colours":1}}
+health_rules {"vhost":"V","kind":"queue","name":"a#","max_lag":"2d"}
+health_rules {"vhost":"V","kind":"node","name":"1","mute":"DISK_FULL"}
 global_parameters {"name":"g#","value":1}
 global_parameters {"name":"","value":1}`
 
@@ -166,6 +168,7 @@ const everything = `{
 "sqs_queues":[{"name":"dead"},{"name":"inbox","attributes":{"RedrivePolicy":{"deadLetterTargetArn":"arn:aws:sqs:us-east-1:000000000000:dead","maxReceiveCount":7}}}],
 "redis_streams":[{"name":"jobs:eu","groups":["workers"],"idmp_maxsize":7}],
 "topic_configs":[{"vhost":"shop","name":"work","config":{"max.message.bytes":"7000"}}],
+"health_rules":[{"vhost":"shop","kind":"queue","name":"work*","max_lag":"26h"}],
 "queue_settings":[{"vhost":"shop","name":"work","settings":{"retry-backoff":"7s"}}],
 "bindings":[{"vhost":"shop","source":"x","destination":"work","arguments":{"x-match":"any","n":1}}],
 "sns_subscriptions":[{"topic":"news","queue":"inbox","attributes":{"RawMessageDelivery":true}}],
@@ -177,7 +180,7 @@ const everything = `{
 // TestPlanIsEmptyAfterAnImport follows a file through a server and its export into a second server.
 func TestPlanIsEmptyAfterAnImport(t *testing.T) {
 	t.Parallel()
-	const entries = 23
+	const entries = 24
 	first, second := start(t), start(t)
 	if plan := first.plan(everything); len(plan.Missing) != entries || len(plan.Different) != 0 || plan.Same != 0 {
 		t.Errorf("the plan for an empty server is %+v", plan)

@@ -28,6 +28,8 @@ const (
 	DeadLetterStrategy
 	// LastingSubscriptions means that an SNS subscription outlives its queue.
 	LastingSubscriptions
+	// HealthRules means that expectations and mutes may be stored.
+	HealthRules
 	capabilities
 )
 
@@ -37,6 +39,7 @@ var levels = [capabilities]uint32{
 	Trash:                3,
 	DeadLetterStrategy:   3,
 	LastingSubscriptions: 3,
+	HealthRules:          4,
 }
 
 // Level returns the feature level that brings the capability.

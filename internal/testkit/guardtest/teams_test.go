@@ -49,6 +49,13 @@ var teamRoutes = []teamRoute{
 	{pattern: "POST /v1/operations/{name}/resume", name: theRedrive, needs: "r"},
 	{pattern: "POST /v1/operations/{name}/stop", name: theRedrive, needs: "r"},
 
+	{pattern: "POST /v1/health/rules", body: `{"kind":"queue","name":"a-queue"}`, needs: "c"},
+	{pattern: "POST /v1/health/rules", body: `{"kind":"exchange","name":"a-exchange"}`, needs: "c"},
+	{pattern: "POST /v1/health/rules", body: `{"kind":"group","name":"a-group"}`, needs: "c"},
+	{pattern: "POST /v1/health/rules", body: `{"kind":"group","name":"workers","stream":"a-redis"}`, needs: "c"},
+	{pattern: "GET /v1/health/rules", needs: "d", list: true},
+	{pattern: "POST /v1/health/rules/remove", body: `{"kind":"queue","name":"a-queue"}`, needs: "c"},
+
 	{pattern: "GET /v1/exchanges", needs: "d", list: true},
 	{pattern: "GET /v1/exchanges/{name}", name: "a-exchange", needs: "d"},
 	{pattern: "PUT /v1/exchanges/{name}", name: "a-new", body: `{"type":"fanout"}`, needs: "c"},

@@ -53,7 +53,7 @@ func TestRetentionPassesTopicWorkers(t *testing.T) {
 	n.reports("losses", apitypes.HarmLoss, `the workers of topic "chores" in vhost "/" have missed 2`, "none is connected")
 	n.produceLines("kept\n", "chores")
 	n.cli("queue", "purge", "chores")
-	n.eventually("the workers are retired", func() bool { return !strings.Contains(n.health("losses").Message, "none is connected") })
+	n.eventually("the workers are retired", func() bool { return n.health("losses").Status == apitypes.StatusOK })
 }
 
 func TestTrimPassesReadersWithoutAGroup(t *testing.T) {

@@ -78,7 +78,7 @@ func TestDeadLettersBehindClientsMessages(t *testing.T) {
 	n.cli("check", "dead-letters", "shared", "--max-messages", "2")
 }
 
-// Expired messages are no delayed work if nobody has ever worked on their target.
+// Messages from a delay queue have not failed, so a target without workers is behind, and holds no dead letters.
 func TestExpiredMessagesInAChainedTargetWithoutWorkers(t *testing.T) {
 	t.Parallel()
 	n := single(t)
@@ -96,9 +96,8 @@ func TestExpiredMessagesInAChainedTargetWithoutWorkers(t *testing.T) {
 		n.queueHolds(target, "expired")
 	}
 	n.contains(n.cli("check", "dead-letters"), "0 waiting")
-	n.eventually("only the target without workers is reported", func() bool {
-		return n.health("dead-letters&max-lag=0s").Message == `"parked" holds 1`
-	})
+	n.cli("check", "dead-letters", "--max-lag", "0s")
+	n.contains(n.fails(1, "check", "flows", "parked", "--max-lag", "0s"), "no-consumer")
 }
 
 // A restart does not turn a work queue into a delay queue.

@@ -26,10 +26,15 @@ func acceptIntendedOverflow(n *node) {
 
 	n.cli("queue", "create", "latest", "--set", "max-length=1")
 	n.enqueue("latest", "a", "b")
+	n.cli("check", "queues") // a buffer that nobody has read
+	n.takeFirst("latest")
+	n.enqueue("latest", "c")
 	n.reports("queues", apitypes.HarmLoss, `"latest"`)
+	n.reports("flows", apitypes.HarmLoss, `queue "latest" in vhost "/" has lost 1 (dropped at its max length)`)
 	n.cli("health")
 	n.api("PUT", "/v1/policies/ring", `{"pattern":"^latest$","applyTo":"queues","definition":{"overflow":"drop-head"}}`)
 	n.cli("check", "queues")
+	n.cli("check", "flows")
 	n.contains(n.api("GET", "/metrics/per-object", ""), `polylog_queue_full{queue="latest",vhost="/"} 0`)
 }
 
@@ -70,9 +75,9 @@ func reportFailedFederation(n *node) {
 func reportOwnTarget(n *node) {
 	n.cli("queue", "create", "app.failed")
 	n.api("PUT", "/v1/policies/all", `{"pattern":"^app","applyTo":"queues","definition":{"dead-letter-exchange":"","dead-letter-routing-key":"app.failed"}}`)
-	n.cli("queue", "create", "app.work", "--argument", "x-message-ttl=1")
+	n.cli("queue", "create", "app.work", "--argument", "x-max-length=1")
 	n.eventually("the policy applies", func() bool { return n.Broker().Queue("/", "app.failed").Settings().DeadLetter })
-	n.enqueue("app.work", "needle")
+	n.enqueue("app.work", "needle", "stays")
 	n.reports("dead-letters", apitypes.HarmLag, `"app.failed" holds 1`)
 }
 

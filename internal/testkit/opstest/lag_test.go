@@ -245,6 +245,9 @@ func reportFullQueues(n *node) {
 	n.enqueue("refusing", "b")
 	n.reports("queues", apitypes.HarmStopped, `"refusing" in vhost "/" is full and refuses new messages`)
 	n.cli("check", "queues", "dropping")
+	n.enqueue("dropping", "taken")
+	n.takeFirst("dropping")
+	n.awaitAcknowledged("dropping")
 	n.enqueue("dropping", "a", "b")
 	n.reports("queues", apitypes.HarmLoss, `"dropping" in vhost "/" is full and drops its oldest message for each new one, "refusing"`)
 }

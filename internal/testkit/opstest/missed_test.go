@@ -48,6 +48,10 @@ func skipEarlierRecords(n *node) {
 	n.awaitTracked("latest", "news")
 	n.produceLines("4\n", "news", "-p", "0")
 	n.commitFirst("latest", joined, "news", 4)
+	n.eventually("the older records are only a note", func() bool {
+		h := decoded[apitypes.Health](n, n.api("GET", "/v1/health?checks=lag&name=latest&max-lag=0s", ""))
+		return h.Healthy && len(h.Notes) == 1 && h.Notes[0].Code == "RECORDS_SKIPPED"
+	})
 	n.cli("topic", "trim", "news", "--before", "end")
 	n.wantNoneMissed("latest")
 
@@ -120,7 +124,7 @@ func commitWithinBacklog(n *node) {
 	n.wantMissed("tardy", "", 2)
 }
 
-// The first commit shows nothing about the backlog, so the warning outlasts it.
+// The first commit shows that the group has started at the end, so only the figure outlasts it.
 func commitBeyondBacklog(n *node) {
 	n.produceLines("1\n2\n3\n", "doubtful")
 	joined, _ := n.joinAlone("recovered", "doubtful", 0)
@@ -132,7 +136,8 @@ func commitBeyondBacklog(n *node) {
 	n.awaitGroup("recovered", "has stored its deleted backlog", func(g *broker.GroupSurvey) bool {
 		return len(g.Missed) == 1 && g.Missed[0].DeletedBacklog > 0
 	})
-	n.wantDeletedBacklog("recovered", 2)
+	n.cli("check", "losses", "recovered")
+	n.contains(n.cli("group", "describe", "recovered"), "backlog      2 offsets deleted")
 }
 
 // wantDeletedBacklog waits for a group's deleted backlog in health, and checks the other front ends.

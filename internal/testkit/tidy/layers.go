@@ -49,7 +49,7 @@ var layers = []layer{
 	{folder: "internal/protocol", order: []string{"listen", "aws", "*"}},
 	{folder: "internal/bridge", order: []string{"secret", "job link", "*"}},
 	{folder: "internal/sql", order: []string{"types", "syntax function format store", "expr diskstore", "plan", "exec", "*", "."}},
-	{folder: "internal/ops", order: []string{"*", "draft reach", ".", "browse groups mirrors schemas search", "definitions"}},
+	{folder: "internal/ops", order: []string{"*", "draft health reach", ".", "browse checkup groups mirrors schemas search", "definitions"}},
 	{folder: "internal/web", order: []string{"*", "api", "."}},
 	{folder: "internal/server", order: []string{"config", "."}},
 	{folder: "internal/cli", order: []string{"*", "."}},

@@ -33,11 +33,11 @@ const (
 )
 
 // Routes returns the API's handlers by http.ServeMux pattern. Each checks permissions itself.
-func Routes(n ops.Node, meter *ops.Meter) map[string]http.Handler {
+func Routes(n ops.Node) map[string]http.Handler {
 	all := map[string]http.Handler{}
 	for _, r := range allRoutes() {
 		if r.unguarded != nil {
-			all[r.pattern] = r.unguarded(n, meter)
+			all[r.pattern] = r.unguarded(n)
 		} else {
 			all[r.pattern] = guard(n, r)
 		}

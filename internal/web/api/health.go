@@ -8,31 +8,54 @@ import (
 	"reflect"
 	"strconv"
 	"strings"
+	"sync"
+	"time"
 
 	"github.com/polylog-mq/polylog/internal/lib/duration"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/ops/checkup"
+	"github.com/polylog-mq/polylog/internal/ops/health"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
 func healthRoutes() []endpoint {
-	return []endpoint{{
-		pattern: "GET /v1/health", summary: "Run health checks", response: reflect.TypeFor[apitypes.Health](), permission: monitorPermission,
-		query: []parameter{
-			textParam("checks", "The checks to run, separated by commas."),
-			textParam("name", "Check only the group or queue with this name."),
-			textParam("max-lag", "How long a record may wait, as in the lag check, such as 90s."),
-			numberParam("max-messages", "The number of dead letters that is still healthy."),
-			numberParam("days", "The days for which certificates must remain valid."),
+	return []endpoint{
+		{
+			pattern: "GET /v1/health", summary: "Run health checks", response: reflect.TypeFor[apitypes.Health](), permission: monitorPermission,
+			query: []parameter{
+				textParam("checks", "The checks to run, separated by commas."),
+				textParam("name", "Check only the group or queue with this name."),
+				textParam("max-lag", "How long a message may wait, such as 90s. It overrides the rules."),
+				numberParam("max-messages", "The number of dead letters that is still healthy."),
+				numberParam("days", "The days for which certificates must remain valid."),
+			},
+			unguarded: func(n ops.Node) http.Handler { return Health(n, http.StatusOK) },
 		},
-		unguarded: func(n ops.Node, m *ops.Meter) http.Handler { return Health(n, m, http.StatusOK) },
-	}}
+		withResult("GET /v1/health/rules", "List the expectations and mutes", listHealthRules).needs(listsVisible),
+		withBodyAndResult("POST /v1/health/rules", "Set an expectation, or mute a finding", putHealthRule).needs(ruleRights),
+		withBody("POST /v1/health/rules/remove", "Delete an expectation or a mute", deleteHealthRule).needs(ruleRights),
+	}
+}
+
+const ruleRights = "configure on the queue, topic, stream, group or exchange; a pattern or another kind of object needs an administrator"
+
+func listHealthRules(c *call) ([]apitypes.HealthRule, error) { return c.ops.HealthRules(), nil }
+
+func putHealthRule(c *call, r apitypes.HealthRule) (apitypes.HealthRule, error) {
+	c.concerns("%s", r)
+	return c.ops.PutHealthRule(c.Context(), &r)
+}
+
+func deleteHealthRule(c *call, r apitypes.HealthRule) error {
+	c.concerns("%s", r)
+	return c.ops.DeleteHealthRule(c.Context(), &r)
 }
 
 // Health returns a handler, behind RequireMonitor, that runs the checks that a request names.
 // The parameter failed is the HTTP status to use when a check fails: probes need an error
 // status, while API clients need the report.
-func Health(s ops.Node, m *ops.Meter, failed int) http.Handler {
+func Health(s ops.Node, failed int) http.Handler {
 	return RequireMonitor(s, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		asked, err := readCheckup(r.URL.Query())
 		if err != nil {
@@ -41,11 +64,12 @@ func Health(s ops.Node, m *ops.Meter, failed int) http.Handler {
 		}
 		ctx, cancel := context.WithTimeout(r.Context(), ops.CheckupTime)
 		defer cancel()
-		report, err := m.Health(ctx, s, asked)
+		judged, err := checkup.Run(ctx, s, asked)
 		if err != nil {
 			fail(w, wrong("%v", err))
 			return
 		}
+		report := judged.Report(mayRead(s, r))
 		if err := limitToLogin(s, r, asked.Name, &report); err != nil {
 			fail(w, err)
 		} else if report.Healthy {
@@ -54,6 +78,19 @@ func Health(s ops.Node, m *ops.Meter, failed int) http.Handler {
 			writeJSON(w, failed, report)
 		}
 	}))
+}
+
+// mayRead returns the test for evidence that is a part of a message. It checks the login only if there is some.
+func mayRead(n ops.Node, r *http.Request) func(health.Object) bool {
+	identify := sync.OnceValues(func() (access.Principal, error) { return n.Identify(r) })
+	return func(o health.Object) bool {
+		who, err := identify()
+		if err != nil {
+			return false
+		}
+		op, err := ops.NewOperator(n, who, o.Vhost)
+		return err == nil && op.MayReadContent(o)
+	}
 }
 
 // limitToLogin judges a local client that sends credentials by those, as the rest of the API does. Unless they
@@ -79,6 +116,7 @@ func limitToLogin(n ops.Node, r *http.Request, object string, report *apitypes.H
 			return err
 		}
 	}
+	report.Notes, report.Muted = nil, nil
 	for i := range report.Checks {
 		c := &report.Checks[i]
 		if c.Findings = nil; c.Status != apitypes.StatusOK {
@@ -88,8 +126,8 @@ func limitToLogin(n ops.Node, r *http.Request, object string, report *apitypes.H
 	return nil
 }
 
-func readCheckup(query url.Values) (ops.Checkup, error) {
-	c := ops.DefaultCheckup()
+func readCheckup(query url.Values) (*checkup.Request, error) {
+	c := checkup.Everything()
 	for key, values := range query {
 		var err error
 		switch text := values[0]; key {
@@ -98,7 +136,8 @@ func readCheckup(query url.Values) (ops.Checkup, error) {
 		case "name":
 			c.Name = text
 		case "max-lag":
-			if c.MaxLag, err = duration.Parse(text); err != nil || c.MaxLag < 0 {
+			c.MaxLag = new(time.Duration)
+			if *c.MaxLag, err = duration.Parse(text); err != nil || *c.MaxLag < 0 {
 				return c, fmt.Errorf("max-lag is a duration like 90s or 5m, not %q", text)
 			}
 		case "max-messages":

@@ -15,7 +15,7 @@ import (
 func nodeRoutes() []endpoint {
 	return []endpoint{{
 		pattern: "GET /v1/node", summary: "Describe this node", response: reflect.TypeFor[node](), permission: monitorPermission,
-		unguarded: func(n ops.Node, _ *ops.Meter) http.Handler {
+		unguarded: func(n ops.Node) http.Handler {
 			return RequireMonitor(n, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { writeJSON(w, http.StatusOK, describe(n)) }))
 		},
 	}}

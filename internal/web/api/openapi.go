@@ -23,7 +23,7 @@ import (
 func openAPIRoutes() []endpoint {
 	return []endpoint{{
 		pattern: "GET /v1/openapi.yaml", summary: "Get this document", permission: noPermission, responseMedia: "application/yaml",
-		unguarded: func(n ops.Node, _ *ops.Meter) http.Handler {
+		unguarded: func(n ops.Node) http.Handler {
 			text := sync.OnceValues(func() ([]byte, error) { return yaml.Marshal(openAPI(allRoutes(), n.Version())) })
 			return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 				document, err := text()

@@ -76,7 +76,7 @@ type endpoint struct {
 	handle func(*call) (any, error)
 	// endpoint.unguarded replaces endpoint.handle in routes that also answer while the node
 	// starts. The handler that it returns checks permissions itself.
-	unguarded func(ops.Node, *ops.Meter) http.Handler
+	unguarded func(ops.Node) http.Handler
 }
 
 // plain returns a route without a request body that answers 204.

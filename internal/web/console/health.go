@@ -9,6 +9,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/ops/checkup"
 )
 
 // healthReport is the latest result of the checks that 'polylog health' runs.
@@ -40,10 +41,11 @@ func (q *request) healthChecks() ([]checkRow, error) {
 	// Other browsers get the result too, so this one must not spoil it by leaving.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(q.Context()), ops.CheckupTime)
 	defer cancel()
-	report, err := q.c.node.Meter().Health(ctx, q.c.node, ops.DefaultCheckup())
+	judged, err := checkup.Run(ctx, q.c.node, checkup.Everything())
 	if err != nil {
 		return nil, err
 	}
+	report := judged.Report(nil)
 	rows = make([]checkRow, len(report.Checks))
 	for i, c := range report.Checks {
 		rows[i] = checkRow{c, capital(strings.ReplaceAll(c.Name, "-", " ")), checkMarks[c.Status], capital(c.Status)}
@@ -63,7 +65,7 @@ var checkMarks = map[string]string{apitypes.StatusWarning: "warn", apitypes.Stat
 var checkPages = map[string]string{
 	"placement": "cluster", "tier": "storage", "backup": "storage", "schemas": "schemas", "queries": "sql-queries", "lag": "groups", "dead-letters": "dead-letters",
 	"connectors": "connectors", "clock": "cluster", "losses": "queues", "queues": "queues", "redrives": "dead-letters", "mirrors": "mirrors",
-	"shovels": "shovels", "federation": "upstreams", "records": "cluster",
+	"shovels": "shovels", "federation": "upstreams", "records": "cluster", "flows": "queues",
 }
 
 // administratorPages are those of checkPages that a monitoring user may not open.

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/ops/checkup"
 )
 
 // sql runs statements as a browser without JavaScript does.
@@ -86,11 +86,11 @@ func TestOverviewShowsWhatHealthReports(t *testing.T) {
 	}
 	const menu, problem = "SQL queries <b>1</b>", "the SQL query has stopped"
 	page := w.see("", "One issue needs attention now", menu, problem)
-	report, err := w.s.Meter().Health(t.Context(), w.s, ops.DefaultCheckup())
+	report, err := checkup.Run(t.Context(), w.s, checkup.Everything())
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, c := range report.Checks {
+	for _, c := range report.Report(nil).Checks {
 		if !strings.Contains(strings.ToLower(page), "<td>"+strings.ReplaceAll(c.Name, "-", " ")+"</td>") ||
 			c.Status != apitypes.StatusOK && !strings.Contains(html.UnescapeString(page), c.Message) {
 			t.Errorf("the overview lacks the check %+v", c)

@@ -1,0 +1,129 @@
+package checkup
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/ops/health"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/record/removal"
+	"github.com/polylog-mq/polylog/internal/state/access"
+	"github.com/polylog-mq/polylog/internal/state/unroutable"
+)
+
+func observeFlows(ctx context.Context, c *round) (string, error) {
+	hasExchange, hasQuery := c.unroutable(), c.queryReaders()
+	err := c.queueFlows(ctx)
+	hasSink, failed := c.sinkReaders(ctx)
+	if err = cmp.Or(err, failed); err != nil {
+		return "", fmt.Errorf("the flows are unknown: %w", err)
+	}
+	if c.Name != "" && !hasExchange && !hasQuery && !hasSink && !c.exists() {
+		return "", notFoundf("there is no queue, topic, exchange, query or connector %q", c.Name)
+	}
+	return "queues, sinks and queries keep up", nil
+}
+
+func (c *round) queueFlows(ctx context.Context) error {
+	all, err := c.selectedQueues()
+	if err != nil {
+		return err
+	}
+	targets, err := c.targets()
+	if err != nil {
+		return err
+	}
+	parked := map[*queues.Queue]int64{}
+	for i := range targets {
+		parked[targets[i].queue] = targets[i].Failed + targets[i].Unread
+	}
+	c.Readers = slices.Grow(c.Readers, len(all))
+	for i := range all {
+		q := &all[i]
+		for j := range q.parts {
+			c.Readers = append(c.Readers, c.queueReader(ctx, q, &q.parts[j], parked[q.parts[j].queue]))
+		}
+		if q.object.Kind == health.Queue {
+			c.queueLosses(ctx, q)
+		}
+	}
+	return nil
+}
+
+func (c *round) queueReader(ctx context.Context, q *consumed, p *part, parked int64) health.Reader {
+	r := health.Reader{
+		Object: q.object, Use: q.use, Consumers: p.stats.Consumers, Deliveries: p.stats.Delivered,
+		Passed: p.account.Received - p.account.Held + p.stats.Unacked, Progress: settled(p.account),
+	}
+	if q.object.Kind == health.Topic {
+		r.Topic, r.Partition = q.object.Name, p.queue.Partition().Number()
+	}
+	if p.account.Held == 0 { // its stats were not renewed
+		return r
+	}
+	r.Waiting, r.InFlight = max(p.stats.Ready-parked, 0), p.stats.Unacked
+	// The time of a message's append includes its delay, and the oldest message may be a dead letter.
+	s := p.queue.Settings()
+	misleading := parked > 0 || p.stats.Scheduled > 0 || s != nil && s.Delay > 0
+	if r.Waiting > 0 && !misleading && c.node.Monitor().NeedsAge(&r) {
+		r.Age = c.node.Meter().OldestMessage(ctx, p.queue)
+		r.Measured = r.Age > 0
+	}
+	return r
+}
+
+// queueLosses adds what SQS retention and the max length have removed from a declared queue.
+func (c *round) queueLosses(ctx context.Context, q *consumed) {
+	p := &q.parts[0]
+	add := func(n int64, cause health.Cause, at record.LogTime, how string) *health.Loss {
+		l := c.addLoss(health.MessagesLost, q.object, n, "queue %q in vhost %q has lost %d (%s)", q.object.Name, q.object.Vhost, n, how)
+		l.Cause, l.Use, l.At = cause, q.use, ops.TimeOf(at)
+		return l
+	}
+	if n := p.account.Removed.Of(removal.Retention); n > 0 {
+		add(n, health.Retention, lastRemoval(p.account, removal.Retention, removal.NoOutcome), "deleted by retention before acknowledgement")
+	}
+	if n := overflowed(p.account); n > 0 {
+		l := add(n, health.Overflow, lastRemoval(p.account, removal.MaxLength, removal.Dropped), "dropped at its max length")
+		l.Chosen = ops.AsksForDropHead(ctx, c.broker, p.queue)
+	}
+}
+
+func exchangeObject(vhost, name string) health.Object {
+	return health.Object{Kind: health.Exchange, Vhost: vhost, Name: cmp.Or(name, access.DefaultExchange)}
+}
+
+// unroutable adds the exchanges that have dropped messages, and reports whether the request selects any exchange. The
+// drops of SNS topics belong to the check losses.
+func (c *round) unroutable() (found bool) {
+	meta := c.broker.Metadata
+	for vhost := range meta.Tenants() {
+		for x := range meta.Exchanges(vhost) {
+			o := exchangeObject(vhost, x.Name)
+			if !c.selects(o.Name) {
+				continue
+			}
+			found = true
+			counts := meta.Unroutable(vhost, x.Name)
+			if counts.Messages[unroutable.Dropped] == 0 || c.broker.SNS.Topic(vhost, x.Name) != nil {
+				continue
+			}
+			u := health.Unroutable{
+				Object: o, Direct: x.Name == "" || x.Type == "direct", Dropped: counts.Messages[unroutable.Dropped], Key: counts.Key, At: time.UnixMilli(counts.Time),
+			}
+			if u.Direct {
+				router := c.broker.Queues.NewRouter(vhost)
+				router.Inside()
+				routes, err := router.Route([]byte(x.Name), []byte(u.Key), nil)
+				u.Routable = err == nil && len(routes.Queues) > 0
+			}
+			c.Unroutable = append(c.Unroutable, u)
+		}
+	}
+	return found
+}

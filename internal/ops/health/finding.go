@@ -1,0 +1,96 @@
+package health
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+)
+
+// Severity says how urgent a finding is. A higher value is more urgent.
+type Severity uint8
+
+// The severities.
+const (
+	Note     Severity = iota // it is shown with its object, and alerts nobody
+	Warning                  // an operator should investigate
+	Critical                 // clients are refused, or would be after one more failure
+)
+
+// String returns the severity's name in the API and in metrics.
+func (s Severity) String() string {
+	return [...]string{"note", apitypes.StatusWarning, apitypes.StatusCritical}[s]
+}
+
+// Status returns the status of a check whose worst finding has the severity.
+func (s Severity) Status() string {
+	if s == Note {
+		return apitypes.StatusOK
+	}
+	return s.String()
+}
+
+// Finding is one problem of one object. An object can have several findings with the same code.
+type Finding struct {
+	Code     Code
+	Object   Object
+	Check    string
+	Scope    Scope
+	Severity Severity
+	Harm     apitypes.Harm
+	// Start is when the oldest message began to wait, or when the latest loss happened. For other problems it is when
+	// this node first saw them. It is zero for an old loss whose time is not known.
+	Start time.Time
+	// Message says what is wrong, and names the object.
+	Message string
+	// Cause is "" if the code or the message says all that is known.
+	Cause    Cause
+	Evidence []Fact
+	// Remedy is the next step, in sentences.
+	Remedy string
+	// Amount orders findings of equal harm. It is the number of messages for a loss and for dead letters, and the wait
+	// in nanoseconds for a reader.
+	Amount int64
+	// Mute is the rule that has muted the finding, or nil.
+	Mute *Rule
+}
+
+// Alerts reports whether the finding counts for the status of its check.
+func (f *Finding) Alerts() bool { return f.Severity > Note && f.Mute == nil }
+
+// compareFindings orders the worst first.
+func compareFindings(a, b Finding) int {
+	if c := cmp.Or(cmp.Compare(b.Severity, a.Severity), b.Harm.Compare(a.Harm), cmp.Compare(b.Amount, a.Amount)); c != 0 {
+		return c
+	}
+	return cmp.Compare(a.Message, b.Message)
+}
+
+// Fact is one piece of evidence.
+type Fact struct {
+	Name, Value string
+	// Topic, if not "", limits the fact to users who may describe that topic or queue.
+	Topic string
+	// Content marks a part of a message, such as a routing key. Only users who may read the object see it.
+	Content bool
+}
+
+// Cause is a stable word for why a problem exists.
+type Cause string
+
+// The causes of ReaderBehind; see ReaderCauses.
+const (
+	OpenTransaction Cause = "open-transaction"
+	NoConsumer      Cause = "no-consumer"
+	Hung            Cause = "hung"
+	TooSlow         Cause = "too-slow"
+	NotKnown        Cause = "unknown"
+	CatchingUp      Cause = "catching-up"
+)
+
+// The causes of MessagesLost.
+const (
+	Retention Cause = "retention" // also a trim
+	Overflow  Cause = "overflow"
+	NoQueue   Cause = "no-queue"
+)

@@ -1,0 +1,25 @@
+package health
+
+import "time"
+
+const (
+	// Interval is the time between two periodic judgements.
+	Interval = 15 * time.Second
+	// LossTime is how long a loss warns.
+	LossTime = time.Hour
+	// MaxRules bounds the rules of a vhost.
+	MaxRules = 500
+	// MaxRuleText bounds a rule's reason and each of its names, in bytes.
+	MaxRuleText = 1024
+
+	// sampleGap is how far apart two observations of a reader must be to show progress, unless its limit is shorter.
+	sampleGap = 10 * time.Second
+	// forgetTime is how long the history outlasts the observations of an object, as during an election.
+	forgetTime = 2 * time.Minute
+	// maxMarks bounds the marks of one backlog.
+	maxMarks = 64
+	// maxKeys bounds the unroutable keys that are followed in one exchange.
+	maxKeys = 8
+	// maxNamed bounds the findings in a check's message, and the sources in a finding's evidence.
+	maxNamed = 3
+)

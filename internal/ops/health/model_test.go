@@ -1,0 +1,107 @@
+package health
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/testkit/script"
+)
+
+// flow models a reader's partition. Rates are per minute, and times in seconds. Its settings are:
+//
+//	in, out             arrivals, and what the consumers can handle
+//	every               the consumers commit only at multiples of this time
+//	consumers, polls    subscriptions; or clients that receive without one
+//	prefetch            messages that a queue's consumers hold
+//	ttl, maxlen         removals that the application has chosen, unless maxlen has implicit=1
+//	retention           removals that it has not
+//	backlog, age        messages that are there at once
+//	pending             the age of the pending entry of a Redis group
+//	nocommit, latest    the group has not committed; it skips the backlog
+//	txn                 arrivals wait for an open transaction
+//	batching, paused, sleeps
+type flow struct {
+	reader   Reader
+	settings map[string]int64
+	waiting  []time.Time // when each waiting or held message became due
+	lost     Loss
+}
+
+func (f *flow) configure(c *script.Command, now time.Time) {
+	for name := range c.Named {
+		if name != "stream" {
+			f.settings[name] = c.Int(name, 0)
+		}
+	}
+	for range c.Int("backlog", 0) {
+		f.waiting = append(f.waiting, now.Add(-f.seconds("age")))
+	}
+	if f.reader.NoCommit = f.settings["nocommit"] > 0; f.settings["latest"] > 0 {
+		f.reader.Found = f.settings["backlog"]
+	}
+}
+
+func (f *flow) seconds(name string) time.Duration {
+	return time.Duration(f.settings[name]) * time.Second
+}
+
+// step advances the flow by one Interval.
+func (f *flow) step(now time.Time) {
+	const steps = int64(time.Minute / Interval)
+	r, s := &f.reader, f.settings
+	remove := func(n int64) { f.waiting, r.Passed = f.waiting[n:], r.Passed+n }
+	if every := max(s["every"], 15); now.Unix()%every == 0 && s["txn"] == 0 {
+		n := min(s["out"]*every/60, int64(len(f.waiting)))
+		remove(n)
+		r.Progress, r.Deliveries = r.Progress+n, r.Deliveries+n
+	}
+	r.Deliveries += s["polls"]
+	for range s["in"] / steps {
+		f.waiting = append(f.waiting, now.Add(-time.Second))
+	}
+	older := func(name string) int64 {
+		n, _ := slices.BinarySearchFunc(f.waiting, now.Add(-f.seconds(name)), time.Time.Compare)
+		return int64(n) * min(s[name], 1)
+	}
+	lose := func(n int64, cause Cause) {
+		if remove(n); n > 0 {
+			f.lost.Amount, f.lost.At, f.lost.Cause = f.lost.Amount+n, now, cause
+		}
+	}
+	remove(older("ttl"))
+	lose(older("retention"), Retention)
+	lose(max(int64(len(f.waiting))-s["maxlen"], 0)*min(s["maxlen"], 1), Overflow)
+	r.Use = Use{
+		Discards: r.Object.Kind == Topic || s["ttl"]+s["maxlen"] > 0 && r.Object.Kind == Queue, Consumed: r.Progress+s["consumers"] > 0,
+		Paused: s["paused"] > 0, Sleeps: s["sleeps"] > 0,
+	}
+}
+
+func (f *flow) observe(o *Observations, h *History, now time.Time) {
+	r, s := f.reader, f.settings
+	r.Consumers, r.Batching, r.PendingFor = s["consumers"], f.seconds("batching"), f.seconds("pending")
+	r.InFlight = min(s["prefetch"]*r.Consumers, int64(len(f.waiting)))
+	r.Waiting, r.Passed = int64(len(f.waiting))-r.InFlight, r.Passed+r.InFlight
+	if r.Object.Stream != "" && s["out"] > 0 {
+		r.LastSeen = now
+	}
+	if r.PendingFor > 0 {
+		r.InFlight = 1
+	}
+	if r.Blocked = s["txn"] > 0; r.Blocked {
+		r.Transaction = "payments-1"
+	}
+	if isLog := r.Object.Kind != Queue && r.Object.Kind != Topic; r.Waiting > 0 && !r.Blocked && (isLog || h.NeedsAge(&r)) {
+		r.Age, r.Measured = now.Sub(f.waiting[0]), true
+	}
+	if 0 < r.Found && r.Found < r.Waiting {
+		r.AgeAfterFound = now.Sub(f.waiting[r.Found])
+	}
+	if o.Readers = append(o.Readers, r); f.lost.Amount > 0 {
+		l := f.lost
+		l.Code, l.Object, l.Use, l.Chosen = MessagesLost, r.Object, r.Use, l.Cause == Overflow && s["implicit"] == 0
+		l.Message = fmt.Sprintf("%s has lost %d", r.Object.title(), l.Amount)
+		o.Losses = append(o.Losses, l)
+	}
+}

@@ -1,0 +1,149 @@
+package health
+
+import "time"
+
+// Observations are the facts of one moment.
+type Observations struct {
+	// Complete is set if all checks have looked at all objects, so that a condition which is missing has ended.
+	Complete   bool
+	Conditions []Condition
+	Delays     []Delay
+	Stalls     []Stall
+	Losses     []Loss
+	// Readers has one element for each partition, also without a backlog. Those of one object are adjacent.
+	Readers     []Reader
+	DeadLetters []DeadLetters
+	Unroutable  []Unroutable
+}
+
+// Use says whether anybody is expected to read an object. With the zero value, somebody is.
+type Use struct {
+	// Discards is set for a topic, and for a queue that removes messages by a TTL or its max length. SQS retention is
+	// no TTL.
+	Discards bool
+	// Consumed is set if a queue has or has had a consumer, or if a topic's workers are connected or have acknowledged
+	// since its last purge.
+	Consumed bool
+	// Paused is set for a paused job, and for a mirror's copy that has not opened.
+	Paused bool
+	// Sleeps is set for the queue of an absent subscriber, in a protocol that keeps messages for its return.
+	Sleeps bool
+}
+
+// exempt reports whether waiting and discarded messages are normal, unless a rule says otherwise.
+func (u Use) exempt() bool { return u.Paused || u.Sleeps || u.Discards && !u.Consumed }
+
+// Condition is a state that is a problem for as long as it lasts. Its fields are as in Finding.
+type Condition struct {
+	Code     Code
+	Object   Object
+	Message  string
+	Cause    Cause
+	Evidence []Fact
+	Amount   int64
+	// Use is set if the state is a problem only for an expected reader.
+	Use Use
+}
+
+// Delay is a condition that is a problem once it has lasted for its object's limit.
+type Delay struct {
+	Condition
+	For time.Duration
+}
+
+// Stall is a condition that is a problem once a position has stayed the same for its object's limit. In its message,
+// the first Lasting is replaced with that time.
+type Stall struct {
+	Condition
+	Position int64
+}
+
+// Lasting is a placeholder in the message of a Stall. No name contains it.
+const Lasting = "\x00"
+
+// Loss is a durable counter of lost messages, whose value is Condition.Amount. Code, object and cause identify it.
+type Loss struct {
+	Condition
+	// At is the stored time of the counter's last rise. If it is zero, only a rise that this node has seen can warn.
+	At time.Time
+	// Ongoing is set while the loss continues, or while its source keeps it open, as a query does until RESUME.
+	Ongoing bool
+	// Chosen is set if the application has asked for the removals, as with an explicit drop-head.
+	Chosen bool
+}
+
+// Reader is a queue's consumers, a group, a sink or a query in one partition.
+type Reader struct {
+	Object Object
+	// Topic and Partition name what is read. Topic is "" for a declared queue.
+	Topic     string
+	Partition int32
+	Use       Use
+
+	// Waiting counts the messages that are due and undelivered, or for a log the offsets that the reader has yet to
+	// commit. It omits delayed messages and parked dead letters, and is 0 if only markers and deleted records remain.
+	Waiting int64
+	// InFlight counts the delivered and unacknowledged messages that Waiting omits.
+	InFlight int64
+	// Passed counts all messages that have stopped waiting, for any reason. For a log it is the first waiting offset.
+	Passed int64
+	// Progress rises with each commit or acknowledgement, but not with expiry or redelivery. It must outlast a change
+	// of leader.
+	Progress int64
+
+	// Age is that of the oldest waiting message, if Measured is set. Otherwise the judge derives it from Passed and
+	// Waiting; see History.NeedsAge. AgeError says why a measurement has failed.
+	Age      time.Duration
+	Measured bool
+	AgeError string
+	// PendingFor is how long a Redis group's oldest pending entry has waited for its acknowledgement.
+	PendingFor time.Duration
+	// Batching is how long a sink may hold records by its configuration. It extends the limit.
+	Batching time.Duration
+
+	// Consumers counts the members or subscriptions. Readers that poll have none, and show in LastSeen or by a rise of
+	// Deliveries. That counter may start again at any time.
+	Consumers, Deliveries int64
+	LastSeen              time.Time
+	// Client names the consumer that owns the partition or holds the oldest message, if that is known.
+	Client string
+
+	// Blocked is set if the reader waits at the last stable offset. Transaction is the transactional id that holds it.
+	Blocked     bool
+	Transaction string
+
+	// NoCommit is set if a consumer group has no commit in the partition. Found is then the part of Waiting that was
+	// there before the group, unless a commit has shown that the group reads such records. AgeAfterFound is the age
+	// of the first later record, or 0 if there is none.
+	NoCommit      bool
+	Found         int64
+	AgeAfterFound time.Duration
+}
+
+// DeadLetters describes a dead-letter target, or the archive of a share group.
+type DeadLetters struct {
+	Object Object
+	// Consumers counts the target's subscriptions. Retries is set if its message TTL passes messages on to another queue.
+	Consumers int64
+	Retries   bool
+	// Failed counts the waiting messages that have failed. A message that has expired in a queue which has never had a
+	// consumer was only delayed. Unread counts the messages that were not examined.
+	Failed, Unread int64
+	// Sources names the queues whose messages have failed.
+	Sources []string
+}
+
+// Parks reports whether dead letters stay until an operator acts. Otherwise they need not be counted.
+func (d *DeadLetters) Parks() bool { return d.Consumers == 0 && !d.Retries }
+
+// Unroutable describes an exchange that has dropped messages which matched no binding.
+type Unroutable struct {
+	Object Object
+	// Direct is set for a default or direct exchange, in which a key names its destination.
+	Direct  bool
+	Dropped int64
+	// Key and At are those of the latest drop. Routable is set if that key has a destination by now.
+	Key      string
+	At       time.Time
+	Routable bool
+}

@@ -1,0 +1,169 @@
+package health
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+)
+
+// backlog is a reader's state in a partition in which it is behind.
+type backlog struct {
+	reader Reader
+	track  *track
+	// waited is what has reached the limit: the oldest message's age, or else the time without progress.
+	waited time.Duration
+	cause  Cause
+}
+
+// totals are the figures of all of a reader's partitions.
+type totals struct{ waiting, inFlight, uncommitted, skipped int64 }
+
+func (j *judge) readers(all []Reader) {
+	stuck := map[Object]bool{}
+	for i := range j.found {
+		if j.found[i].Code == QueryStuck {
+			stuck[j.found[i].Object] = true
+		}
+	}
+	for len(all) > 0 {
+		o, n := all[0].Object, 1
+		for n < len(all) && all[n].Object == o {
+			n++
+		}
+		behind, sum := j.backlogs(all[:n])
+		if len(behind) > 0 && !stuck[o] {
+			j.readerBehind(worstOf(behind, j.limit(o), j.now), sum)
+		}
+		if sum.skipped > 0 {
+			text := fmt.Sprintf("%s has started at the end, so %d older records in its lag are not due", o.title(), sum.skipped)
+			j.condition(&Condition{Code: RecordsSkipped, Object: o, Message: text, Amount: sum.skipped})
+		}
+		all = all[n:]
+	}
+}
+
+// backlogs adds one reader's partitions to the history, and returns those in which it is behind.
+func (j *judge) backlogs(parts []Reader) (behind []backlog, sum totals) {
+	o := parts[0].Object
+	hasCommits := slices.ContainsFunc(parts, func(r Reader) bool { return !r.NoCommit })
+	for _, r := range parts {
+		sum.waiting, sum.inFlight = sum.waiting+r.Waiting, sum.inFlight+r.InFlight
+		if r.NoCommit && r.Waiting > 0 {
+			sum.uncommitted++
+		}
+		if hasCommits && r.Found > 0 { // all commits lay beyond what the group found, so it has started at the end
+			sum.skipped += r.Found
+			if r.Passed, r.Waiting, r.Age = r.Passed+r.Found, r.Waiting-r.Found, r.AgeAfterFound; r.Age == 0 {
+				r.Waiting = 0
+			}
+		}
+		if r.Waiting+r.InFlight == 0 || j.exempt(o, r.Use) {
+			delete(j.history.readers, r.key())
+			continue
+		}
+		t, limit := j.history.follow(&r, min(j.rules.limit(o), defaultLimit), j.now), j.limit(o)+r.Batching
+		if waited, is := j.waited(&r, t, limit); is {
+			behind = append(behind, backlog{r, t, waited, j.causeOf(&r, t, limit)})
+		}
+	}
+	return behind, sum
+}
+
+// waited returns backlog.waited, and whether the reader is behind. Only retention can keep the records of a stalled
+// group young, and that is reported as a loss.
+func (j *judge) waited(r *Reader, t *track, limit time.Duration) (time.Duration, bool) {
+	switch still := j.now.Sub(t.moved); {
+	case r.Waiting > 0 && t.age >= limit:
+		return max(t.age, r.PendingFor), true
+	case r.PendingFor > 0:
+		return r.PendingFor, r.PendingFor >= limit
+	default:
+		return still, r.Object.Kind != Group && still >= limit
+	}
+}
+
+func (j *judge) causeOf(r *Reader, t *track, limit time.Duration) Cause {
+	holdsLease := r.InFlight > 0 && r.Object.Kind != Group // a Redis group's pending entries outlive their consumer
+	switch {
+	case r.Blocked:
+		return OpenTransaction
+	case r.Consumers == 0 && !holdsLease && j.now.Sub(t.polled) >= max(limit, sampleGap):
+		return NoConsumer
+	case r.PendingFor > 0 && r.PendingFor >= limit:
+		return Hung
+	case !t.seen.After(t.began) || t.seen.Sub(t.began) < min(sampleGap, limit):
+		return NotKnown
+	case !t.hasMoved() || j.now.Sub(t.moved) > 0 && j.now.Sub(t.moved) >= limit:
+		return Hung
+	case t.falling():
+		return CatchingUp
+	}
+	return TooSlow
+}
+
+// worstOf returns the partition that decides a reader's cause. While the reader works through one backlog, another
+// may wait for its turn for one limit.
+func worstOf(behind []backlog, limit time.Duration, now time.Time) *backlog {
+	if slices.ContainsFunc(behind, func(b backlog) bool { return b.track.hasMoved() }) {
+		behind = slices.DeleteFunc(behind, func(b backlog) bool {
+			return b.cause == Hung && b.reader.PendingFor == 0 && !b.track.hasMoved() && now.Sub(b.track.began) < limit
+		})
+	}
+	worst := &behind[0]
+	for i := range behind {
+		if b := &behind[i]; rankOf(b.cause) < rankOf(worst.cause) || b.cause == worst.cause && b.waited > worst.waited {
+			worst = b
+		}
+	}
+	return worst
+}
+
+func (j *judge) readerBehind(b *backlog, sum totals) {
+	o := b.reader.Object
+	c := Condition{Code: ReaderBehind, Object: o, Message: b.describe(sum), Cause: b.cause, Evidence: b.evidence(sum, j.now), Amount: int64(b.waited)}
+	f := j.add(&c, j.now.Add(-b.waited))
+	if awaited := o.Kind == Group && slices.Contains(j.Checks, f.Check); b.cause == CatchingUp && !awaited {
+		j.lower(f)
+	}
+}
+
+func (b *backlog) describe(sum totals) string {
+	r, title := &b.reader, b.reader.Object.title()
+	switch {
+	case r.PendingFor > 0 && b.waited == r.PendingFor:
+		return fmt.Sprintf("%s has left an entry unacknowledged for %s (pending %d)", title, span(b.waited), sum.inFlight)
+	case r.Waiting == 0 || b.waited != b.track.age:
+		return fmt.Sprintf("%s has made no progress for %s (backlog %d)", title, span(b.waited), sum.waiting+sum.inFlight)
+	case sum.uncommitted > 0:
+		return fmt.Sprintf("%s is %s behind (lag %d) with no commit in %d of its partitions", title, span(b.waited), sum.waiting, sum.uncommitted)
+	}
+	return fmt.Sprintf("%s is %s behind (lag %d)", title, span(b.waited), sum.waiting)
+}
+
+func (b *backlog) evidence(sum totals, now time.Time) []Fact {
+	r, t := &b.reader, b.track
+	facts := make([]Fact, 0, 4)
+	add := func(name, value, topic string) {
+		if value != "" {
+			facts = append(facts, Fact{Name: name, Value: value, Topic: topic})
+		}
+	}
+	add("waiting", strconv.FormatInt(sum.waiting, 10), "")
+	if sum.inFlight > 0 {
+		add("in flight", strconv.FormatInt(sum.inFlight, 10), "")
+	}
+	add("consumers", strconv.FormatInt(r.Consumers, 10), "")
+	if t.hasMoved() {
+		add("last progress", span(now.Sub(t.moved))+" ago", "")
+	} else if now.Sub(t.began) >= sampleGap {
+		add("last progress", "over "+span(now.Sub(t.began))+" ago", "")
+	}
+	if r.Topic != "" {
+		add("partition", r.Topic+"/"+strconv.Itoa(int(r.Partition)), r.Topic)
+	}
+	add("client", r.Client, "")
+	add("transactional id", r.Transaction, r.Topic)
+	add("read error", r.AgeError, r.Topic)
+	return facts
+}

@@ -1,0 +1,123 @@
+package health
+
+import (
+	"slices"
+	"time"
+)
+
+type readerKey struct {
+	object    Object
+	topic     string
+	partition int32
+}
+
+func (r *Reader) key() readerKey { return readerKey{r.Object, r.Topic, r.Partition} }
+
+// track is the history of one reader's backlog in one partition. It ends with the backlog.
+type track struct {
+	// began and seen are the times of the first and the latest observation. moved is that of the latest progress, or
+	// began. polled is when a client without a subscription last received a message, or zero.
+	began, seen, moved, polled time.Time
+	// These fields are from the latest observation.
+	progress, deliveries, consumers int64
+	age                             time.Duration
+	// older and newer are earlier ages, half a window apart. The trend is measured from older.
+	older, newer sample
+	// marks date the waiting messages, oldest first. Those below inherited were waiting before the track began.
+	marks     []mark
+	inherited int64
+}
+
+type sample struct {
+	at  time.Time
+	age time.Duration
+}
+
+// mark says that the messages [begin, end), numbered as by Reader.Passed, were first seen waiting between two times.
+// So a message ages from when it became due, and not from when a delayed one was published.
+type mark struct {
+	begin, end  int64
+	first, last time.Time
+}
+
+// follow adds an observation of a backlog. The trend of its age covers between half of window and all of it.
+func (h *History) follow(r *Reader, window time.Duration, now time.Time) *track {
+	t := h.readers[r.key()]
+	if t != nil && now.Before(t.seen) { // a request that began later has ended first
+		return t
+	}
+	if t == nil || r.Measured && r.Age > t.age+now.Sub(t.seen)+Interval { // the reader was moved back
+		t = newTrack(r, now)
+		h.readers[r.key()] = t
+		return t
+	}
+	if r.Progress > t.progress {
+		if !t.hasMoved() || now.Sub(t.moved) > window/2 { // the time of a standstill says nothing about the reader's speed
+			t.older, t.newer = sample{t.seen, t.age}, sample{t.seen, t.age}
+		}
+		t.moved = now
+	}
+	if r.Deliveries > t.deliveries && r.Consumers+t.consumers == 0 {
+		t.polled = now
+	}
+	t.observe(r, now)
+	if now.Sub(t.newer.at) >= window/2 {
+		t.older, t.newer = t.newer, sample{now, t.age}
+	}
+	return t
+}
+
+func newTrack(r *Reader, now time.Time) *track {
+	t := &track{began: now, moved: now}
+	if r.Measured && r.Waiting > 0 {
+		t.inherited = r.Passed + r.Waiting
+		t.marks = []mark{{r.Passed, t.inherited, now.Add(-r.Age), now}}
+	}
+	t.observe(r, now)
+	t.older, t.newer = sample{now, t.age}, sample{now, t.age}
+	return t
+}
+
+func (t *track) observe(r *Reader, now time.Time) {
+	t.seen, t.progress, t.deliveries, t.consumers, t.polled = now, r.Progress, r.Deliveries, r.Consumers, later(t.polled, r.LastSeen)
+	t.mark(r.Passed, r.Passed+r.Waiting, now)
+	switch {
+	case r.Waiting == 0:
+		t.age = 0
+	case r.Measured:
+		t.age = r.Age
+	default:
+		m := t.marks[0]
+		share := float64(max(r.Passed-m.begin, 0)) / float64(m.end-m.begin)
+		t.age = now.Sub(m.first) - time.Duration(share*float64(m.last.Sub(m.first)))
+	}
+}
+
+// mark makes the marks cover the waiting messages [head, end).
+func (t *track) mark(head, end int64, now time.Time) {
+	t.marks = slices.DeleteFunc(t.marks, func(m mark) bool { return m.end <= head || m.begin >= end })
+	if n := len(t.marks); n > 0 {
+		t.marks[n-1].end = min(t.marks[n-1].end, end)
+		head = t.marks[n-1].end
+	}
+	if head < end {
+		t.marks = append(t.marks, mark{head, end, now, now})
+	}
+	if len(t.marks) <= maxMarks {
+		return
+	}
+	span := func(i int) time.Duration { return t.marks[i+1].last.Sub(t.marks[i].first) }
+	closest := 0
+	for i := range len(t.marks) - 1 {
+		if span(i) < span(closest) {
+			closest = i
+		}
+	}
+	t.marks[closest].end, t.marks[closest].last = t.marks[closest+1].end, t.marks[closest+1].last
+	t.marks = slices.Delete(t.marks, closest+1, closest+2)
+}
+
+func (t *track) hasMoved() bool { return t.moved.After(t.began) }
+
+// falling reports whether the age has fallen by more than the marks' imprecision explains.
+func (t *track) falling() bool { return t.age < t.older.age-t.seen.Sub(t.older.at)/10 }

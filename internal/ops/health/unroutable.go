@@ -1,0 +1,69 @@
+package health
+
+import (
+	"fmt"
+	"slices"
+	"time"
+)
+
+// droppedKeys is the history of an exchange's Unroutable. An observation shows only the latest key, so several keys
+// are followed.
+type droppedKeys struct {
+	dropped int64
+	seen    time.Time
+	keys    []droppedKey // the one that was dropped last is at the end
+}
+
+type droppedKey struct {
+	key         string
+	first, last time.Time
+}
+
+func (h *History) droppedKeysOf(u *Unroutable, now time.Time) []droppedKey {
+	d := h.exchanges[u.Object]
+	if d == nil {
+		d = new(droppedKeys)
+		h.exchanges[u.Object] = d
+	}
+	if now.Before(d.seen) {
+		return d.keys
+	}
+	latest, rose := droppedKey{u.Key, u.At, u.At}, u.Dropped > d.dropped
+	d.dropped, d.seen = u.Dropped, now
+	d.keys = slices.DeleteFunc(d.keys, func(k droppedKey) bool {
+		expired := now.Sub(k.last) >= LossTime
+		if k.key == u.Key && !expired {
+			latest.first = k.first
+		}
+		return expired || k.key == u.Key && (rose || u.Routable)
+	})
+	if rose && !u.Routable && now.Sub(u.At) < LossTime {
+		d.keys = append(d.keys[max(len(d.keys)+1-maxKeys, 0):], latest)
+	}
+	return d.keys
+}
+
+// unroutable warns of a key that has been dropped for longer than the limit, until it has a destination or its drops
+// have paused for as long. Other drops are often intended, as those of replies to clients that have left.
+func (j *judge) unroutable(u *Unroutable) {
+	limit := j.limit(u.Object)
+	recent := func(at time.Time) bool { return j.now.Sub(at) < max(limit, 2*Interval) }
+	condition := func(key, text string) *Condition {
+		return &Condition{
+			Code: KeyUnroutable, Object: u.Object, Message: u.Object.title() + text, Amount: u.Dropped,
+			Evidence: []Fact{{Name: "routing key", Value: key, Content: true}},
+		}
+	}
+	if u.Direct {
+		for _, k := range j.history.droppedKeysOf(u, j.now) {
+			if lasted := k.last.Sub(k.first); lasted >= limit && recent(k.last) {
+				j.add(condition(k.key, fmt.Sprintf(" has kept dropping one routing key for %s (%d dropped in all)", span(lasted), u.Dropped)), k.first)
+				return
+			}
+		}
+	}
+	f := j.add(condition(u.Key, fmt.Sprintf(" has dropped %d that matched no binding", u.Dropped)), u.At)
+	if !recent(u.At) || u.Routable || !j.expected(u.Object) {
+		f.Severity = Note
+	}
+}

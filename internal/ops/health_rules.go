@@ -1,0 +1,195 @@
+package ops
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/lib/codec"
+	"github.com/polylog-mq/polylog/internal/lib/duration"
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/ops/health"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/access"
+	"github.com/polylog-mq/polylog/internal/state/member"
+	"github.com/polylog-mq/polylog/internal/state/route"
+)
+
+// healthRuleComponent is the component of the parameters that hold health rules (docs/format/parameter.md). No list of
+// parameters shows them.
+const healthRuleComponent = "health-rules"
+
+// storedHealthRule is the value of such a parameter. Its times are in ms.
+type storedHealthRule struct {
+	Kind   health.Kind `json:"kind"`
+	Name   string      `json:"name,omitempty"`
+	Stream string      `json:"stream,omitempty"`
+	Mute   health.Code `json:"mute,omitempty"`
+	MaxLag int64       `json:"max_lag,omitempty"`
+	Reason string      `json:"reason,omitempty"`
+	Since  int64       `json:"since,omitempty"`
+	Until  int64       `json:"until,omitempty"`
+}
+
+func healthRuleKey(r *health.Rule) metadata.ParameterKey {
+	var identity []byte
+	for _, part := range []string{string(r.Object.Kind), r.Object.Name, r.Object.Stream, string(r.Mute)} {
+		identity = codec.AppendBytes(identity, part)
+	}
+	sum := sha256.Sum256(identity)
+	return metadata.ParameterKey{Component: healthRuleComponent, Tenant: cmp.Or(r.Object.Vhost, metadata.DefaultTenant), Name: hex.EncodeToString(sum[:])}
+}
+
+// HealthRules returns the rules of all vhosts, sorted, and with the expired mutes that are still stored. It checks no
+// permissions.
+func HealthRules(b *broker.Broker) (all []health.Rule) {
+	for _, p := range b.Metadata.Parameters() {
+		var s storedHealthRule
+		if p.Component != healthRuleComponent || json.Unmarshal(p.Value, &s) != nil {
+			continue
+		}
+		r := health.Rule{
+			Object: health.Object{Kind: s.Kind, Name: s.Name, Stream: s.Stream}, Mute: s.Mute, MaxLag: time.Duration(s.MaxLag) * time.Millisecond,
+			Reason: s.Reason, Since: TimeOf(record.LogTime(s.Since)), Until: TimeOf(record.LogTime(s.Until)),
+		}
+		if s.Kind.InVhost() {
+			r.Object.Vhost = route.TenantName(p.Tenant)
+		}
+		all = append(all, r)
+	}
+	slices.SortFunc(all, func(x, y health.Rule) int {
+		a, b := &x.Object, &y.Object
+		return cmp.Or(cmp.Compare(a.Vhost, b.Vhost), cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Stream, b.Stream), cmp.Compare(x.Mute, y.Mute))
+	})
+	return all
+}
+
+// ReadHealthRule validates a rule of a vhost. A temporary one begins now. Its errors are Invalid.
+func ReadHealthRule(vhost string, asked *apitypes.HealthRule, now time.Time) (health.Rule, error) {
+	r := health.Rule{Object: health.Object{Kind: health.Kind(asked.Kind), Name: asked.Name, Stream: asked.Stream}, Mute: health.Code(asked.Mute), Reason: asked.Reason}
+	var lasts time.Duration
+	for _, d := range []struct {
+		text string
+		into *time.Duration
+	}{{asked.MaxLag, &r.MaxLag}, {asked.For, &lasts}} {
+		var err error
+		if *d.into, err = duration.Parse(cmp.Or(d.text, "0s")); err != nil || d.text != "" && *d.into < time.Millisecond {
+			return r, Errorf(Invalid, "%q is no positive duration, such as 90s or 26h", d.text)
+		}
+	}
+	if lasts > 0 {
+		r.Since, r.Until = now, now.Add(lasts)
+	}
+	switch inDefault := vhost == metadata.DefaultTenant; {
+	case !asked.Until.IsZero():
+		return r, Errorf(Invalid, "say how long a mute lasts with the field for, not with until")
+	case r.Object.Kind == health.Group && r.Object.Stream == "" && !inDefault:
+		return r, Errorf(Invalid, "Kafka's groups are in the vhost /, and a Redis group needs its stream")
+	case r.Object.Kind.InVhost():
+		r.Object.Vhost = vhost
+	case !inDefault:
+		return r, Errorf(Invalid, "the rules for the kind %s belong to the vhost /", r.Object.Kind)
+	}
+	if err := r.Validate(); err != nil {
+		return r, kindError{Invalid, err}
+	}
+	return r, nil
+}
+
+// PutHealthRule creates or replaces a rule that ReadHealthRule has returned. It never raises the feature level, because
+// silencing a warning must not end the way back to the previous release.
+func (d *Definer) PutHealthRule(ctx context.Context, r *health.Rule) error {
+	if !d.broker.Has(member.HealthRules) {
+		return fmt.Errorf("storing a health rule: %w", broker.ErrUpgradeUnfinished)
+	}
+	key := healthRuleKey(r)
+	if err := d.makeRoomForRule(ctx, key); err != nil {
+		return err
+	}
+	s := storedHealthRule{Kind: r.Object.Kind, Name: r.Object.Name, Stream: r.Object.Stream, Mute: r.Mute, MaxLag: r.MaxLag.Milliseconds(), Reason: r.Reason}
+	if r.Temporary() {
+		s.Since, s.Until = r.Since.UnixMilli(), r.Until.UnixMilli()
+	}
+	value, _ := json.Marshal(s) // cannot fail: it has only strings and numbers
+	_, err := d.putValue(ctx, &metadata.Parameter{Key: key, Value: value})
+	return err
+}
+
+// makeRoomForRule deletes the expired mutes of a rule's vhost, and fails if that still has health.MaxRules others.
+func (d *Definer) makeRoomForRule(ctx context.Context, key metadata.ParameterKey) error {
+	others := 0
+	for _, old := range HealthRules(d.broker) {
+		switch {
+		case cmp.Or(old.Object.Vhost, metadata.DefaultTenant) != key.Tenant || healthRuleKey(&old) == key:
+		case !old.Expired(d.broker.Now()):
+			others++
+		case d.draft == nil:
+			if err := d.deleteValue(ctx, healthRuleKey(&old)); err != nil && !errors.Is(err, broker.ErrUnknownParameter) {
+				return err
+			}
+		}
+	}
+	if others >= health.MaxRules {
+		return Errorf(Conflict, "a vhost has at most %d health rules: delete some, or replace them with a pattern", health.MaxRules)
+	}
+	return nil
+}
+
+// HealthRules lists the vhost's rules for the objects that the principal may describe. Patterns are listed only for the
+// role Monitoring.
+func (o *Operator) HealthRules() []apitypes.HealthRule {
+	list := []apitypes.HealthRule{}
+	for _, r := range HealthRules(o.broker) {
+		own := cmp.Or(r.Object.Vhost, metadata.DefaultTenant) == o.Tenant
+		if own && !r.Expired(o.broker.Now()) && o.mayDescribeObject(r.Object) && (!r.IsPattern() || o.RequireMonitoring() == nil) {
+			list = append(list, r.Describe())
+		}
+	}
+	return list
+}
+
+// authorizedHealthRule reads a rule that the principal may change. Permissions are regular expressions, so only an
+// administrator is known to have the right on everything that a pattern can match.
+func (o *Operator) authorizedHealthRule(asked *apitypes.HealthRule) (health.Rule, error) {
+	r, err := ReadHealthRule(o.Tenant, asked, o.broker.Now())
+	switch {
+	case err != nil:
+		return r, err
+	case r.IsPattern():
+		return r, o.RequireAdministrator()
+	}
+	return r, o.authorizeObject(access.Alter, r.Object)
+}
+
+// PutHealthRule creates or replaces an expectation or a mute. It needs the right to configure the object, which need
+// not exist.
+func (o *Operator) PutHealthRule(ctx context.Context, asked *apitypes.HealthRule) (apitypes.HealthRule, error) {
+	r, err := o.authorizedHealthRule(asked)
+	if err != nil {
+		return apitypes.HealthRule{}, err
+	}
+	return r.Describe(), NewDefiner(o.broker, shard.ClientOf(ctx)).PutHealthRule(ctx, &r)
+}
+
+// DeleteHealthRule deletes a rule. It needs the same rights as PutHealthRule.
+func (o *Operator) DeleteHealthRule(ctx context.Context, asked *apitypes.HealthRule) error {
+	r, err := o.authorizedHealthRule(&apitypes.HealthRule{Kind: asked.Kind, Name: asked.Name, Stream: asked.Stream, Mute: asked.Mute})
+	if err != nil {
+		return err
+	}
+	if o.broker.Has(member.HealthRules) {
+		if err := NewDefiner(o.broker, shard.ClientOf(ctx)).deleteValue(ctx, healthRuleKey(&r)); !errors.Is(err, broker.ErrUnknownParameter) {
+			return err
+		}
+	}
+	return Errorf(NotFound, "%s does not exist; 'polylog health rules' lists the rules", asked)
+}

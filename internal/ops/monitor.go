@@ -1,0 +1,101 @@
+package ops
+
+import (
+	"cmp"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/ops/health"
+	"github.com/polylog-mq/polylog/internal/state/access"
+)
+
+// CheckupTime bounds how long health checks wait for shards. It is shorter than the command
+// line's timeout for the response.
+const CheckupTime = 8 * time.Second
+
+// Monitor holds a node's history of health, and its latest judgement of everything. Package checkup feeds it. The zero
+// value is empty. It is safe for concurrent use.
+type Monitor struct {
+	mu      sync.Mutex
+	history health.History
+	latest  *health.Judgement
+}
+
+// Judge is health.Judge with the node's history.
+func (m *Monitor) Judge(o *health.Observations, rules []health.Rule, asked *health.Request, now time.Time) []health.Finding {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return health.Judge(o, &m.history, rules, asked, now)
+}
+
+// NeedsAge is health.History.NeedsAge.
+func (m *Monitor) NeedsAge(r *health.Reader) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.history.NeedsAge(r)
+}
+
+// Publish makes a judgement of all checks and objects the latest.
+func (m *Monitor) Publish(j *health.Judgement) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.latest = j
+}
+
+// Latest returns a judgement of all checks and objects, with default thresholds, that is about one health.Interval old
+// at most. It is nil during the node's first interval, unless a request has caused one. It checks no permissions.
+func (m *Monitor) Latest() *health.Judgement {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.latest
+}
+
+// Findings returns the latest findings and notes that the principal may see, by object, and each object's worst first.
+// They are those of the vhost and, with the role Monitoring, those that belong to no vhost. If objects are named, it
+// returns only theirs.
+func (o *Operator) Findings(of ...health.Object) map[health.Object][]health.Finding {
+	found, latest := map[health.Object][]health.Finding{}, o.node.Monitor().Latest()
+	if latest == nil {
+		return found
+	}
+	for _, f := range latest.Findings {
+		if len(of) > 0 && !slices.Contains(of, f.Object) || !o.mayDescribeObject(f.Object) {
+			continue
+		}
+		f.Evidence = slices.DeleteFunc(slices.Clone(f.Evidence), func(x health.Fact) bool {
+			return x.Content && !o.MayReadContent(f.Object) || x.Topic != "" && o.Authorize(access.Describe, access.Topic, x.Topic) != nil
+		})
+		found[f.Object] = append(found[f.Object], f)
+	}
+	return found
+}
+
+// MayReadContent reports whether the principal may see parts of an object's messages, such as routing keys.
+func (o *Operator) MayReadContent(x health.Object) bool {
+	return o.authorizeObject(access.Consume, x) == nil
+}
+
+func (o *Operator) mayDescribeObject(x health.Object) bool {
+	return (x.Vhost == "" || x.Vhost == o.Tenant) && o.authorizeObject(access.Describe, x) == nil
+}
+
+// authorizeObject checks a permission on the object of a finding or a rule. Objects without rights of their own are for
+// administrators, and the role Monitoring may describe them.
+func (o *Operator) authorizeObject(a access.Action, x health.Object) error {
+	switch {
+	case x.Kind == health.Queue, x.Kind == health.Topic, x.Kind == health.Stream:
+		return o.Authorize(a, access.Topic, x.Name)
+	case x.Kind == health.Exchange:
+		return o.Authorize(a, access.Exchange, x.Name)
+	case x.Kind == health.Group && x.Stream != "":
+		return cmp.Or(o.Authorize(a, access.Topic, x.Stream), o.AuthorizeGroup(a, GroupRef{Name: x.Name, Stream: x.Stream}))
+	case x.Kind == health.Group && a == access.Alter:
+		return o.Authorize(access.AlterConfigs, access.Group, x.Name)
+	case x.Kind == health.Group:
+		return o.Authorize(a, access.Group, x.Name)
+	case a == access.Describe:
+		return o.RequireMonitoring()
+	}
+	return o.RequireAdministrator()
+}

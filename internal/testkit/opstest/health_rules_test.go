@@ -1,0 +1,94 @@
+package opstest
+
+import (
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/ops/health"
+	"github.com/polylog-mq/polylog/internal/state/access"
+	"github.com/polylog-mq/polylog/internal/state/member"
+	"github.com/polylog-mq/polylog/internal/state/unroutable"
+)
+
+func TestFlowsAndRules(t *testing.T) {
+	t.Parallel()
+	everywhere(t, map[string]func(*node){"an absent worker": reportAbsentWorker, "a misspelt queue": reportMisspeltQueue, "refused rules": refuseRules})
+}
+
+func reportAbsentWorker(n *node) {
+	n.cli("queue", "create", "mails")
+	n.enqueue("mails", "a", "b")
+	n.cli("check", "flows", "mails")
+	n.cli("health", "expect", "queue/mai*", "--max-lag", "1ms")
+	n.reports("flows&name=mails", apitypes.HarmLag, `queue "mails" in vhost "/" is `)
+	n.contains(n.cli("health"), "READER_BEHIND queue/mails", "cause     no-consumer", "waiting 2", "polylog health expect queue/mails --max-lag")
+	n.cli("check", "flows", "mails", "--max-lag", "1h")
+
+	n.addUser("stranger", "management")
+	for who, want := range map[access.Principal]int{{Loopback: true}: 1, {Name: "stranger"}: 0} {
+		op, err := ops.NewOperator(n.Server, who, "")
+		n.must(err)
+		mails := health.Object{Kind: health.Queue, Vhost: "/", Name: "mails"}
+		if got := op.Findings(mails)[mails]; len(got) != want {
+			n.t.Errorf("%s sees the findings %+v", who, got)
+		}
+	}
+
+	n.cli("health", "mute", "READER_BEHIND", "queue/mails", "--for", "2h", "--reason", "migration")
+	n.contains(n.cli("check", "flows", "mails"), "1 muted", "(muted until ")
+	n.contains(n.cli("health", "rules"), "queue/mai*", "expect a max lag of 1ms", "mute READER_BEHIND", "migration")
+	exported := n.api("GET", "/v1/management/definitions", "")
+	if n.contains(exported, `"health_rules"`, `"mai*"`); strings.Contains(exported, "migration") || strings.Contains(exported, "health-rules") {
+		n.t.Errorf("the export has a temporary mute, or a rule's parameter:\n%s", exported)
+	}
+	n.cli("health", "unmute", "READER_BEHIND", "queue/mails")
+	n.fails(1, "check", "flows", "mails")
+	n.cli("health", "expect", "queue/mai*", "--remove")
+	n.cli("check", "flows", "mails")
+}
+
+func reportMisspeltQueue(n *node) {
+	n.Broker().Metadata.CountUnroutable("/", "", []byte("mials"), unroutable.Dropped)
+	const path = "/v1/health?checks=flows&name=amq.default"
+	if h := decoded[apitypes.Health](n, n.api("GET", path, "")); !h.Healthy || len(h.Notes) != 1 {
+		n.t.Errorf("a single drop is no note: %+v", h)
+	}
+	n.contains(n.fails(1, "check", "flows", "amq.default", "--max-lag", "0s"), "UNROUTABLE exchange/amq.default", "routing key mials")
+	n.addUser("observer", "monitoring")
+	report := n.as("observer:secret").api("GET", path, "")
+	if n.contains(report, "UNROUTABLE"); strings.Contains(report, "mials") {
+		n.t.Errorf("a user who may read no messages sees the key:\n%s", report)
+	}
+	n.cli("queue", "create", "mials")
+	n.cli("check", "flows", "amq.default", "--max-lag", "0s")
+}
+
+func refuseRules(n *node) {
+	n.addUser("team", "management")
+	n.api("PUT", "/v1/users/team/permission", `{"configure":".*","write":".*","read":".*"}`)
+	for body, status := range map[string]int{
+		`{"kind":"queue","name":"own-*"}`:               http.StatusForbidden,
+		`{"kind":"node","name":"1","mute":"DISK_LOW"}`:  http.StatusForbidden,
+		`{"kind":"node","name":"1","mute":"DISK_FULL"}`: http.StatusBadRequest,
+		`{"kind":"queue","name":"own","maxLag":"0s"}`:   http.StatusBadRequest,
+		`{"kind":"queue","name":"own","maxLag":"soon"}`: http.StatusBadRequest,
+	} {
+		n.as("team:secret").wantStatus(status, "POST", "/v1/health/rules", body)
+	}
+	n.wantStatus(http.StatusNotFound, "POST", "/v1/health/rules/remove", `{"kind":"queue","name":"own"}`)
+}
+
+func TestRulesNeverRaiseTheLevel(t *testing.T) {
+	t.Parallel()
+	n := startOn(t, vfs.NewMem(), member.OldestLevel, &sharedLog{})
+	_, errs, code := n.tryCLI("", "health", "expect", "queue/mails")
+	if n.contains(errs, "finish-upgrade"); code == 0 || n.Broker().FeatureLevel() != member.OldestLevel {
+		t.Errorf("the exit code is %d, and the level %d", code, n.Broker().FeatureLevel())
+	}
+	n.cli("check", "flows")
+}
