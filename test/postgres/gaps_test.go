@@ -119,46 +119,17 @@ func TestNewTablesInAListedPublication(t *testing.T) {
 	w.must("PUT", "/source/pause", nil)
 	w.awaitRows("shop", "SELECT count(*) FROM pg_replication_slots WHERE active", "0")
 	w.createTables("kept", "emptied")
-	w.sql("shop", `CREATE TABLE listed (id int PRIMARY KEY); ALTER PUBLICATION shop ADD TABLE listed`)
+	w.sql("shop", `CREATE TABLE listed (id int PRIMARY KEY); ALTER PUBLICATION shop ADD TABLE listed; CREATE TABLE unused (id int PRIMARY KEY)`)
 	w.sql("shop", "INSERT INTO listed VALUES (1); DELETE FROM listed; DELETE FROM emptied")
-	w.awaitRows("shop", "SELECT sum(n_tup_del) FROM pg_stat_user_tables", "3")
-	// The statistics lack this delete, as they lack those of the last seconds.
-	w.sql("shop", `SET track_counts = off; CREATE TABLE outbox (id int PRIMARY KEY); INSERT INTO outbox VALUES (1); DELETE FROM outbox;
-		CREATE TABLE unused (id int PRIMARY KEY)`)
+	// The statistics count this delete like the others.
+	w.sql("shop", "BEGIN; DELETE FROM kept; ROLLBACK")
+	w.awaitRows("shop", "SELECT sum(n_tup_del) FROM pg_stat_user_tables", "4")
 	w.must("PUT", "/source/resume", nil)
 	w.awaitEvents("shop.public.kept", 1)
-	w.awaitStatus("source", `rows were deleted from the new table \"public.emptied\" before it was published (about 1)`)
-	w.awaitStatus("source", `the new table \"public.outbox\" was written before it was published, and its snapshot is empty`)
-	w.acknowledge(2)
-}
-
-// A session reports its deletes to the statistics only between transactions.
-func TestDeletesThatTheStatisticsShowLate(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t)
-	w.createTables("old")
-	w.must("PUT", "/source/config", w.source("shop", settings{"publish.via.partition.root": "true"}))
-	w.awaitEvents("shop.public.old", 1)
-	w.must("PUT", "/source/pause", nil)
-	w.awaitRows("shop", "SELECT count(*) FROM pg_replication_slots WHERE active", "0")
-	w.createTables("calm", "thinned")
-	w.sql("shop", "CREATE TABLE parted (id int PRIMARY KEY) PARTITION BY RANGE (id); CREATE TABLE part PARTITION OF parted DEFAULT")
-	conn, err := w.db.Connect(context.Background(), "shop")
-	w.check(err)
-	t.Cleanup(func() { conn.Close() })
-	w.check(conn.Run(context.Background(), `BEGIN; INSERT INTO thinned VALUES (2), (3); DELETE FROM thinned WHERE id = 3;
-		INSERT INTO parted VALUES (1), (2); DELETE FROM parted; COMMIT; BEGIN`))
-	w.must("PUT", "/source/resume", nil)
-	w.awaitEvents("shop.public.thinned", 2)
-	w.check(conn.Run(context.Background(), "COMMIT"))
-
-	// These deletes have events, which a restart does not forget.
-	w.sql("shop", "DELETE FROM calm; DELETE FROM thinned WHERE id = 2")
-	w.awaitEvents("shop.public.thinned", 4)
 	w.whilePaused()
-	w.awaitStatus("source", `rows were deleted from the new table \"public.thinned\" before it was published (about 1)`)
-	w.awaitStatus("source", `rows were deleted from the new table \"public.parted\" before it was published (about 2)`)
-	w.acknowledge(2)
+	w.awaitStatus("source", `"written_before_publication","text":"\"public.emptied\", \"public.kept\": `)
+	w.awaitStatus("source", `"unacknowledged_losses","number":0`)
+	w.awaitStatus("source", `"healthy":true`)
 }
 
 func TestPublicationForAllTables(t *testing.T) {

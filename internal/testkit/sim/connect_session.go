@@ -143,10 +143,8 @@ func (s *sourceSession) Describe(ctx context.Context, _ uint32) (pgcdc.Descripti
 	})
 }
 
-// Writes implements pgcdc.Catalog. The server keeps no statistics, and has no files.
-func (*sourceSession) Writes(context.Context, uint32) (pgcdc.Writes, error) {
-	return pgcdc.Writes{}, nil
-}
+// Written implements pgcdc.Catalog. The server has no files.
+func (*sourceSession) Written(context.Context, uint32) (bool, error) { return false, nil }
 
 // Traces implements pgcdc.Catalog. The server is never upgraded.
 func (*sourceSession) Traces(context.Context, []pgcdc.Table) (pgcdc.Traces, error) {

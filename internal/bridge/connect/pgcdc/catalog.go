@@ -210,17 +210,15 @@ func (s *session) Describe(ctx context.Context, table uint32) (d Description, er
 	return d, err
 }
 
-const writesQuery = `
-SELECT sum(pg_stat_get_tuples_deleted(leaf.oid)), bool_or(pg_relation_size(leaf.oid) > 0), pg_current_wal_flush_lsn()
-FROM pg_class c, LATERAL ` + leavesOf + ` WHERE c.oid = $1`
+const writtenQuery = `SELECT bool_or(pg_relation_size(leaf.oid) > 0) FROM pg_class c, LATERAL ` + leavesOf + ` WHERE c.oid = $1`
 
-// Writes implements Catalog.
-func (s *session) Writes(ctx context.Context, table uint32) (Writes, error) {
-	rows, err := s.sql.Query(ctx, writesQuery, table)
+// Written implements Catalog.
+func (s *session) Written(ctx context.Context, table uint32) (bool, error) {
+	rows, err := s.sql.Query(ctx, writtenQuery, table)
 	if err != nil || len(rows) == 0 {
-		return Writes{}, plugin.Temporary(err) // the table may just have been dropped
+		return false, plugin.Temporary(err) // the table may just have been dropped
 	}
-	return Writes{Deleted: rows[0].Int(0), HasPages: rows[0].Bool(1), End: pgoutput.ParseLSN(rows[0][2])}, nil
+	return rows[0].Bool(0), nil
 }
 
 // Type implements Catalog.

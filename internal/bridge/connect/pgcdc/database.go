@@ -35,8 +35,8 @@ type Catalog interface {
 	SetIdentity(ctx context.Context, table Table, identity string) error
 	// Describe returns a table's columns and key as they are now, and nothing if it has been dropped.
 	Describe(ctx context.Context, table uint32) (Description, error)
-	// Writes returns the traces that changes have left in a table and its partitions.
-	Writes(ctx context.Context, table uint32) (Writes, error)
+	// Written reports whether a row has been inserted into a table or its partitions, even by an aborted transaction.
+	Written(ctx context.Context, table uint32) (bool, error)
 	// Traces returns what has happened to the publication and to tables or partitions. The slot and the publication must exist.
 	Traces(ctx context.Context, tables []Table) (Traces, error)
 	// Type describes a column's type.
@@ -187,16 +187,6 @@ type Storage struct {
 
 // String returns the name that filters match.
 func (t Table) String() string { return t.Schema + "." + t.Name }
-
-// Writes has the traces of a table's changes, including aborted ones.
-type Writes struct {
-	// Deleted counts rows by the server's statistics, which lag by some seconds and start anew after a crash.
-	Deleted int64
-	// HasPages says that the table's file is not empty, so that a row has been inserted.
-	HasPages bool
-	// End is after the commits of the deletes that are counted.
-	End LSN
-}
 
 // Traces shows what has happened in a database since pg_upgrade has created it.
 type Traces struct {

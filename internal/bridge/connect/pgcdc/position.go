@@ -100,15 +100,9 @@ func (p *position) append(dst []byte) []byte {
 			dst = codec.AppendBytes(codec.AppendUvarint(dst, p.tables[i].past.files), p.tables[i].past.names)
 			dst = codec.AppendUvarint(dst, p.tables[i].past.key)
 		}
-		watches := slices.ContainsFunc(p.tables, func(e tracked) bool { return e.early.possible })
-		if watches || slices.ContainsFunc(p.tables, func(e tracked) bool { return e.past.initials != "" }) {
+		if slices.ContainsFunc(p.tables, func(e tracked) bool { return e.past.initials != "" }) {
 			for i := range p.tables {
 				dst = codec.AppendBytes(dst, string(p.tables[i].past.initials))
-			}
-		}
-		if watches {
-			for i := range p.tables {
-				dst = codec.AppendUvarint(codec.AppendBool(dst, p.tables[i].early.possible), p.tables[i].early.streamed)
 			}
 		}
 	}
@@ -153,9 +147,10 @@ func readPosition(b []byte) (p position, err error) {
 			p.tables[i].past.initials = initials(r.String(len(b)))
 		}
 	}
-	if r.Len() > 0 {
-		for i := range p.tables {
-			p.tables[i].early = earlyDeletes{possible: r.Bool(), streamed: small()}
+	if r.Len() > 0 { // release 1.0.0 has counted deletes here
+		for range p.tables {
+			r.Bool()
+			small()
 		}
 	}
 	if err := r.Close(); err != nil {

@@ -186,7 +186,7 @@ func (r *run) show(phase string, facts ...plugin.Fact) {
 	r.task.Show(slices.Concat([]plugin.Fact{
 		{Name: "phase", Text: phase},
 		{Name: "captured_tables", Number: r.at.captured(), Warning: r.warning},
-	}, facts, r.lossFacts())...)
+	}, facts, r.lossFacts(), r.at.earlyWrites())...)
 }
 
 // openSlot creates the slot for a connector without a position, or makes sure that it is free and

@@ -150,11 +150,6 @@ func (s *snapshot) read(ctx context.Context, t *reading) error {
 	if err != nil {
 		return cmp.Or(heldErr, fmt.Errorf("take a snapshot of %q: %w", t.Table, err))
 	}
-	if isEmpty := s.heldTable != t && !t.begun && !t.startsOver; isEmpty && s.at.entry(t.Table).marks&filled != 0 {
-		s.note("the new table %q was written before it was published, and its snapshot is empty, so unless those rows were rolled back, "+
-			"they were deleted and have no events: "+publishAtOnce, t.Table)
-		s.at.entry(t.Table).early = earlyDeletes{}
-	}
 	s.finished = append(s.finished, t.Table)
 	return nil
 }

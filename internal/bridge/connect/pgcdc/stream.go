@@ -40,7 +40,6 @@ type stream struct {
 	// The times of the last confirmation, the last idle work and the last message.
 	confirmed, idled, heard time.Duration
 	silent, tablesDue       bool
-	deleteWatches           map[uint32]*deleteWatch
 }
 
 func (r *run) stream(ctx context.Context) error {
@@ -56,7 +55,7 @@ func (r *run) stream(ctx context.Context) error {
 		return err
 	}
 	now := r.task.Mono()
-	s := &stream{run: r, relations: map[uint32]*table{}, deleteWatches: map[uint32]*deleteWatch{}, confirmed: now, idled: now, heard: now}
+	s := &stream{run: r, relations: map[uint32]*table{}, confirmed: now, idled: now, heard: now}
 	r.task.Report(nil)
 	s.showLag()
 	for {
@@ -186,9 +185,6 @@ func (s *stream) handleChange(ctx context.Context, m *pgoutput.Message) error {
 			if err = s.change(ctx, t, m, s.db); s.commit < s.at.routedBefore && s.messages != messages {
 				s.routedInsert(t.Table)
 			}
-			if m.Kind == pgoutput.Delete && err == nil && !s.repeating {
-				s.sawDelete(t)
-			}
 		}
 		if err != nil {
 			return err
@@ -263,9 +259,6 @@ func (s *stream) findTables(ctx context.Context) error {
 		return err
 	}
 	due, err := s.track(ctx, &p, captured, added, false)
-	if err == nil {
-		err = s.watchDeletes(ctx)
-	}
 	if err != nil {
 		return err
 	}

@@ -29,8 +29,6 @@ type table struct {
 	firstEvent func()
 	// keyFreed, unless it is nil, is called for each delete event, also for one that is half of an update of the key.
 	keyFreed func()
-	// watchesDeletes is false once the stream knows that the table's deletes need not be counted.
-	watchesDeletes bool
 }
 
 type column struct {
@@ -44,7 +42,7 @@ type column struct {
 }
 
 func (c *connector) newTable(ctx context.Context, catalog Catalog, name Table, d *Description) (*table, error) {
-	t := &table{Table: name, topic: c.topicOf(name), columns: make([]column, len(d.Columns)), watchesDeletes: true}
+	t := &table{Table: name, topic: c.topicOf(name), columns: make([]column, len(d.Columns))}
 	t.schemaName = t.topic
 	if c.avroSchemas {
 		t.schemaName = avroName(t.schemaName)

@@ -50,7 +50,7 @@ const (
 	routed
 	// requested: a user or a signal has asked for a snapshot of the table.
 	requested
-	// filled: the table waits for its first snapshot, and had rows before it was published.
+	// filled: the table was new, and had been written before it was published.
 	filled
 )
 
@@ -75,7 +75,6 @@ type tracked struct {
 	changedBy uint32
 	marks     marks
 	past      columnHistory
-	early     earlyDeletes
 }
 
 // identity finds an entry. A table goes by its name, which gives the topic, and a partition by its OID.
@@ -195,7 +194,6 @@ func (c *comparison) table(ctx context.Context, t Table, adopted bool) (e tracke
 	var cause string
 	switch {
 	case !known && (adopted || !c.needsFirstSnapshot(t)):
-		e.marks &^= filled
 		return c.restart(e, current), true, nil
 	case !known && c.altered:
 		return c.restart(e, stale), true, nil
@@ -399,7 +397,7 @@ func (c *comparison) leftOver() (kept []tracked) {
 func (p *position) finish(tables []Table) {
 	for _, t := range tables {
 		e := p.entry(t)
-		e.state, e.marks = current, e.marks&^(joined|unstreamed|filled)
+		e.state, e.marks = current, e.marks&^(joined|unstreamed)
 	}
 }
 
