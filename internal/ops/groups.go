@@ -113,6 +113,8 @@ type Position struct {
 	// Lag is the number of waiting records, and Behind is the age of the oldest one.
 	Lag    int64
 	Behind time.Duration
+	// AgeError says why Behind is unknown. Without it, Behind is 0 only if no waiting offset has a record.
+	AgeError error
 	// Pending is the number of records that were delivered and not acknowledged.
 	Pending int64
 	// Member is the client that the partition is assigned to, "" if none.
@@ -241,7 +243,7 @@ func (m *Meter) complete(b *broker.Broker, g *Group) {
 	for i := range g.Positions {
 		p := &g.Positions[i]
 		if p.Lag > 0 {
-			p.Behind = m.Age(b.QueueOf(p.Log), record.Offset(max(p.At, p.Start)))
+			p.Behind, p.AgeError = m.Age(b.QueueOf(p.Log), record.Offset(max(p.At, p.Start)))
 		}
 	}
 	g.sumPositions()

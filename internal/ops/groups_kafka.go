@@ -21,7 +21,7 @@ import (
 // kafkaGroups measures the named group, or all groups if name is "".
 func (m *Meter) kafkaGroups(ctx context.Context, b *broker.Broker, name string, silent Silent) (all []Group, err error) {
 	shares := sync.OnceValues(func() (map[string][]sharegroups.Offset, error) { return sharesByGroup(ctx, b, name) })
-	for _, id := range silent.answering(b) {
+	for _, id := range silent.Answering(b) {
 		some, err := broker.AwaitValueContext(ctx, func(done func([]broker.GroupSurvey, error)) { b.Groups.SurveyGroups(id, name, done) })
 		if err != nil {
 			return nil, err

@@ -67,7 +67,8 @@ func (m *Meter) pendingFor(b *broker.Broker, log *shard.Partition, e *redisgroup
 		waited = max(m.Now().Sub(TimeOf(e.Delivered)), 0)
 	}
 	if e.Count > 1 || e.Delivered == 0 {
-		waited = max(waited, m.Age(b.QueueOf(log), max(e.Offset, start)))
+		age, _ := m.Age(b.QueueOf(log), max(e.Offset, start)) // the time of its delivery is a lower bound
+		waited = max(waited, age)
 	}
 	return waited
 }

@@ -32,20 +32,27 @@ type place struct {
 	// These three queue counters are set when the cached time is that of a queue's oldest
 	// message. The oldest message cannot change unless one of the counters does.
 	waiting, settled, published int64
+	// open is the last stable offset plus 1 while a transaction is open. Its abort can change which record is first.
+	open record.Offset
 }
 
 // maxCached bounds each generation of a Meter's cache.
 const maxCached = 1 << 15
 
-// Age returns how long ago the first record at or after offset o was appended, or 0 if there is
-// no such record.
-func (m *Meter) Age(q *queues.Queue, o record.Offset) time.Duration {
-	return m.since(place{partition: q.ID(), offset: o}, func() int64 { return q.AppendTime(o) })
+// Age returns how long ago the first record at or after offset o was appended. It is 0 if there is no such record, and
+// otherwise positive.
+func (m *Meter) Age(q *queues.Queue, o record.Offset) (time.Duration, error) {
+	at := place{partition: q.ID(), offset: o}
+	bounds, _ := q.Partition().LastBounds()
+	if bounds.Stable < bounds.High {
+		at.open = bounds.Stable + 1
+	}
+	return m.since(at, func() (int64, error) { return q.AppendTime(o) })
 }
 
 // since returns the age of a cached timestamp. On a cache miss it calls find, which returns 0
 // if there is no timestamp.
-func (m *Meter) since(at place, find func() int64) time.Duration {
+func (m *Meter) since(at place, find func() (int64, error)) (_ time.Duration, err error) {
 	m.mu.Lock()
 	stamp, recent := m.recent[at]
 	if !recent {
@@ -53,8 +60,8 @@ func (m *Meter) since(at place, find func() int64) time.Duration {
 	}
 	m.mu.Unlock()
 	if stamp == 0 {
-		if stamp = find(); stamp == 0 {
-			return 0
+		if stamp, err = find(); stamp == 0 {
+			return 0, err
 		}
 	}
 	// A record that a wrong clock has dated in the future ages from now on, or a consumer that is
@@ -71,7 +78,7 @@ func (m *Meter) since(at place, find func() int64) time.Duration {
 		m.recent[at] = stamp
 		m.mu.Unlock()
 	}
-	return now.Sub(time.UnixMilli(stamp))
+	return max(now.Sub(time.UnixMilli(stamp)), 1), nil
 }
 
 // OldestMessage returns the age of a queue's oldest message that is ready or held by a
@@ -90,13 +97,15 @@ func (m *Meter) OldestMessage(ctx context.Context, q *queues.Queue) time.Duratio
 	if floor >= end {
 		return 0
 	}
-	return m.since(place{q.ID(), floor, s.Ready + s.Unacked, s.Settled, s.Published}, func() int64 {
+	at := place{partition: q.ID(), offset: floor, waiting: s.Ready + s.Unacked, settled: s.Settled, published: s.Published}
+	age, _ := m.since(at, func() (int64, error) {
 		spans, err := broker.AwaitValueContext(ctx, func(done func([]queues.Span, error)) { q.Waiting(floor, end, done) })
 		if err != nil || len(spans) == 0 {
-			return 0
+			return 0, err
 		}
 		return q.AppendTime(spans[0].First)
 	})
+	return age
 }
 
 // recountWindow is the number of queues that Recount queries concurrently.

@@ -112,14 +112,14 @@ func (s Silent) without(parts []*shard.Partition) []*shard.Partition {
 	return slices.DeleteFunc(slices.Clone(parts), func(p *shard.Partition) bool { return s.Hides(p) })
 }
 
-// answering returns the data shards that are not silent.
-func (s Silent) answering(b *broker.Broker) []record.ShardID {
+// Answering returns the data shards that are not silent.
+func (s Silent) Answering(b *broker.Broker) []record.ShardID {
 	return slices.DeleteFunc(slices.Clone(b.Shards()), func(id record.ShardID) bool { return slices.Contains(s, id) })
 }
 
 // partitionsWithGroups returns the partitions that have Redis groups, except in silent shards.
 func (s Silent) partitionsWithGroups(ctx context.Context, b *broker.Broker) ([]*shard.Partition, error) {
-	return broker.AwaitValueContext(ctx, func(done func([]*shard.Partition, error)) { b.RedisGroups.Partitions(s.answering(b), done) })
+	return broker.AwaitValueContext(ctx, func(done func([]*shard.Partition, error)) { b.RedisGroups.Partitions(s.Answering(b), done) })
 }
 
 // Err returns an Unavailable error that names the silent shards, or nil if there are none.

@@ -12,6 +12,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/sql/plan"
 	"github.com/polylog-mq/polylog/internal/sql/syntax"
 	"github.com/polylog-mq/polylog/internal/sql/task"
+	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // lossWarning returns a Query.Warning if the query has more losses than a user has accepted, or else "".
@@ -123,6 +124,16 @@ func (q *storedQuery) lateRows() int64 {
 	defer q.losses.mu.Unlock()
 	seen, accepted := &q.losses.seen, &q.spec.Accepted
 	return max(seen.Late-accepted.Late, 0) + max(seen.SlightlyUnordered-accepted.SlightlyUnordered, 0)
+}
+
+// undecodable returns Query.Undecodable, as of the latest status.
+func (e *Engine) undecodable(q *storedQuery) int64 {
+	if !e.broker.Has(member.UndecodableAccepted) { // nobody could end the warning
+		return 0
+	}
+	q.losses.mu.Lock()
+	defer q.losses.mu.Unlock()
+	return max(q.losses.seen.Undecodable-q.spec.Accepted.Undecodable, 0)
 }
 
 // claimRefresh reports whether the caller should ask for a new status.

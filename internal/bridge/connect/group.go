@@ -19,6 +19,14 @@ func groupOf(j *job.Job) string {
 	return "connect-" + j.Name
 }
 
+// Group returns the consumer group that shows a sink's position, or "" if it has none.
+func (c *Connector) Group() string {
+	if !c.spec.Sink {
+		return ""
+	}
+	return groupOf(c.job)
+}
+
 // addOffset adds a partition's offset to a commit. The partitions of a topic must be added together.
 func addOffset(topics []group.CommitTopic, key partitionKey, name string, offset int64) []group.CommitTopic {
 	if len(topics) == 0 || topics[len(topics)-1].Topic != key.Topic {

@@ -232,6 +232,9 @@ type SinkPosition struct {
 	Partition *shard.Partition
 	// Next is the first offset that is not committed as written, or -1 before the first commit.
 	Next int64
+	// Batching is as in plugin.Batcher, or 0. ReadAll is set if the task had read all of its input at its latest commit.
+	Batching time.Duration
+	ReadAll  bool
 }
 
 // SinkPositions returns a sink's position in each partition of its topics. A source has none.
@@ -243,8 +246,13 @@ func (s *Service) SinkPositions(ctx context.Context, c *Connector) (all []SinkPo
 	if err != nil {
 		return nil, err
 	}
+	var batching time.Duration
+	if batcher, _, _ := instance[plugin.Batcher](s, c); batcher != nil { // an error of the setup is for the task to report
+		batching = batcher.Batching()
+	}
 	for _, in := range s.inputsOf(p.Tenant(), p.spec) {
-		all = append(all, SinkPosition{in.Partition, p.offsetIn(in)})
+		task := slices.IndexFunc(p.job.Tasks, in.isReadBy)
+		all = append(all, SinkPosition{in.Partition, p.offsetIn(in), batching, task >= 0 && p.positions[task].waiting == 0})
 	}
 	return all, nil
 }

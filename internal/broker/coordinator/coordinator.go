@@ -66,6 +66,7 @@ func New(n *shard.Node, catalog Catalog, d Definitions, s group.Settings) (*Coor
 	n.RegisterQuery(func() shard.Query { return new(logStartsQuery) })
 	n.RegisterQuery(func() shard.Query { return &summaryQuery{co: c} })
 	n.RegisterQuery(func() shard.Query { return new(outcomesQuery) })
+	n.RegisterQuery(func() shard.Query { return &openQuery{co: c} })
 	return c, Hooks{c}
 }
 

@@ -26,11 +26,11 @@ func (q *appendTimeQuery) Request(f *codec.Fields) {
 func (q *appendTimeQuery) Reply(f *codec.Fields) { codec.Int(f, &q.ms) }
 
 func (q *appendTimeQuery) Answer(s *shard.Shard, done func(error)) {
-	s.ReadReplica(q.id, done, func(p *shard.Replica) error {
+	s.ReadReplica(q.id, done, func(p *shard.Replica) (err error) {
 		if p.Partition().Topic() != nil { // a reader's errors name the topic
-			q.ms = q.queues.of(p.Partition()).AppendTime(q.offset)
+			q.ms, err = q.queues.of(p.Partition()).AppendTime(q.offset)
 		}
-		return nil
+		return err
 	})
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/route"
 	"github.com/polylog-mq/polylog/internal/state/topic"
+	"github.com/polylog-mq/polylog/internal/store"
 )
 
 // Reader reads a queue's log, usually a stream's, record by record without consuming
@@ -31,6 +32,8 @@ type Reader struct {
 	left   atomic.Bool
 	// browsing is set for Browse: the reader is not counted in statistics.
 	browsing bool
+	// undecided is set if the reader also takes the records of open transactions.
+	undecided bool
 }
 
 // Read returns a reader that starts at an offset, or at the log start offset if that is higher.
@@ -78,7 +81,10 @@ func (r *Reader) FillWithin(limit int) (ok bool, oversize int, err error) {
 			return false, 0, fmt.Errorf("reading %q: %w", r.q.Name(), err)
 		}
 		r.next = max(r.next, r.log.LogStartOffset())
-		if r.seen = r.log.LastStable(); r.next >= r.seen {
+		if r.seen = r.log.LastStable(); r.undecided {
+			r.seen = r.log.HighWatermark()
+		}
+		if r.next >= r.seen {
 			r.buffer.size = 0
 			return false, 0, nil
 		}
@@ -207,32 +213,49 @@ func (q *Queue) Last(end record.Offset) (record.Offset, error) {
 	return max(log.LogStartOffset(), end-1), nil
 }
 
-// AppendTime returns when the first record at or after offset o was appended, in ms since the
-// Unix epoch, or 0 if no such record can be read. It may read the disk. Lag in seconds is
-// measured from this time, because producers can set any timestamp on a record. For a record that
-// only the bucket has, the time is an estimate.
-func (q *Queue) AppendTime(o record.Offset) int64 {
+// AppendTime returns when the first record at or after offset o was appended, in ms since the Unix epoch, or 0 if only
+// markers and aborted or deleted records follow. A record of an open transaction counts. Lag in seconds is measured
+// from this time, because producers can set any timestamp on a record. For a record that only the bucket has, the time
+// is an estimate. AppendTime may read the disk, and has the errors of Fill.
+func (q *Queue) AppendTime(o record.Offset) (int64, error) {
 	p := q.part.Replica()
 	if p == nil {
 		x := &appendTimeQuery{queues: q.owner.all, id: q.ID(), offset: o}
-		if x.queues.node.AwaitQuery(q.part.Shard(), x, shard.Recent) != nil {
-			return 0
+		if err := x.queues.node.AwaitQuery(q.part.Shard(), x, shard.Recent); err != nil {
+			return 0, err
 		}
-		return x.ms
+		return x.ms, nil
 	}
 	if ms, tiered := p.EstimateAppendTime(o); tiered {
-		return ms
+		return ms, nil
 	}
+	r := q.Browse(o)
+	r.NoWait, r.undecided = true, true
+	defer r.Close()
+	if more, err := r.Fill(); !more {
+		return 0, err
+	}
+	r.Take()
+	return r.Appended(), nil
+}
+
+// BlockedBy reports whether a reader of committed records gets nothing at offset o because a transaction is open, and
+// returns that transaction's producer id. It may read the disk, and has the errors of Fill.
+func (q *Queue) BlockedBy(o record.Offset) (producer int64, blocked bool, _ error) {
 	r := q.Browse(o)
 	r.NoWait = true
 	defer r.Close()
-	if more, err := r.Fill(); err != nil || !more {
-		return 0
+	if more, err := r.Fill(); more || err != nil || o > r.seen || r.seen >= r.log.HighWatermark() {
+		return 0, false, err
 	}
-	for rec := r.Take(); rec != nil; rec = r.Take() {
-		if rec.Offset >= o {
-			return r.Appended()
-		}
+	res := shard.Result{NoWait: true}
+	defer res.Release()
+	if _, err := r.log.Read(&res, r.seen, r.log.HighWatermark(), 1); err != nil {
+		return 0, false, fmt.Errorf("reading %q at offset %d: %w", q.Name(), r.seen, err)
 	}
-	return 0
+	err := res.Walk(func(_ *store.Run, h *record.Header, _ []byte) error {
+		producer, blocked = h.ProducerID, h.Transactional()
+		return record.SkipRest
+	})
+	return producer, blocked, err
 }

@@ -72,6 +72,7 @@ const (
 	QueryRedisGroups
 	QueryLogStarts
 	queryCount
+	QueryOpenTransactions
 	numQueryKinds
 )
 

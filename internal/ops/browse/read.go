@@ -108,7 +108,8 @@ func (l *Log) OffsetAt(at time.Time) (record.Offset, error) {
 func (l *Log) LastWritten() int64 {
 	bounds := l.LastBounds()
 	if at, err := l.queue().Last(bounds.Stable); err == nil && at < bounds.High {
-		return l.queue().AppendTime(at)
+		ms, _ := l.queue().AppendTime(at) // 0 says that the time is unknown
+		return ms
 	}
 	return 0
 }

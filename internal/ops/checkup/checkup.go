@@ -60,6 +60,8 @@ type round struct {
 	queries func() []sql.TenantQuery
 	queues  func() (*queueSurvey, error)
 	targets func() ([]target, error)
+
+	transactions func() map[int64]string
 }
 
 func newRound(ctx context.Context, n ops.Node, asked *Request) *round {
@@ -69,6 +71,7 @@ func newRound(ctx context.Context, n ops.Node, asked *Request) *round {
 	c.queries = sync.OnceValue(func() []sql.TenantQuery { return n.SQL().PersistentQueries(ctx) })
 	c.queues = sync.OnceValues(func() (*queueSurvey, error) { return c.surveyQueues(ctx) })
 	c.targets = sync.OnceValues(func() ([]target, error) { return c.surveyTargets(ctx) })
+	c.transactions = sync.OnceValue(func() map[int64]string { return c.nameTransactions(ctx) })
 	c.links = sync.OnceValues(func() ([]ops.LinkStatus, error) {
 		ctx, cancel := context.WithTimeout(ctx, ops.RefreshTimeout)
 		defer cancel()

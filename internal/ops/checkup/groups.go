@@ -4,8 +4,8 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"time"
 
+	"github.com/polylog-mq/polylog/internal/bridge/connect"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/ops"
@@ -31,7 +31,7 @@ func shareObject(name string) health.Object {
 	return groupObject(ops.GroupID{Tenant: metadata.DefaultTenant, Name: name})
 }
 
-func observeLag(_ context.Context, c *round) (string, error) {
+func observeLag(ctx context.Context, c *round) (string, error) {
 	groups, err := c.groups()
 	if err != nil {
 		return "", fmt.Errorf("the lag is unknown: %w", err)
@@ -39,9 +39,20 @@ func observeLag(_ context.Context, c *round) (string, error) {
 	if c.Name != "" && len(groups) == 0 {
 		return "", notFoundf("there is no group %q", c.Name)
 	}
+	sinks := c.sinksByGroup()
 	for i := range groups {
-		for j := range groups[i].Positions {
-			c.Readers = append(c.Readers, c.groupReader(&groups[i], &groups[i].Positions[j]))
+		g := &groups[i]
+		var written map[*shard.Partition]connect.SinkPosition
+		if x := sinks[g.Name]; x != nil && g.Kind == ops.Kafka && g.Lag > 0 {
+			written = c.sinkPartitions(ctx, x)
+		}
+		for j := range g.Positions {
+			r := c.groupReader(g, &g.Positions[j])
+			if p, isSink := written[g.Positions[j].Log]; isSink {
+				r.Consumers = 1
+				allowBatching(&r, p)
+			}
+			c.Readers = append(c.Readers, r)
 		}
 	}
 	if c.MaxLag != nil {
@@ -70,26 +81,18 @@ func (c *round) groupReader(g *ops.Group, p *ops.Position) health.Reader {
 	if r.Waiting == 0 {
 		return r
 	}
-	bounds, _ := p.Log.LastBounds()
-	if setAge(&r, bounds, p.Behind); r.Waiting == 0 {
+	due, age, err := r.Passed, p.Behind, p.AgeError
+	if r.Found > 0 && slices.ContainsFunc(g.Positions, func(p ops.Position) bool { return !p.NoCommit }) {
+		if due += r.Found; r.Found < r.Waiting && err == nil {
+			r.AgeAfterFound, err = c.node.Meter().Age(c.broker.QueueOf(p.Log), record.Offset(due))
+		}
+	}
+	if setAge(&r, age, err); r.Waiting == 0 {
 		r.Found = 0
-	} else if 0 < r.Found && r.Found < r.Waiting {
-		r.AgeAfterFound = c.node.Meter().Age(c.broker.QueueOf(p.Log), record.Offset(r.Passed+r.Found))
+	} else {
+		c.findTransaction(&r, p.Log, due)
 	}
 	return r
-}
-
-// setAge completes the reader of a log with the result of ops.Meter.Age. Without a readable record, the reader either
-// waits for an open transaction, or has only markers and deleted records left.
-func setAge(r *health.Reader, bounds shard.Bounds, age time.Duration) {
-	switch {
-	case age > 0:
-		r.Age, r.Measured = age, true
-	case bounds.Stable < bounds.High && r.Passed <= int64(bounds.Stable):
-		r.Blocked = true
-	default:
-		r.Waiting = 0
-	}
 }
 
 // groupLosses adds what retention and trims have taken from a consumer group or Redis group.

@@ -69,16 +69,21 @@ func (c *round) query(q sql.TenantQuery) {
 	}
 }
 
-// queryReaders adds the queries whose state does not explain a backlog already, and reports whether there was any.
+// queryReaders adds the queries' undecodable records, and the backlogs that their states do not explain already. It
+// reports whether any query was selected.
 func (c *round) queryReaders() (found bool) {
 	for _, q := range c.queries() {
 		if !c.selects(q.ID) {
 			continue
 		}
+		o, in := jobObject(health.Query, q.Tenant, q.ID)
+		if q.Undecodable > 0 {
+			l := c.addLoss(health.ResultsWrong, o, q.Undecodable, "%s: results are missing, because %d of its records could not be decoded", q.ID+in, q.Undecodable)
+			l.Cause, l.Ongoing, l.Check = health.Undecodable, true, "flows"
+		}
 		if found = true; q.State == sql.Failed || q.Status == nil || q.Status.Unknown > 0 || q.Status.Suspended != "" {
 			continue
 		}
-		o, _ := jobObject(health.Query, q.Tenant, q.ID)
 		slowest := map[*shard.Partition]int64{} // a self-join reads a partition twice
 		var parts []*shard.Partition
 		for _, p := range q.Status.Partitions {
@@ -94,7 +99,7 @@ func (c *round) queryReaders() (found bool) {
 			}
 		}
 		for _, log := range parts {
-			c.jobReader(o, log, slowest[log], q.State == sql.Paused)
+			c.jobReader(o, connect.SinkPosition{Partition: log, Next: slowest[log]}, q.State == sql.Paused)
 		}
 	}
 	return found
@@ -123,14 +128,15 @@ func (c *round) sinkReaders(ctx context.Context) (found bool, _ error) {
 		}
 		o, _ := jobObject(health.Connector, x.Tenant(), x.Name())
 		for _, p := range positions {
-			c.jobReader(o, p.Partition, p.Next, x.State() != rest.Running)
+			c.jobReader(o, p, x.State() != rest.Running)
 		}
 	}
 	return found, nil
 }
 
-// jobReader adds a job's position in a partition whose bounds are current.
-func (c *round) jobReader(o health.Object, log *shard.Partition, next int64, paused bool) {
+// jobReader adds a job's position in a partition whose bounds are current. A query is a sink without batching.
+func (c *round) jobReader(o health.Object, p connect.SinkPosition, paused bool) {
+	log, next := p.Partition, p.Next
 	t := log.Topic()
 	if t == nil {
 		return
@@ -141,7 +147,10 @@ func (c *round) jobReader(o health.Object, log *shard.Partition, next int64, pau
 		r.Consumers = 1
 	}
 	if r.Waiting = max(int64(bounds.High)-r.Passed, 0); r.Waiting > 0 {
-		setAge(&r, bounds, c.node.Meter().Age(c.broker.QueueOf(log), record.Offset(r.Passed)))
+		age, err := c.node.Meter().Age(c.broker.QueueOf(log), record.Offset(r.Passed))
+		setAge(&r, age, err)
+		c.findTransaction(&r, log, r.Passed)
+		allowBatching(&r, p)
 	}
 	c.Readers = append(c.Readers, r)
 }

@@ -70,7 +70,7 @@ var applicationCodes = []Entry{
 	},
 	{
 		ResultsWrong, on(Query), "queries", Warning, loss,
-		"A query has missing or wrong results that nobody has accepted, as from late or undecodable rows.",
+		"A query has missing or wrong results that nobody has accepted, as from late rows or, in the check `flows`, undecodable ones.",
 		"Look at the counters in SHOW QUERIES EXTENDED. Correct the input or the query, and accept the results with RESUME.",
 	},
 	{

@@ -88,6 +88,9 @@ const (
 	CatchingUp      Cause = "catching-up"
 )
 
+// Undecodable is the cause of ResultsWrong in the check flows.
+const Undecodable Cause = "undecodable"
+
 // The causes of MessagesLost.
 const (
 	Retention Cause = "retention" // also a trim

@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -70,7 +71,7 @@ func Judge(o *Observations, h *History, rules []Rule, asked *Request, now time.T
 func (j *judge) add(c *Condition, start time.Time) *Finding {
 	e := entryOf(c.Code, c.Object.Kind)
 	f := Finding{
-		Code: c.Code, Object: c.Object, Check: e.Check, Scope: e.Scope(), Severity: e.Severity, Harm: e.Harm,
+		Code: c.Code, Object: c.Object, Check: cmp.Or(c.Check, e.Check), Scope: e.Scope(), Severity: e.Severity, Harm: e.Harm,
 		Start: start, Message: c.Message, Cause: c.Cause, Evidence: c.Evidence, Remedy: e.Remedy, Amount: c.Amount,
 	}
 	if f.Check == "" {

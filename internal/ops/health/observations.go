@@ -43,6 +43,8 @@ type Condition struct {
 	Amount   int64
 	// Use is set if the state is a problem only for an expected reader.
 	Use Use
+	// Check, if not "", replaces the catalogue's, for a cause that must not fail a check which is older than it.
+	Check string
 }
 
 // Delay is a condition that is a problem once it has lasted for its object's limit.

@@ -54,7 +54,7 @@ func (j *judge) backlogs(parts []Reader) (behind []backlog, sum totals) {
 		}
 		if hasCommits && r.Found > 0 { // all commits lay beyond what the group found, so it has started at the end
 			sum.skipped += r.Found
-			if r.Passed, r.Waiting, r.Age = r.Passed+r.Found, r.Waiting-r.Found, r.AgeAfterFound; r.Age == 0 {
+			if r.Passed, r.Waiting, r.Age = r.Passed+r.Found, r.Waiting-r.Found, r.AgeAfterFound; r.Age == 0 && r.AgeError == "" {
 				r.Waiting = 0
 			}
 		}

@@ -117,7 +117,8 @@ func (c *call) listOffset(p *shard.Partition, req *kmsg.ListOffsetsRequest,
 		wire.SetRemovedEnd(&answer.UnknownTags, int64(p.LastReplica().RemovedEnd()))
 	}
 	if offset, ok := wire.AppendTimeIn(&asked.UnknownTags); ok && offset >= 0 {
-		wire.SetAppendTime(&answer.UnknownTags, c.server.opts.Broker.QueueOf(p).AppendTime(record.Offset(offset)))
+		ms, _ := c.server.opts.Broker.QueueOf(p).AppendTime(record.Offset(offset)) // the offsets are valid without it
+		wire.SetAppendTime(&answer.UnknownTags, ms)
 	}
 }
 

@@ -34,7 +34,7 @@ func incidentsOf(t *job.TaskStatus) (incidents exec.Incidents) {
 	return incidents
 }
 
-// Losses holds the counts that mean missing or wrong results although the query's input was good.
+// Losses holds the counts that mean missing or wrong results.
 type Losses struct {
 	Unwritable  int64 `json:"unwritable,omitempty"`
 	Miscomputed int64 `json:"miscomputed,omitempty"`
@@ -53,6 +53,8 @@ type Losses struct {
 	SlightlyUnordered int64 `json:"slightlyUnordered,omitempty"`
 	// Compacted counts exec.BeforeCompaction, and BeforeOldestRow if a joined table had lost records to compaction before they were read.
 	Compacted int64 `json:"compacted,omitempty"`
+	// Undecodable is 0 in a query with a dead-letter topic. Storing it needs member.UndecodableAccepted.
+	Undecodable int64 `json:"undecodable,omitempty"`
 }
 
 // Max returns the higher value of each count.
@@ -62,6 +64,7 @@ func (l Losses) Max(o Losses) Losses {
 		Late: max(l.Late, o.Late), Read: max(l.Read, o.Read), LateInBursts: max(l.LateInBursts, o.LateInBursts), LateAhead: max(l.LateAhead, o.LateAhead),
 		Unordered: max(l.Unordered, o.Unordered), Overtaken: max(l.Overtaken, o.Overtaken), MissedPast: max(l.MissedPast, o.MissedPast),
 		SlightlyUnordered: max(l.SlightlyUnordered, o.SlightlyUnordered), Compacted: max(l.Compacted, o.Compacted),
+		Undecodable: max(l.Undecodable, o.Undecodable),
 	}
 }
 
@@ -81,6 +84,9 @@ func LossesOf(p *plan.Plan, s *job.Status) (sum Losses, err error) {
 		sum.Miscomputed += counters[exec.Miscomputed]
 		if p != nil && !readsWindows(p.Stages[stage]) {
 			sum.Removed += counters[exec.Removed]
+		}
+		if p != nil && p.Settings.DeadLetterTopic == "" {
+			sum.Undecodable += counters[exec.Undecodable]
 		}
 		if windows {
 			sum.Late += exec.LateRows(p, stage, &counters, &own)

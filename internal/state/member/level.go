@@ -30,6 +30,10 @@ const (
 	LastingSubscriptions
 	// HealthRules means that expectations and mutes may be stored.
 	HealthRules
+	// TransactionNames means that a node can ask another for the transactional ids of open transactions.
+	TransactionNames
+	// UndecodableAccepted means that a query's spec can say how many undecodable records a user has accepted.
+	UndecodableAccepted
 	capabilities
 )
 
@@ -40,6 +44,8 @@ var levels = [capabilities]uint32{
 	DeadLetterStrategy:   3,
 	LastingSubscriptions: 3,
 	HealthRules:          4,
+	TransactionNames:     4,
+	UndecodableAccepted:  4,
 }
 
 // Level returns the feature level that brings the capability.

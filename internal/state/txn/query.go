@@ -1,6 +1,7 @@
 package txn
 
 import (
+	"iter"
 	"maps"
 	"slices"
 
@@ -42,6 +43,18 @@ func (s *State) Deciding() []string {
 		}
 	}
 	return ids
+}
+
+// Unfinished yields the producer id and the transactional id of each transaction that is open or whose decision is
+// being sent, in no order.
+func (s *State) Unfinished() iter.Seq2[int64, string] {
+	return func(yield func(int64, string) bool) {
+		for _, t := range s.ids {
+			if (t.phase == Ongoing || t.phase.deciding()) && !yield(t.producer, t.id) {
+				return
+			}
+		}
+	}
 }
 
 // NeedsProducer reports whether the next Init or End of a transactional id may

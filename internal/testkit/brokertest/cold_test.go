@@ -89,7 +89,7 @@ func TestTieredOffsetsSurviveAnOutage(t *testing.T) {
 		wantErr(t, "during the outage", err, broker.ErrBucket)
 	}
 	wantValues(t, n.Node, p, p.Replica().LocalStart(), values[p.Replica().LocalStart():]...)
-	if at := n.QueueOf(p).AppendTime(3); at < firstTime || at > firstTime+30 {
+	if at, err := n.QueueOf(p).AppendTime(3); err != nil || at < firstTime || at > firstTime+30 {
 		t.Errorf("the append time of a tiered record is %d, and the first one's %d", at, firstTime)
 	}
 	n.bucket.Fail(nil)

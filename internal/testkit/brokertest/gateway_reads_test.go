@@ -110,8 +110,9 @@ func TestGatewayReadsWhatAReplicaReads(t *testing.T) {
 	if oversize < 100_000 {
 		t.Errorf("Oversize is %d", oversize)
 	}
-	if at := g.QueueOf(p.remote).AppendTime(1); at == 0 || at != n.QueueOf(p.local).AppendTime(1) {
-		t.Errorf("the append time is %d", at)
+	local, _ := n.QueueOf(p.local).AppendTime(1)
+	if at, err := g.QueueOf(p.remote).AppendTime(1); at == 0 || at != local {
+		t.Errorf("the append time is %d, %v", at, err)
 	}
 }
 

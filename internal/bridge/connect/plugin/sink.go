@@ -14,6 +14,15 @@ type Sink interface {
 	RunSink(ctx context.Context, task SinkTask) error
 }
 
+// Batcher is a Sink that holds records back on purpose, although the outside system would take them.
+type Batcher interface {
+	// Batching returns how long a record can be held, or UntilFull.
+	Batching() time.Duration
+}
+
+// UntilFull is Batcher.Batching if only further records end a batch.
+const UntilFull = 100 * 365 * 24 * time.Hour
+
 // TopicChecker is a Sink that cannot write every set of topics.
 type TopicChecker interface {
 	// CheckTopics gets the names of all topics that the connector reads or waits for, when it is validated and

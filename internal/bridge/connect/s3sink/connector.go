@@ -71,6 +71,21 @@ func (c *connector) Claim() (setting, what string) {
 	return "topics.dir", fmt.Sprintf("the directory %q of %s", c.layout.Root, c.place)
 }
 
+// Batching implements plugin.Batcher. It has the times by which newBatch closes a batch.
+func (c *connector) Batching() time.Duration {
+	times := []time.Duration{c.schedule}
+	if c.layout.TimeOf == timeOfClock {
+		times = append(times, c.span, time.Duration(c.layout.Period)*time.Millisecond)
+	}
+	longest := plugin.UntilFull
+	for _, d := range times {
+		if d > 0 {
+			longest = min(longest, d)
+		}
+	}
+	return longest
+}
+
 // Validate implements plugin.Connector.
 func (c *connector) Validate(ctx context.Context) []plugin.Problem {
 	err := c.bucket.Check(ctx, c.layout.Root)
