@@ -25,6 +25,15 @@ func batchOf(n *node, codec record.Codec, values ...string) []byte {
 	return batch
 }
 
+// malformedBatch has a valid checksum, and two records of which the second cannot be parsed.
+func malformedBatch(n *node, codec record.Codec) []byte {
+	bad := batchOf(n, codec, "first half", "second half")
+	bad[len(bad)-1] ^= 0x55 // the last record's number of headers, or gzip's length
+	sealed, _ := record.Sealed(bad)
+	binary.BigEndian.PutUint32(bad[len(bad)-len(sealed)-4:], record.Checksum(sealed))
+	return bad
+}
+
 // produceBatch sends a batch to a topic's partition 0, at whichever node leads it.
 func (n *node) produceBatch(topic string, batch []byte) {
 	n.t.Helper()
@@ -47,11 +56,7 @@ func TestMalformedBatch(t *testing.T) { //nolint:tparallel // the steps share on
 func readMalformedBatch(n *node, codec record.Codec) {
 	name := "malformed-" + codec.String()
 	n.cli("topic", "create", name, "-p", "1")
-	bad := batchOf(n, codec, "first half", "second half")
-	bad[len(bad)-1] ^= 0x55 // the last record's number of headers, or gzip's length
-	sealed, _ := record.Sealed(bad)
-	binary.BigEndian.PutUint32(bad[len(bad)-len(sealed)-4:], record.Checksum(sealed))
-	for _, batch := range [][]byte{batchOf(n, codec, "before"), bad, batchOf(n, codec, "after")} {
+	for _, batch := range [][]byte{batchOf(n, codec, "before"), malformedBatch(n, codec), batchOf(n, codec, "after")} {
 		n.produceBatch(name, batch)
 	}
 	const cause = "malformed batch at offsets 1 to 2"

@@ -138,7 +138,7 @@ var bans = []ban{
 		path: "github.com/polylog-mq/polylog/internal/server/config", except: []string{"internal/server", "internal/cli", "internal/server/config", "cmd", "polylogtest", "test/suites/sqlnode"},
 		because: "packages take an Options struct; only the code that starts a server may read the configuration",
 	},
-	clientSDK("github.com/twmb/franz-go/pkg/kgo", "internal/cli", "internal/bridge"),
+	clientSDK("github.com/twmb/franz-go/pkg/kgo", "internal/cli", "internal/bridge", "internal/testkit/opstest"),
 	clientSDK("github.com/twmb/franz-go/pkg/kadm", "internal/cli", "internal/bridge"),
 	clientSDK("github.com/IBM/sarama"),
 	clientSDK("github.com/confluentinc/"),
