@@ -144,7 +144,7 @@ var ReaderCauses = []CauseInfo{
 	{Hung, "Consumers are there, but commit or acknowledge nothing.", "Look at the consumer's log, and restart it. " + ifIntended},
 	{TooSlow, "The reader makes progress, but its messages do not get younger.", "Add consumers, or make them faster."},
 	{NotKnown, "This node has seen the backlog only once.", "Ask again in 15 seconds."},
-	{CatchingUp, "The age of the oldest message falls. This is a note.", "Wait until the reader has caught up."},
+	{CatchingUp, "The age of the oldest message falls, or the backlog will be gone within an hour. This is a note.", "Wait until the reader has caught up."},
 }
 
 func rankOf(c Cause) int {

@@ -14,6 +14,8 @@ const (
 
 	// sampleGap is how far apart two observations of a reader must be to show progress, unless its limit is shorter.
 	sampleGap = 10 * time.Second
+	// drainTime is how soon a shrinking backlog must be gone for its reader to count as catching up.
+	drainTime = time.Hour
 	// forgetTime is how long the history outlasts the observations of an object, as during an election.
 	forgetTime = 2 * time.Minute
 	// maxMarks bounds the marks of one backlog.

@@ -96,7 +96,7 @@ func (j *judge) causeOf(r *Reader, t *track, limit time.Duration) Cause {
 		return NotKnown
 	case !t.hasMoved() || j.now.Sub(t.moved) > 0 && j.now.Sub(t.moved) >= limit:
 		return Hung
-	case t.falling():
+	case t.falling() || t.draining():
 		return CatchingUp
 	}
 	return TooSlow

@@ -19,8 +19,8 @@ type track struct {
 	// began. polled is when a client without a subscription last received a message, or zero.
 	began, seen, moved, polled time.Time
 	// These fields are from the latest observation.
-	progress, deliveries, consumers int64
-	age                             time.Duration
+	progress, deliveries, consumers, waiting int64
+	age                                      time.Duration
 	// older and newer are earlier ages, half a window apart. The trend is measured from older.
 	older, newer sample
 	// marks date the waiting messages, oldest first. Those below inherited were waiting before the track began.
@@ -29,8 +29,9 @@ type track struct {
 }
 
 type sample struct {
-	at  time.Time
-	age time.Duration
+	at      time.Time
+	age     time.Duration
+	waiting int64
 }
 
 // mark says that the messages [begin, end), numbered as by Reader.Passed, were first seen waiting between two times.
@@ -53,7 +54,7 @@ func (h *History) follow(r *Reader, window time.Duration, now time.Time) *track 
 	}
 	if r.Progress > t.progress {
 		if !t.hasMoved() || now.Sub(t.moved) > window/2 { // the time of a standstill says nothing about the reader's speed
-			t.older, t.newer = sample{t.seen, t.age}, sample{t.seen, t.age}
+			t.older, t.newer = t.sample(), t.sample()
 		}
 		t.moved = now
 	}
@@ -62,7 +63,7 @@ func (h *History) follow(r *Reader, window time.Duration, now time.Time) *track 
 	}
 	t.observe(r, now)
 	if now.Sub(t.newer.at) >= window/2 {
-		t.older, t.newer = t.newer, sample{now, t.age}
+		t.older, t.newer = t.newer, t.sample()
 	}
 	return t
 }
@@ -74,12 +75,13 @@ func newTrack(r *Reader, now time.Time) *track {
 		t.marks = []mark{{r.Passed, t.inherited, now.Add(-r.Age), now}}
 	}
 	t.observe(r, now)
-	t.older, t.newer = sample{now, t.age}, sample{now, t.age}
+	t.older, t.newer = t.sample(), t.sample()
 	return t
 }
 
 func (t *track) observe(r *Reader, now time.Time) {
 	t.seen, t.progress, t.deliveries, t.consumers, t.polled = now, r.Progress, r.Deliveries, r.Consumers, later(t.polled, r.LastSeen)
+	t.waiting = r.Waiting
 	t.mark(r.Passed, r.Passed+r.Waiting, now)
 	switch {
 	case r.Waiting == 0:
@@ -117,7 +119,16 @@ func (t *track) mark(head, end int64, now time.Time) {
 	t.marks = slices.Delete(t.marks, closest+1, closest+2)
 }
 
+func (t *track) sample() sample { return sample{t.seen, t.age, t.waiting} }
+
 func (t *track) hasMoved() bool { return t.moved.After(t.began) }
 
 // falling reports whether the age has fallen by more than the marks' imprecision explains.
 func (t *track) falling() bool { return t.age < t.older.age-t.seen.Sub(t.older.at)/10 }
+
+// draining reports whether the backlog shrinks fast enough to end within drainTime. Messages that came in one burst
+// all have the same age, so that age rises until the last of them is gone.
+func (t *track) draining() bool {
+	gone := float64(t.older.waiting - t.waiting)
+	return gone > 0 && gone*drainTime.Seconds() >= float64(t.waiting)*t.seen.Sub(t.older.at).Seconds()
+}
