@@ -8,6 +8,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/atomicptr"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
+	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/redisstream"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
@@ -61,7 +62,7 @@ type component struct {
 	log       partitionLog   // see logOf
 	trimLog   entryLog       // see trimLogOf
 	holdUntil record.LogTime // nothing expires before this time
-	// startingCount is set while this node proposes redisstream.CountMissed.
+	// startingCount is set while this node proposes redisstream.CountMissed or CountLosses.
 	startingCount bool
 	// expiredAt has each topic's TrashCount at the time when its TTL passed; see expiryCancelled.
 	expiredAt map[record.PartitionID]topic.TrashCount
@@ -76,7 +77,8 @@ func (c *component) Apply(e *replica.Entry, _ shard.Kind, payload []byte, _ int,
 	if err != nil {
 		return fmt.Errorf("%w: %w", shard.ErrBody, err)
 	}
-	if _, shardWide := cmd.(*redisstream.CountMissed); shardWide {
+	switch cmd.(type) {
+	case *redisstream.CountMissed, *redisstream.CountLosses: // they concern the whole shard
 		_, err = c.state.Apply(e.Now, nil, cmd)
 		return err
 	}
@@ -196,11 +198,19 @@ func (c *component) Tick(e *replica.Entry) {
 
 // startCounting has the groups count missed entries. After a failure the next entry tries again.
 func (c *component) startCounting() {
-	if !c.state.NeedsCountMissed() || c.startingCount || !c.shard.Leads() {
+	var cmd redisstream.Command
+	switch {
+	case c.startingCount || !c.shard.Leads():
+		return
+	case c.state.NeedsCountLosses() && c.x.node.Has(member.RedisLosses):
+		cmd = new(redisstream.CountLosses)
+	case c.state.NeedsCountMissed():
+		cmd = new(redisstream.CountMissed)
+	default:
 		return
 	}
 	c.startingCount = true
-	c.shard.ProposeOwn(shard.KindRedisStream, new(redisstream.CountMissed).AppendTo(nil), func(any, error) {
+	c.shard.ProposeOwn(shard.KindRedisStream, cmd.AppendTo(nil), func(any, error) {
 		c.shard.Post(func() { c.startingCount = false })
 	})
 }

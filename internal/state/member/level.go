@@ -34,6 +34,8 @@ const (
 	TransactionNames
 	// UndecodableAccepted means that a query's spec can say how many undecodable records a user has accepted.
 	UndecodableAccepted
+	// RedisLosses means that Redis groups count trimmed pending entries as missed, and not deleted entries.
+	RedisLosses
 	capabilities
 )
 
@@ -46,6 +48,7 @@ var levels = [capabilities]uint32{
 	HealthRules:          4,
 	TransactionNames:     4,
 	UndecodableAccepted:  4,
+	RedisLosses:          4,
 }
 
 // Level returns the feature level that brings the capability.

@@ -36,6 +36,7 @@ func (x *Create) apply(s *State, now record.LogTime, log Log) (any, error) {
 	}
 	g.position.Read = max(min(x.At.Read, e.Added), -1)
 	g.disregardRemoved(&e)
+	g.skipDeleted(now, log, &e)
 	return nil, nil
 }
 
@@ -118,6 +119,7 @@ func (x *Read) apply(s *State, now record.LogTime, log Log) (any, error) {
 			}
 		}
 	}
+	g.skipDeleted(now, log, &e)
 	return t, nil
 }
 
@@ -160,8 +162,10 @@ func (x *Claim) apply(s *State, now record.LogTime, log Log) (any, error) {
 		return nil, err
 	}
 	if x.Last.ID.Compare(g.position.ID) > 0 {
-		g.pass(now, log, new(log.Ends()), x.Last.Next)
+		e := log.Ends()
+		g.pass(now, log, &e, x.Last.Next)
 		g.position.ID, g.position.Next = x.Last.ID, x.Last.Next
+		g.skipDeleted(now, log, &e)
 	}
 	var claimed []PendingEntry
 	for _, e := range x.Entries {
@@ -171,6 +175,9 @@ func (x *Claim) apply(s *State, now record.LogTime, log Log) (any, error) {
 		}
 		switch {
 		case !log.Has(l.Offset):
+			if pending && l.idle(now, x.MinIdle) {
+				g.countTrimmed(now, log, &l)
+			}
 			g.settle(e.ID)
 		case !pending && (!x.Force || s.pendingEntries >= MaxPendingEntries):
 		case l.idle(now, x.MinIdle):
@@ -205,7 +212,9 @@ func (x *Sweep) apply(s *State, now record.LogTime, log Log) (any, error) {
 		looks--
 		switch {
 		case !log.Has(l.Offset):
-			swept.Missing = append(swept.Missing, l.ID)
+			if swept.Missing = append(swept.Missing, l.ID); l.idle(now, x.MinIdle) {
+				g.countTrimmed(now, log, l)
+			}
 		case l.idle(now, x.MinIdle):
 			swept.Claimed = append(swept.Claimed, *l)
 		}
@@ -228,6 +237,8 @@ func (x *Repeat) apply(s *State, now record.LogTime, log Log) (any, error) {
 	for i, l := range list {
 		if log.Has(l.Offset) {
 			list[i] = g.redeliver(now, c, l, Redelivery{Count: CountUp})
+		} else if g.countTrimmed(now, log, &l) {
+			g.repeatedTo = l.Offset + 1
 		}
 	}
 	return list, nil

@@ -182,6 +182,7 @@ const (
 	kindRecord
 	kindExpire
 	kindCountMissed
+	kindCountLosses
 )
 
 // Of implements Command.
@@ -390,6 +391,8 @@ func readStreamCommand(r *codec.Reader, kind byte, in In) Command {
 		return &Record{In: in, Message: ReadMessage(r), ID: readID(r)}
 	case kindCountMissed:
 		return &CountMissed{In: in}
+	case kindCountLosses:
+		return &CountLosses{In: in}
 	case kindExpire:
 		return &Expire{In: in, At: readTime(r), If: Condition(r.Byte())}
 	}

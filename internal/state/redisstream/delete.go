@@ -50,7 +50,7 @@ func (x *Delete) AppendTo(dst []byte) []byte {
 
 func readRefs(r *codec.Reader) Refs { return Refs(r.Uvarint(uint64(OnlyAcked))) }
 
-func (x *Delete) apply(s *State, _ record.LogTime, log Log) (any, error) {
+func (x *Delete) apply(s *State, now record.LogTime, log Log) (any, error) {
 	outcomes := slices.Repeat([]Outcome{Absent}, len(x.Entries))
 	g := s.Group(x.Partition, x.Group)
 	if x.Ack && g == nil {
@@ -77,7 +77,11 @@ func (x *Delete) apply(s *State, _ record.LogTime, log Log) (any, error) {
 		}
 	}
 	if len(doomed) > 0 {
+		was := log.Ends()
 		log.Delete(slices.Sorted(maps.Keys(doomed)), highest)
+		for _, g := range s.Groups(x.Partition) {
+			g.skipDeleted(now, log, &was)
+		}
 	}
 	return outcomes, nil
 }

@@ -15,7 +15,8 @@ type Group struct {
 	name           string
 	position       Position
 	missed         Missed
-	consumers      []*Consumer // by number
+	repeatedTo     record.Offset // follows the last trimmed entry that Repeat has counted; such entries stay pending
+	consumers      []*Consumer   // by number
 	byName         map[string]*Consumer
 	last           uint32 // number of the newest consumer
 	pendingEntries pendingEntries

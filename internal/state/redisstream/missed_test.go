@@ -51,3 +51,62 @@ func TestMissedEntries(t *testing.T) {
 	w.must(&Create{In: in, End: true})
 	want("a new group starts at zero", 0)
 }
+
+// lossWorld has a group that counts losses, and has the first five of 100 entries pending.
+func lossWorld(t *testing.T) (w *world, want func(why string, count int64)) {
+	w = newWorld(t, 100)
+	w.must(&CountLosses{})
+	w.must(&Read{In: In{1, "g"}, Consumer: "dead", Most: 5, Entries: []Run{{ID: idAt(0), N: 5}}})
+	return w, func(why string, count int64) {
+		t.Helper()
+		w.restart()
+		g, e := w.s.Group(1, "g"), w.log.Ends()
+		ahead := max(e.Start-max(g.Position().Unread(&e), g.Missed().CountedTo), 0)
+		if got := g.Missed().Count + int64(ahead); got != count {
+			t.Fatalf("%s: %d missed (%+v), want %d", why, got, g.Missed(), count)
+		}
+	}
+}
+
+func entryAt(o record.Offset) []Run { return []Run{{ID: idAt(o), Offset: o, N: 1}} }
+
+func TestTrimmedPendingEntries(t *testing.T) {
+	in := In{1, "g"}
+	w, want := lossWorld(t)
+	w.must(&Delete{In: in, Entries: entryAt(0)})
+	w.log.Trim(5)
+	w.must(&Ack{In: in, IDs: []record.EntryID{idAt(4)}})
+	want("its consumer acknowledges a trimmed entry", 0)
+	w.must(&Claim{In: in, Entries: entryAt(3), MinIdle: 1000})
+	want("an entry that is not idle is still in work", 0)
+	w.must(&Claim{In: in, Entries: entryAt(2)})
+	want("a claim comes too late", 1)
+	for range 2 {
+		w.must(&Repeat{In: in, Consumer: "dead", Most: 10})
+		want("a restarted consumer reads a deleted and a trimmed entry", 2)
+	}
+	w.must(&Read{In: in, Consumer: "dead", Most: 3, Entries: []Run{{ID: idAt(5), Offset: 5, N: 3}}})
+	w.log.Trim(8)
+	w.must(&Sweep{In: in, Most: 10})
+	want("a sweep counts the others", 5)
+}
+
+func TestDeletedEntriesAreNotMissed(t *testing.T) {
+	in := In{1, "g"}
+	w, want := lossWorld(t)
+	w.log.Trim(5)
+	w.must(&Delete{In: in, Entries: entryAt(5)})
+	want("the next entry is deleted", 0)
+	w.must(&Delete{In: in, Entries: entryAt(7)})
+	w.must(&Read{In: in, Most: 1, Entries: entryAt(6)})
+	w.log.Trim(8)
+	want("a later entry is deleted", 0)
+	w.log.Trim(10)
+	w.must(&Delete{In: in, Entries: entryAt(10)})
+	want("a deletion follows a loss", 2)
+	w.must(&Read{In: in, Most: 1, Entries: entryAt(11)})
+	w.must(&Delete{In: in, Entries: entryAt(12)})
+	w.must(&Create{In: in, Exists: true, At: Position{ID: idAt(10), Next: 11}})
+	w.log.Trim(12)
+	want("the group is set back before a deleted entry", 3)
+}

@@ -29,23 +29,33 @@ type modelPendingEntry struct {
 	count    int64
 }
 
-// plainLog is a log without holes whose ids are those of idAt.
+// plainLog is a log whose ids are those of idAt.
 type plainLog struct {
 	Start, End record.Offset
 	markers    record.Offset // the number of offsets right below Start that held no entry
+	holes      []record.Offset
+	deleted    record.EntryID
 }
 
 func (l *plainLog) RemovedEnd() record.Offset { return l.Start - l.markers }
 
 func (l *plainLog) Ends() Ends {
-	return Ends{Start: l.Start, End: l.End, Len: int64(l.End - l.Start), Added: int64(l.End), LastID: idAt(l.End - 1)}
+	return Ends{Start: l.Start, End: l.End, Len: int64(l.End - l.Start), Added: int64(l.End), LastID: idAt(l.End - 1), Deleted: l.deleted}
 }
-func (l *plainLog) Has(o record.Offset) bool { return o >= l.Start && o < l.End }
+func (l *plainLog) Has(o record.Offset) bool {
+	return o >= l.Start && o < l.End && !slices.Contains(l.holes, o)
+}
 func (l *plainLog) Skip(from record.Offset, n int64) record.Offset {
-	return min(from+record.Offset(n), l.End)
+	for from += record.Offset(n); slices.Contains(l.holes, from); {
+		from++
+	}
+	return min(from, l.End)
 }
-func (l *plainLog) Trim(to record.Offset)                  { l.Start = max(l.Start, to) }
-func (l *plainLog) Delete([]record.Offset, record.EntryID) {}
+func (l *plainLog) Trim(to record.Offset) { l.Start = max(l.Start, to) }
+func (l *plainLog) Delete(offsets []record.Offset, highest record.EntryID) {
+	l.holes, l.deleted = append(l.holes, offsets...), highest
+	l.Trim(l.Skip(l.Start, 0))
+}
 
 func idAt(o record.Offset) record.EntryID {
 	return record.EntryID{Time: record.LogTime(o/7 + 1), Seq: uint64(o % 7)}

@@ -29,6 +29,7 @@ const (
 	pageStream         = 't'
 	pageProducer       = 'p'
 	pageCounting       = 'a' // exists once CountMissed has been applied
+	pageCountingLosses = 'b' // exists once CountLosses has been applied
 	pageMissed         = 'm'
 )
 
@@ -78,6 +79,8 @@ func (s *State) encodePage(dst []byte, k pageKey) ([]byte, bool) {
 		return codec.AppendUvarint(dst, s.last), true
 	case pageCounting:
 		return codec.AppendBool(dst, s.counting), true
+	case pageCountingLosses:
+		return codec.AppendBool(dst, s.countingLosses), true
 	case pageStream:
 		if st := s.streams[record.PartitionID(k.group)]; st != nil {
 			return st.appendTo(dst), true
@@ -102,7 +105,7 @@ func (g *Group) encodePage(dst []byte, k pageKey) ([]byte, bool) {
 		dst = codec.AppendVarint(dst, g.turns)
 		return dst, true
 	case pageMissed:
-		return g.missed.appendTo(dst), true
+		return g.appendMissed(dst), true
 	case pageConsumer:
 		c := g.numbered(uint32(k.number))
 		if c == nil {
@@ -133,6 +136,8 @@ func (s *State) RestorePage(key, value []byte) error {
 		s.last = r.Uvarint(math.MaxUint64)
 	case pageCounting:
 		s.counting = r.Bool()
+	case pageCountingLosses:
+		s.countingLosses = r.Bool()
 	case pageStream:
 		s.restoreStream(record.PartitionID(k.group), &r)
 	case pageProducer:
@@ -158,7 +163,7 @@ func (s *State) restoreGroup(k pageKey, r *codec.Reader) {
 		g.position, g.last, g.pendingEntries.last = readPosition(r), uint32(r.Uvarint(math.MaxUint32)), r.Uvarint(math.MaxUint64)
 		g.turns, g.whole = r.Varint(0, math.MaxInt64), true
 	case pageMissed:
-		g.missed = readMissed(r)
+		g.readMissed(r)
 	case pageConsumer:
 		c := &Consumer{number: uint32(k.number), name: r.String(MaxNameLen)}
 		c.seen, c.active = readTime(r), readTime(r)

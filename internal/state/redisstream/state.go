@@ -17,6 +17,7 @@ type State struct {
 	pendingEntries int    // of all groups
 	unpacked       unpacked
 	counting       bool // CountMissed has been applied
+	countingLosses bool // CountLosses has been applied
 
 	streams    map[record.PartitionID]*stream
 	expiring   deadline.Queue[*stream]
