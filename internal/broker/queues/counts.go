@@ -119,6 +119,9 @@ func (q *Queue) readCounts(r *codec.Reader) {
 	for _, n := range q.stats.counters() {
 		n.Store(r.Varint(math.MinInt64, math.MaxInt64))
 	}
+	if q.stats.consumers.Load() > 0 {
+		q.use.subscribed.Store(true)
+	}
 	q.drainState.Store(uint32(r.Byte()))
 	q.setUnusedCredit(r.Bool())
 }

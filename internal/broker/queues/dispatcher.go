@@ -282,6 +282,7 @@ func (d *dispatcher) publishCounts() {
 	}
 	now := int64(len(d.Consumers()))
 	if was := s.consumers.Swap(now); was > 0 && now == 0 {
+		d.queue.use.subscribed.Store(true)
 		d.queue.lastConsumerGone()
 	}
 }

@@ -69,6 +69,7 @@ type Queue struct {
 	// records.
 	singleActive atomicptr.Pointer[Consumer]
 	idle         idleExpiry
+	use          useMarks
 	// readers counts the open Readers from Read.
 	readers atomic.Int64
 

@@ -45,6 +45,7 @@ func (q *Queue) receiveLocally(spec *ReceiveSpec) (cancel func()) {
 		spec.Done(nil, fmt.Errorf("%w: receiving %d records for %d ms", route.ErrInvalidArgument, spec.Max, spec.For))
 		return func() {}
 	}
+	q.notePoll()
 	qs := q.owner
 	g := &request{receive: spec, waits: spec.Wait > 0}
 	qs.withDispatcher(q, nil, func(err error) { g.answer(nil, err) }, func(d *dispatcher) {

@@ -244,6 +244,7 @@ func (c *Consumer) Queue() *Queue { return c.queue }
 
 // get is Get at the leader.
 func (q *Queue) get(s *Session, noAck bool, done func(d *Delivery, remaining int64, ok bool, err error)) {
+	q.notePoll()
 	q.owner.withDispatcher(q, s, func(err error) { done(nil, 0, false, err) }, func(d *dispatcher) {
 		h := d.holder(s)
 		d.requests = append(d.requests, &request{consumer: lease.Consumer{Holder: &h.Holder, NoAck: noAck}, done: done})

@@ -201,6 +201,7 @@ func (q *Queue) Appended(e *replica.Entry, a shard.AppendedBatch) {
 		s.state.Append(q.set, lease.Batch{Range: lease.Range{First: a.First, Last: a.Last}, TTL: a.TTL, Bytes: a.Bytes, Delay: delay})
 		q.schedule(e, &a, delay)
 	}
+	q.noteTTLs()
 	if d := q.dispatcher; d != nil {
 		if a.Priority > 0 {
 			d.Appended(a.Priority, a.Last)
@@ -257,6 +258,7 @@ func (q *shardQueues) open(o *lease.Open) {
 func (q *shardQueues) addQueue(p *shard.Partition, set *lease.Set) *Queue {
 	x := queueOf(p, q)
 	x.set = set
+	x.noteTTLs()
 	q.queues[p.ID()] = x
 	p.SetListener(x)
 	return x
