@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
 func (a *App) exchangeCommand() *cobra.Command {
@@ -66,10 +68,17 @@ func (a *App) exchangeList() *cobra.Command {
 func (a *App) exchangeDescribe() *cobra.Command {
 	var c adminClient
 	cmd := &cobra.Command{
-		Use: "describe NAME", Short: "Show an exchange", Args: arguments(1, 1),
+		Use: "describe NAME", Short: "Show an exchange",
+		Long: "Show an exchange, and count its unroutable messages. The default exchange is called amq.default, or ''.",
+		Args: func(cmd *cobra.Command, names []string) error {
+			if len(names) == 1 { // it may be empty
+				return nil
+			}
+			return arguments(1, 1)(cmd, names)
+		},
 		RunE: func(cmd *cobra.Command, names []string) error {
 			var x apitypes.Exchange
-			if err := c.ask(cmd.Context(), "GET", c.path("exchanges", names[0], ""), nil, &x); err != nil {
+			if err := c.ask(cmd.Context(), "GET", c.path("exchanges", cmp.Or(names[0], access.DefaultExchange), ""), nil, &x); err != nil {
 				return err
 			}
 			return a.show(x, func(w io.Writer, _ bool) error {

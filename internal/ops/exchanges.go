@@ -72,8 +72,11 @@ func (o *Operator) exchange(need access.Action, name string) (apitypes.Exchange,
 	return o.describeExchange(x), nil
 }
 
-// Exchange describes an exchange.
+// Exchange describes an exchange. The default exchange has the names "" and amq.default.
 func (o *Operator) Exchange(ctx context.Context, name string) (apitypes.Exchange, error) {
+	if name == access.DefaultExchange && o.broker.Metadata.Exchange(o.Tenant, name) == nil {
+		name = ""
+	}
 	d, err := o.exchange(access.Describe, name)
 	x := o.broker.Metadata.Exchange(o.Tenant, name)
 	if err != nil || x == nil || name == "" {

@@ -74,6 +74,9 @@ func TestUnroutable(t *testing.T) {
 	})
 
 	n.contains(first.cli("exchange", "describe", "orders"), "unroutable: 2 dropped, 1 returned", `routing key "paied"`)
+	for _, name := range texts("amq.default", "") {
+		n.contains(first.cli("exchange", "describe", name), "unroutable: 1 dropped", `routing key "bond"`)
+	}
 	n.contains(first.cli("sns", "describe", "picky"), "1 filtered out")
 	n.contains(first.page("/exchange", "name", "orders"), "No queue has received 3 messages", "<code>paied</code>")
 	n.contains(first.page("/exchanges"), "the last routing key: bond")
