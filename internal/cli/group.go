@@ -350,7 +350,7 @@ func (d *groupDetail) write(w io.Writer, wide bool) error {
 	if d.Missed > 0 && d.Stream == "" {
 		fmt.Fprintf(w, "missed       %d offsets, deleted before commit\n", d.Missed)
 	} else if d.Missed > 0 {
-		fmt.Fprintf(w, "missed       %d offsets, deleted before delivery\n", d.Missed)
+		fmt.Fprintf(w, "missed       %d offsets, deleted before acknowledgement\n", d.Missed)
 	}
 	if d.DeletedBacklog > 0 {
 		fmt.Fprintf(w, "backlog      %d offsets deleted before the first commit: missed, unless the group starts at the end\n", d.DeletedBacklog)

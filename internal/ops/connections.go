@@ -4,10 +4,13 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"fmt"
 	"slices"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
@@ -116,4 +119,28 @@ func (o *Operator) CloseConnection(ctx context.Context, name string, node uint64
 		return c, Errorf(Unavailable, "the connection has ended meanwhile, or node %d does not answer: list the connections again", c.Node)
 	}
 	return c, nil
+}
+
+// AMQPConnections returns the AMQP connections of all nodes that answer.
+func AMQPConnections(ctx context.Context, n Node) []amqp.ConnectionInfo {
+	ctx, cancel := context.WithTimeout(ctx, ConnectionReportTime)
+	defer cancel()
+	if s := n.AMQP(); s != nil {
+		return s.ClusterConnections(ctx)
+	}
+	return nil
+}
+
+// DescribeHolder names a session's connection and channel, or only its node unless the connection is visible.
+func DescribeHolder(connections []amqp.ConnectionInfo, id queues.SessionID, visible func(*amqp.ConnectionInfo) bool) string {
+	for i := range connections {
+		c := &connections[i]
+		if c.Node != amqp.NameOfNode(id.Node) || !visible(c) {
+			continue
+		}
+		if at := slices.IndexFunc(c.Channels, func(ch amqp.ChannelInfo) bool { return ch.Session == id.Number }); at >= 0 {
+			return fmt.Sprintf("%s at %s, channel %d", cmp.Or(c.User, "the server"), c.Client, c.Channels[at].Number)
+		}
+	}
+	return fmt.Sprintf("a consumer at node %d", id.Node)
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 )
 
 // DeadLetterQueues returns each queue that dead letters go to, with the queues that they
@@ -72,13 +73,38 @@ func deadLetterTargets(ctx context.Context, b *broker.Broker, r *queues.Router, 
 // ParkingQueues returns the final dead-letter queues, where messages wait for an operator.
 // Queues that have a dead-letter target themselves are omitted: they are steps of a retry loop.
 // A queue that is its own target, as under a policy for all queues, is no such step.
+// A queue that only delay queues feed is a work queue, and is omitted too.
 func ParkingQueues(ctx context.Context, b *broker.Broker) (final []*queues.Queue) {
-	for q, sources := range DeadLetterQueues(ctx, b) {
-		if s := q.Settings(); s == nil || !s.DeadLetter || slices.Contains(sources, q) {
+	sourcesOf := DeadLetterQueues(ctx, b)
+	delays := delayQueues(ctx, b, sourcesOf)
+	for q, sources := range sourcesOf {
+		s, fails := q.Settings(), slices.ContainsFunc(sources, func(from *queues.Queue) bool { return !delays[from] })
+		if fails && (s == nil || !s.DeadLetter || slices.Contains(sources, q)) {
 			final = append(final, q)
 		}
 	}
 	return final
+}
+
+// delayQueues returns the delay queues among the sources of dead letters. It omits those whose shards do not answer.
+func delayQueues(ctx context.Context, b *broker.Broker, sourcesOf map[*queues.Queue][]*queues.Queue) map[*queues.Queue]bool {
+	var parts []*shard.Partition
+	delays := map[*queues.Queue]bool{}
+	for _, sources := range sourcesOf {
+		for _, q := range sources {
+			if !q.Usage().Subscribed {
+				parts = append(parts, q.Partition())
+			}
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, RefreshTimeout)
+	defer cancel()
+	accounts, _ := AwaitAccounts(ctx, b, parts, shard.CountsOnly)
+	for i, a := range accounts {
+		q := b.QueueOf(parts[i])
+		delays[q] = a.Queue != nil && onlyDelays(q, a.Queue)
+	}
+	return delays
 }
 
 // MissingTarget describes a queue's dead-letter target, such as "queue 'failed'", if it does not exist. Otherwise it

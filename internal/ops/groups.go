@@ -72,6 +72,8 @@ type Group struct {
 	PendingFor time.Duration
 	// PendingOwner is the consumer that holds that entry, or "".
 	PendingOwner string
+	// PendingTrimmed is set if a trim has removed that entry from the stream.
+	PendingTrimmed bool
 	// Compacted is set if the lag of a Redis group may include records that compaction has removed. Only a read of
 	// the whole backlog could tell.
 	Compacted bool
@@ -186,6 +188,9 @@ func (p *Position) BacklogDeletedRecently(now time.Time) bool {
 func (g *Group) MissedReason() string {
 	if g.Kind == Kafka {
 		return "deleted before commit"
+	}
+	if g.Kind == Redis {
+		return "deleted before acknowledgement"
 	}
 	return "deleted before delivery"
 }

@@ -42,6 +42,7 @@ func (m *Meter) redisGroups(ctx context.Context, b *broker.Broker, log *shard.Pa
 		p.At = max(p.At, p.Start)
 		if first := info.Groups[i].Entries; len(first) > 0 {
 			g.PendingFor, g.PendingOwner = m.pendingFor(b, log, &first[0], info.Start), first[0].Owner
+			g.PendingTrimmed = info.Trimmed(&first[0].PendingEntry)
 		}
 		all, next = append(all, g), append(next, record.Offset(p.At))
 	}

@@ -64,7 +64,8 @@ func (o *Operator) Findings(of ...health.Object) map[health.Object][]health.Find
 			continue
 		}
 		f.Evidence = slices.DeleteFunc(slices.Clone(f.Evidence), func(x health.Fact) bool {
-			return x.Content && !o.MayReadContent(f.Object) || x.Topic != "" && o.Authorize(access.Describe, access.Topic, x.Topic) != nil
+			return x.Content && !o.MayReadContent(f.Object) || x.Connection && o.RequireMonitoring() != nil ||
+				x.Topic != "" && o.Authorize(access.Describe, access.Topic, x.Topic) != nil
 		})
 		found[f.Object] = append(found[f.Object], f)
 	}

@@ -133,6 +133,7 @@ func (c *round) run(ctx context.Context) *health.Judgement {
 	// A client that has left has cut the round short, which says nothing about the node.
 	c.Complete = len(c.Checks) == 0 && c.Name == "" && !errors.Is(ctx.Err(), context.Canceled)
 	j.Findings = c.node.Monitor().Judge(&c.Observations, ops.HealthRules(c.broker), &j.Request, j.At)
+	c.nameHolders(ctx, j.Findings)
 	if envfault.On(envfault.HealthStaysOK) {
 		j.Findings = nil
 	}

@@ -12,7 +12,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/health"
 	"github.com/polylog-mq/polylog/internal/record"
-	"github.com/polylog-mq/polylog/internal/record/removal"
 )
 
 func observeDeadLetters(ctx context.Context, c *round) (string, error) {
@@ -152,18 +151,8 @@ func (c *round) countFailed(t *target, stats queues.QueueStats, sources []*consu
 	delays, state := map[string]bool{}, letterState{left: stats.Published - stats.Ready}
 	var delayed int64
 	for _, q := range sources {
-		a := q.parts[0].account
-		n := a.Removed.Of(removal.Unknown) // accounts have not always been kept
-		for _, x := range a.Removed {
-			if x.Outcome != removal.DeadLettered || x.Reason == removal.Moved {
-				continue
-			}
-			if x.Reason == removal.Expired && !q.use.Consumed {
-				delayed += x.Messages
-			} else {
-				n += x.Messages
-			}
-		}
+		n, waited := ops.DeadLettered(q.parts[0].account, q.use)
+		delayed += waited
 		if state.failures += n; n > 0 {
 			t.Sources = append(t.Sources, q.object.Name)
 		}

@@ -57,8 +57,8 @@ func (c *round) queueFlows(ctx context.Context) error {
 
 func (c *round) queueReader(ctx context.Context, q *consumed, p *part, parked int64) health.Reader {
 	r := health.Reader{
-		Object: q.object, Use: q.use, Consumers: p.stats.Consumers, Deliveries: p.stats.Delivered,
-		Passed: p.account.Received - p.account.Held + p.stats.Unacked, Progress: settled(p.account),
+		Object: q.object, Use: q.use, Consumers: p.stats.Consumers, Deliveries: p.stats.Delivered, LastSeen: p.queue.Usage().Polled,
+		Passed: p.account.Received - p.account.Held + p.stats.Unacked, Progress: ops.Settled(p.account),
 	}
 	if q.object.Kind == health.Topic {
 		r.Topic, r.Partition = q.object.Name, p.queue.Partition().Number()

@@ -98,6 +98,11 @@ func (c *round) groupReader(g *ops.Group, p *ops.Position) health.Reader {
 // groupLosses adds what retention and trims have taken from a consumer group or Redis group.
 func (c *round) groupLosses(g *ops.Group) {
 	o := groupObject(g.GroupID)
+	if g.PendingTrimmed { // within the limit, its consumer may still acknowledge it
+		x := condition(health.MessagesLost, o, "%q has lost the oldest of its %d pending entries (trimmed before acknowledgement)", g.GroupID, g.Pending)
+		x.Cause, x.Amount = health.PendingTrimmed, 1
+		c.Delays = append(c.Delays, health.Delay{Condition: x, For: g.PendingFor})
+	}
 	if g.Missed > 0 {
 		l := c.addMissed(g, g.Missed)
 		for i := range g.Positions {

@@ -12,7 +12,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/ops/health"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/record/removal"
-	"github.com/polylog-mq/polylog/internal/state/lease"
 )
 
 // queueSurvey has all declared queues, and the topics that are consumed as queues.
@@ -148,22 +147,13 @@ func recount(ctx context.Context, parts []part) {
 }
 
 func (q *consumed) findUse() health.Use {
-	p := &q.parts[0]
-	u := health.Use{Paused: p.queue.IsMirror()}
-	if q.object.Kind == health.Topic {
-		u.Discards, u.Consumed = true, workersExpected(q.parts) || slices.ContainsFunc(q.parts, func(p part) bool { return p.stats.Consumers > 0 })
-		return u
+	first := &q.parts[0]
+	if q.object.Kind == health.Queue {
+		return ops.QueueUse(first.queue, first.account)
 	}
-	u.Consumed = p.stats.Consumers+p.stats.Delivered+p.stats.Unacked+settled(p.account)+p.account.Removed.Of(removal.DeliveryLimit) > 0
-	u.Discards = p.account.Removed.Of(removal.Expired) > 0 // messages can have a TTL of their own
-	if s := p.queue.Settings(); s != nil {
-		u.Discards = u.Discards || s.MessageTTL >= 0 || s.Overflow == lease.DropHead && (s.MaxLength >= 0 || s.MaxBytes >= 0)
-	}
-	return u
+	connected := slices.ContainsFunc(q.parts, func(p part) bool { return p.stats.Consumers > 0 })
+	return health.Use{Paused: first.queue.IsMirror(), Discards: true, Consumed: connected || workersExpected(q.parts)}
 }
-
-// settled counts the messages that consumers have acknowledged or rejected. Unlike a queue's stats, it outlasts a restart.
-func settled(a *removal.Account) int64 { return a.Acknowledged + a.Removed.Of(removal.Rejected) }
 
 // overflowed counts the messages that the max length has dropped without dead-lettering them.
 func overflowed(a *removal.Account) int64 {

@@ -73,6 +73,8 @@ type Fact struct {
 	Topic string
 	// Content marks a part of a message, such as a routing key. Only users who may read the object see it.
 	Content bool
+	// Connection marks the name of a client's connection, which needs the role Monitoring.
+	Connection bool
 }
 
 // Cause is a stable word for why a problem exists.
@@ -94,6 +96,8 @@ const Undecodable Cause = "undecodable"
 // The causes of MessagesLost.
 const (
 	Retention Cause = "retention" // also a trim
-	Overflow  Cause = "overflow"
-	NoQueue   Cause = "no-queue"
+	// PendingTrimmed lasts while the entries are pending. They count under Retention once a consumer asks for them.
+	PendingTrimmed Cause = "pending-trimmed"
+	Overflow       Cause = "overflow"
+	NoQueue        Cause = "no-queue"
 )

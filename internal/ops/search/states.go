@@ -3,7 +3,6 @@ package search
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -46,7 +45,7 @@ type searchFacts struct {
 // gatherFacts asks about the matches and the removed ranges of a result.
 func (o *Operator) gatherFacts(ctx context.Context, found *inspect.Found) *searchFacts {
 	f := &searchFacts{statuses: map[*inspect.Match]queues.Status{}, accounts: map[*queues.Queue]*shard.Accounts{}}
-	f.connections = sync.OnceValue(func() []amqp.ConnectionInfo { return o.amqpConnections(ctx) })
+	f.connections = sync.OnceValue(func() []amqp.ConnectionInfo { return ops.AMQPConnections(ctx, o.node) })
 	brief, cancel := context.WithTimeout(ctx, ops.RefreshTimeout)
 	defer cancel()
 	matches, byShard, inLog := map[*queues.Queue][]*inspect.Match{}, map[record.ShardID][]*queues.Queue{}, false
@@ -220,29 +219,11 @@ func (o *Operator) removedState(q *queues.Queue, r removal.Range) apitypes.Messa
 	return apitypes.MessageState{State: apitypes.StateRemoved, Detail: detail, Removal: &described}
 }
 
-// amqpConnections returns the AMQP connections of all nodes that answer.
-func (o *Operator) amqpConnections(ctx context.Context) []amqp.ConnectionInfo {
-	ctx, cancel := context.WithTimeout(ctx, ops.ConnectionReportTime)
-	defer cancel()
-	if s := o.node.AMQP(); s != nil {
-		return s.ClusterConnections(ctx)
-	}
-	return nil
-}
-
 // describeHolder names a session's connection and channel, if the principal may see them.
 func (o *Operator) describeHolder(id queues.SessionID, f *searchFacts) string {
-	connections := f.connections()
-	for i := range connections {
-		c := &connections[i]
-		if c.Node != amqp.NameOfNode(id.Node) || c.Vhost != o.Tenant || c.User != o.Who.Name && o.RequireMonitoring() != nil {
-			continue
-		}
-		if at := slices.IndexFunc(c.Channels, func(ch amqp.ChannelInfo) bool { return ch.Session == id.Number }); at >= 0 {
-			return fmt.Sprintf("%s at %s, channel %d", cmp.Or(c.User, "the server"), c.Client, c.Channels[at].Number)
-		}
-	}
-	return fmt.Sprintf("a consumer at node %d", id.Node)
+	return ops.DescribeHolder(f.connections(), id, func(c *amqp.ConnectionInfo) bool {
+		return c.Vhost == o.Tenant && (c.User == o.Who.Name || o.RequireMonitoring() == nil)
+	})
 }
 
 // groupProgress says where a group is in relation to an offset. A position cannot prove that a message
