@@ -20,7 +20,7 @@ import (
 //	pending             the age of the pending entry of a Redis group
 //	nocommit, latest    the group has not committed; it skips the backlog
 //	txn                 arrivals wait for an open transaction
-//	batching, paused, sleeps
+//	batching, paused
 type flow struct {
 	reader   Reader
 	settings map[string]int64
@@ -74,7 +74,7 @@ func (f *flow) step(now time.Time) {
 	lose(max(int64(len(f.waiting))-s["maxlen"], 0)*min(s["maxlen"], 1), Overflow)
 	r.Use = Use{
 		Discards: r.Object.Kind == Topic || s["ttl"]+s["maxlen"] > 0 && r.Object.Kind == Queue, Consumed: r.Progress+s["consumers"] > 0,
-		Paused: s["paused"] > 0, Sleeps: s["sleeps"] > 0,
+		Paused: s["paused"] > 0,
 	}
 }
 

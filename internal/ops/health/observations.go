@@ -26,12 +26,10 @@ type Use struct {
 	Consumed bool
 	// Paused is set for a paused job, and for a mirror's copy that has not opened.
 	Paused bool
-	// Sleeps is set for the queue of an absent subscriber, in a protocol that keeps messages for its return.
-	Sleeps bool
 }
 
 // exempt reports whether waiting and discarded messages are normal, unless a rule says otherwise.
-func (u Use) exempt() bool { return u.Paused || u.Sleeps || u.Discards && !u.Consumed }
+func (u Use) exempt() bool { return u.Paused || u.Discards && !u.Consumed }
 
 // Condition is a state that is a problem for as long as it lasts. Its fields are as in Finding.
 type Condition struct {
