@@ -14,15 +14,30 @@ import (
 )
 
 func (a *App) generateCommand() *cobra.Command {
-	alerts := &cobra.Command{
+	return noun("generate", "Generate dashboards and alerts for the server's metrics", a.generateDashboards(), a.generateAlerts())
+}
+
+func (a *App) generateAlerts() *cobra.Command {
+	var compact bool
+	cmd := &cobra.Command{
 		Use: "alerts", Short: "Print alerting rules for Prometheus", Args: arguments(0, 0),
-		Example: "  polylog generate alerts > /etc/prometheus/polylog.rules.yml",
+		Long:    "Print a rule for each kind of problem. They need Prometheus to scrape /metrics and /metrics/per-object of every node.",
+		Example: "  polylog generate alerts > /etc/prometheus/polylog.rules.yml\n  polylog generate alerts --compact",
 		RunE: func(*cobra.Command, []string) error {
-			_, err := fmt.Fprint(a.Out, dashboards.Alerts)
+			generate := dashboards.Alerts
+			if compact {
+				generate = dashboards.CompactAlerts
+			}
+			text, err := generate()
+			if err != nil {
+				return err
+			}
+			_, err = a.Out.Write(text)
 			return err
 		},
 	}
-	return noun("generate", "Generate dashboards and alerts for the server's metrics", a.generateDashboards(), alerts)
+	cmd.Flags().BoolVar(&compact, "compact", false, "print five rules that cover all findings of health, and need only /metrics")
+	return cmd
 }
 
 func (a *App) generateDashboards() *cobra.Command {

@@ -108,6 +108,24 @@ func TestMetricPages(t *testing.T) {
 	}
 }
 
+// TestFindingsMetric: a scrape shows the latest judgement, and a node that is starting shows only that.
+func TestFindingsMetric(t *testing.T) {
+	s := busy(t)
+	manage(t, s, "POST", "/api/exchanges/%2F/amq.default/publish", `{"routing_key":"failed","payload":"x","payload_encoding":"string","properties":{}}`)
+	get(t, web.New(s), "/healthz")
+	if page := scrape(t, s, "/metrics/per-object"); !strings.Contains(page, `polylog_queue_dead_letters{queue="failed",vhost="/"} 1`) {
+		t.Error("a client's own message counts as a dead letter")
+	}
+	const parked = `polylog_health_finding{code="DEAD_LETTERS",harm="lag",object="queue/failed",scope="application",severity="warning",stream="",vhost="/"} 1`
+	if page := scrape(t, s, "/metrics"); !strings.Contains(page, parked) {
+		t.Errorf("/metrics lacks %s", parked)
+	}
+	const starting = `polylog_health_finding{code="NOT_READY",harm="",object="check/ready",scope="broker",severity="critical",stream="",vhost=""} 1`
+	if page := scrape(t, &server.Server{}, "/metrics"); !strings.Contains(page, starting) {
+		t.Errorf("/metrics lacks %s", starting)
+	}
+}
+
 // TestOpenMetrics requests /metrics with the headers that Prometheus sends.
 func TestOpenMetrics(t *testing.T) {
 	w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/metrics", nil)
@@ -127,7 +145,11 @@ func TestOpenMetrics(t *testing.T) {
 
 func TestDashboardsNameRealMetrics(t *testing.T) {
 	s := start(t)
-	served, used := scrape(t, s, "/metrics")+scrape(t, s, "/metrics/per-object"), []byte(dashboards.Alerts)
+	served := scrape(t, s, "/metrics") + scrape(t, s, "/metrics/per-object")
+	used, err := dashboards.Alerts()
+	if err != nil {
+		t.Fatal(err)
+	}
 	for _, name := range dashboards.Names() {
 		text, err := dashboards.JSON(name)
 		if err != nil {
@@ -147,6 +169,7 @@ func labelsWithoutSeries(t *testing.T, family string) []string {
 	t.Helper()
 	for _, c := range []struct{ pattern, labels string }{
 		{"certificate_expiry_.*", "protocol"},
+		{"health_.*", "code harm object scope severity stream vhost"},
 		{"shard_.*", "shard"},
 		{"topic_queue_.*", "partition topic vhost"},
 		{"kinesis_iterator_age_seconds", "stream vhost"},

@@ -1,19 +1,13 @@
 // Package dashboards holds the output of 'polylog generate': Grafana dashboards (panels.go) and
-// Prometheus alerting rules (alerts.yml). A test in package web checks that the server exports
-// every metric that they use.
+// Prometheus alerting rules (alerts*.go). A test in package web checks that the server exports
+// every metric that they use, and test/monitoring runs the rules in Prometheus.
 package dashboards
 
 import (
-	_ "embed"
 	"encoding/json"
 	"fmt"
 	"strings"
 )
-
-// Alerts is a rule file for Prometheus.
-//
-//go:embed alerts.yml
-var Alerts string
 
 // Names returns the names of the dashboards.
 func Names() (names []string) {

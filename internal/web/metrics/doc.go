@@ -8,6 +8,6 @@
 //	detailed.go        /metrics/detailed  ┘
 //
 // A scrape reads counters that the lower layers keep anyway. In a cluster each object is
-// reported by its leader, so that sums over nodes are correct. docs/reference/metrics.md lists the
-// families.
+// reported by its leader, so that sums over nodes are correct; only the findings of health are
+// reported by every node. docs/reference/metrics.md lists the families.
 package metrics

@@ -19,6 +19,7 @@ func writeServer(s *scrape) {
 	s.one(gauge, "polylog_uptime_seconds", "Time since the server was started.", time.Since(s.node.Started()).Seconds())
 	s.one(gauge, "polylog_ready", "1 while clients are served.", truth(s.node.State() == ops.Serving))
 	s.one(counter, "polylog_panics_total", "Requests that failed through a bug of the server; the log has each one's stack.", float64(listen.Panics()))
+	s.findings(s.latestFindings())
 }
 
 // writeNode writes the rest of /metrics.
@@ -60,12 +61,12 @@ func writeBacklog(s *scrape, queues []*queue) {
 		}
 	}
 	for _, q := range s.parked() {
-		dead += q.Ready
+		dead += q.failed
 	}
 	s.one(gauge, "polylog_queues", "Queues that this node leads.", float64(count))
 	s.by(gauge, "polylog_queued_messages", "Messages in the queues that this node leads: ready, unacked or delayed.", "state",
 		map[string]float64{"ready": float64(ready), "unacked": float64(unacked), "delayed": float64(delayed)})
-	s.one(gauge, "polylog_dead_letters", "Ready messages in dead-letter queues, including those that clients wrote there directly.", float64(dead))
+	s.one(gauge, "polylog_dead_letters", "Failed messages that wait in dead-letter queues without consumers.", float64(dead))
 
 	groups, ok := s.groups(s.coordinates)
 	if !ok {

@@ -44,8 +44,8 @@ func writeEachQueue(s *scrape, queues []*queue) {
 	t.ints(counter, "polylog_queue_delivered_total", "Deliveries, repeated ones included.", func(q *queue) int64 { return q.Delivered })
 	t.ints(counter, "polylog_queue_redelivered_total", "Repeated deliveries.", func(q *queue) int64 { return q.Redelivered })
 	t.ints(counter, "polylog_queue_settled_total", "Messages that consumers have settled.", func(q *queue) int64 { return q.Settled })
-	newTable(s, s.parked(), (*queue).labels).
-		ints(gauge, "polylog_queue_dead_letters", "Ready messages in a dead-letter queue, including those that clients wrote there directly.", func(q *queue) int64 { return q.Ready })
+	newTable(s, s.parked(), parking.labels).
+		ints(gauge, "polylog_queue_dead_letters", "Failed messages that wait in a dead-letter queue without consumers.", func(q parking) int64 { return q.failed })
 }
 
 func writeEachPartition(s *scrape) {

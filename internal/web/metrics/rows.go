@@ -7,6 +7,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/ops/health"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
@@ -35,12 +36,32 @@ func (s *scrape) queues() (all []*queue) {
 	return all
 }
 
-// parked returns the final dead-letter queues (see ops.ParkingQueues) that this node leads.
-func (s *scrape) parked() (all []*queue) {
-	for _, q := range ops.ParkingQueues(s.request.Context(), s.broker) {
-		if s.leads(q.Partition()) {
-			all = append(all, &queue{q, q.Stats()})
+// parking is a final dead-letter queue; see ops.ParkingQueues.
+type parking struct {
+	*queue
+	failed int64
+}
+
+// parked returns those that this node leads. Telling failed messages from others can take disk reads, so their number
+// is that of the latest judgement. Before the first one, all ready messages count.
+func (s *scrape) parked() (all []parking) {
+	latest, failed := s.node.Monitor().Latest(), map[[2]string]int64{}
+	if latest != nil {
+		for i := range latest.Findings {
+			if f := &latest.Findings[i]; f.Code == health.DeadLettersParked && f.Object.Kind != health.Group {
+				failed[[2]string{f.Object.Vhost, f.Object.Name}] += f.Amount
+			}
 		}
+	}
+	for _, q := range ops.ParkingQueues(s.request.Context(), s.broker) {
+		if !s.leads(q.Partition()) {
+			continue
+		}
+		p := parking{queue: &queue{q, q.Stats()}}
+		if p.failed = p.Ready; latest != nil {
+			p.failed = min(p.Ready, failed[[2]string{q.Tenant(), q.Name()}])
+		}
+		all = append(all, p)
 	}
 	return all
 }

@@ -1,0 +1,131 @@
+package dashboards
+
+import "github.com/polylog-mq/polylog/internal/ops/health"
+
+// serverRules need only /metrics. They do not wait for a judgement, which a failed server no longer makes.
+var serverRules = []rule{
+	{
+		name: "PolylogDown", severity: health.Critical, delay: "1m",
+		expr:        `up == 0 and on (job, instance) last_over_time(polylog_build_info[1d])`,
+		summary:     "{{ $labels.instance }} does not answer.",
+		description: "See whether the process runs, and read the end of its log.",
+	},
+	{
+		name: "PolylogNotReady", severity: health.Critical, delay: "5m",
+		expr:        `polylog_ready == 0`,
+		summary:     "{{ $labels.instance }} serves no clients.",
+		description: "It is recovering or catching up with its cluster; its log says which.",
+		codes:       codes{health.NotReady},
+	},
+	{
+		name: "PolylogDiskFull", severity: health.Critical,
+		expr:        `polylog_disk_state >= 2`,
+		summary:     "The disk of {{ $labels.instance }} is full or has failed.",
+		description: "Messages are refused. Shorten retention, delete topics or enlarge the disk.",
+		codes:       codes{health.DiskFull, health.DiskFailed},
+	},
+	{
+		name: "PolylogDiskFilling", severity: health.Warning, delay: "15m",
+		expr:        `polylog_disk_state == 1 or predict_linear(polylog_disk_free_bytes[1h], 6 * 3600) < 0`,
+		summary:     "The disk of {{ $labels.instance }} is nearly full, or will be within six hours.",
+		description: "Shorten retention, delete topics or enlarge the disk.",
+		codes:       codes{health.DiskLow},
+	},
+	{
+		name: "PolylogDamage", severity: health.Warning,
+		expr:        `polylog_damaged_files > 0 or increase(polylog_damage_found_total[1h]) > 0`,
+		summary:     "{{ $labels.instance }} has found damaged data.",
+		description: "Check its disk. A cluster repairs the files by itself; a single node needs a backup.",
+		codes:       codes{health.DataDamaged},
+	},
+	{
+		name: "PolylogMemoryLow", severity: health.Critical, delay: "1m",
+		expr:        `polylog_memory_low == 1`,
+		summary:     "{{ $labels.instance }} refuses messages for lack of memory.",
+		description: "Give it more memory, or raise memory.refuse-above.",
+		codes:       codes{health.MemoryFull},
+	},
+	{
+		name: "PolylogConnectionsNearLimit", severity: health.Warning, delay: "5m",
+		expr:        `sum without (protocol) (polylog_connections) > 0.9 * polylog_connections_limit`,
+		summary:     "{{ $labels.instance }} has {{ $value }} connections and will soon refuse more.",
+		description: "Look for a client that leaks connections, or raise the limit on open files.",
+	},
+	{
+		name: "PolylogCertificateExpiring", severity: health.Warning,
+		expr:        `polylog_certificate_expiry_timestamp_seconds - time() < 14 * 86400`,
+		summary:     "The {{ $labels.protocol }} certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}.",
+		description: "Replace its files; no restart is needed.",
+		codes:       codes{health.CertificateExpiring},
+	},
+	{
+		name: "PolylogNodeUnreachable", severity: health.Warning, delay: "2m",
+		expr:        `polylog_cluster_nodes{state="unreachable"} > 0`,
+		summary:     "{{ $labels.instance }} cannot reach {{ $value }} of its peers.",
+		description: "Run 'polylog cluster status', and stop no other node meanwhile.",
+		codes:       codes{health.ClusterDegraded, health.ClusterAtRisk},
+	},
+	{
+		name: "PolylogDataDiverged", severity: health.Critical, delay: "30s",
+		expr:        `polylog_cluster_diverged_nodes > 0 or polylog_cluster_split_nodes > 0`,
+		summary:     "{{ $labels.instance }} knows {{ $value }} nodes whose data differs from the cluster's.",
+		description: "Run 'polylog cluster status', which says how to recover.",
+		codes:       codes{health.ClusterDegraded},
+	},
+	{
+		name: "PolylogShardWithoutLeader", severity: health.Critical, delay: "30s",
+		expr:        `polylog_cluster_shards_without_leader > 0`,
+		summary:     "{{ $labels.instance }} knows no leader for {{ $value }} shards.",
+		description: "Their topics and queues take no messages until a majority of the nodes is back.",
+		codes:       codes{health.ClusterDegraded, health.ClusterUnavailable},
+	},
+	{
+		name: "PolylogShardUnderReplicated", severity: health.Warning, delay: "30m",
+		expr:        `polylog_cluster_shards_under_replicated > 0`,
+		summary:     "{{ $labels.instance }} knows {{ $value }} shards with fewer than three living replicas.",
+		description: "Start or replace the missing node; 'polylog cluster status' shows the progress of repairs.",
+		codes:       codes{health.ShardsUnderReplicated},
+	},
+	{
+		name: "PolylogMoveBlocked", severity: health.Warning, delay: "10m",
+		expr:        `polylog_cluster_moves{state="blocked"} > 0`,
+		summary:     "{{ $labels.instance }} knows {{ $value }} replicas that cannot move.",
+		description: "Run 'polylog cluster status', which says what each move lacks.",
+		codes:       codes{health.MoveBlocked},
+	},
+	{
+		name: "PolylogObjectStorageFailing", severity: health.Warning, delay: "5m",
+		expr:        `polylog_tier_failing_seconds > 300 or increase(polylog_tier_reads_total{result="failed"}[5m]) > 0`,
+		summary:     "{{ $labels.instance }} cannot write to or read from object storage.",
+		description: "Run 'polylog tier status', which names the cause. New records stay on the local disk meanwhile.",
+		codes:       codes{health.BucketFailing},
+	},
+	{
+		name: "PolylogBackupOverdue", severity: health.Warning, delay: "5m",
+		expr:        `polylog_backup_overdue == 1`,
+		summary:     "{{ $labels.instance }} has changes that have been in no backup for five intervals.",
+		description: "Run 'polylog backup status' on each node. A restore would lose these changes.",
+		codes:       codes{health.BackupBehind},
+	},
+	{
+		name: "PolylogForeignBackup", severity: health.Warning, delay: "1m",
+		expr:        `polylog_backup_foreign == 1`,
+		summary:     "{{ $labels.instance }} started empty, and its bucket holds another cluster's backup.",
+		description: "A volume may be lost. 'polylog backup status' says how to restore the backup.",
+		codes:       codes{health.BackupFailing},
+	},
+	{
+		name: "PolylogRestoreNotResumed", severity: health.Warning, delay: "1h",
+		expr:        `polylog_backup_paused == 1`,
+		summary:     "{{ $labels.instance }} was restored, and its jobs and retention are still paused.",
+		description: "Check the restored data, then run 'polylog backup resume'.",
+		codes:       codes{health.ClusterPaused},
+	},
+	{
+		name: "PolylogBucketWithoutOwner", severity: health.Warning, delay: "5m",
+		expr:        `polylog_tier_stopped_timelines > 0`,
+		summary:     "{{ $labels.instance }} deletes no expired objects, because two clusters have used its timeline.",
+		description: "Run 'polylog tier take-over' on the cluster that you keep.",
+		codes:       codes{health.TimelineShared},
+	},
+}
