@@ -94,6 +94,16 @@ func TestRenderedValues(t *testing.T) {
 	}
 }
 
+func TestScrapedPages(t *testing.T) {
+	for values, want := range map[string]int{everything: 2, everything + ",serviceMonitor.perObject=false": 1} {
+		out, err := helm(t, "template", "mq", chart, "--set", values, "--show-only", "templates/servicemonitor.yaml")
+		check(t, err)
+		if strings.Count(out, "path: /metrics") != want || strings.Count(out, "\n      basicAuth:\n") != want {
+			t.Errorf("want %d pages, each with a login:\n%s", want, out)
+		}
+	}
+}
+
 // resource has the fields of the rendered objects that starting a pod needs.
 type resource struct {
 	Kind     string

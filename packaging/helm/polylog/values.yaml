@@ -62,6 +62,9 @@ external:
 serviceMonitor:
   # Needs the Prometheus Operator.
   enabled: false
+  # Also scrapes /metrics/per-object, which has series for each queue, partition and group. The
+  # dashboards and the alerts need it, except those of 'polylog generate alerts --compact'.
+  perObject: true
   labels: {}
   # A Secret with the username and password of a user with the tag monitoring. Required if
   # insecure is false.

@@ -138,3 +138,12 @@ annotations: {{ $a.annotations | default dict | toJson }}
 {{- define "polylog.insecure" -}}
 {{ if and (eq (toString .Values.insecure) "true") (eq (toString (dig "insecure" true (.Values.settings | default dict))) "true") }}true{{ end }}
 {{- end }}
+
+{{/* The login of an endpoint of the ServiceMonitor. */}}
+{{- define "polylog.scrapeLogin" }}
+      {{- with .Values.serviceMonitor.existingSecret }}
+      basicAuth:
+        username: {name: {{ quote . }}, key: username}
+        password: {name: {{ quote . }}, key: password}
+      {{- end }}
+{{- end }}

@@ -15,9 +15,16 @@ spec:
   endpoints:
     - port: http
       path: /metrics
-      {{- with .Values.serviceMonitor.existingSecret }}
-      basicAuth:
-        username: {name: {{ quote . }}, key: username}
-        password: {name: {{ quote . }}, key: password}
-      {{- end }}
+      {{- include "polylog.scrapeLogin" . }}
+    {{- if ne (toString .Values.serviceMonitor.perObject) "false" }}
+    - port: http
+      path: /metrics/per-object
+      {{- include "polylog.scrapeLogin" . }}
+      # Under one job, both pages would write the same series up.
+      relabelings:
+        - {action: replace, sourceLabels: [job], targetLabel: job, replacement: "${1}-objects"}
+      # RabbitMQ's dashboards would add this page's families to the totals of /metrics.
+      metricRelabelings:
+        - {action: keep, sourceLabels: [__name__], regex: "polylog_.*"}
+    {{- end }}
 {{- end }}
