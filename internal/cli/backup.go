@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/polylog-mq/polylog/internal/lib/display"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 )
 
@@ -46,7 +47,7 @@ func showBackup(w io.Writer, b *apitypes.Backup) error {
 	if b.Cuts > 0 {
 		t.row("oldest", cutTime(b.Oldest))
 		t.row("newest", cutTime(b.Newest))
-		t.row("a restore downloads", byteSize(b.BaseBytes)+" of snapshots and "+byteSize(b.LogBytes)+" of log")
+		t.row("a restore downloads", display.Size(b.BaseBytes)+" of snapshots and "+display.Size(b.LogBytes)+" of log")
 	}
 	behind := "nothing"
 	if b.BehindMs > 0 {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/polylog-mq/polylog/internal/lib/display"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 )
 
@@ -72,7 +73,7 @@ func showShards(w io.Writer, s *apitypes.Cluster) error {
 	}
 	t := newTable(w, columns...)
 	for _, x := range s.Shards {
-		cells := []any{x.ID, nodeCell(x.Leader), joined(x.Voters), joined(x.Learners), x.Behind, yes(byteSize(int64(x.Bytes)), x.Bytes > 0)}
+		cells := []any{x.ID, nodeCell(x.Leader), joined(x.Voters), joined(x.Learners), x.Behind, yes(display.Size(int64(x.Bytes)), x.Bytes > 0)}
 		t.row(append(cells, loadCells(x.Load)...)[:len(columns)]...)
 	}
 	if err := t.flush(); err != nil {
@@ -96,9 +97,9 @@ func loadCells(l *apitypes.ShardLoad) []any {
 	}
 	var busiest []string
 	for _, p := range l.Busiest {
-		busiest = append(busiest, fmt.Sprintf("%s (%s/s)", p.Name(), byteSize(int64(p.Bytes))))
+		busiest = append(busiest, fmt.Sprintf("%s (%s/s)", p.Name(), display.Size(int64(p.Bytes))))
 	}
-	return []any{byteSize(int64(l.Written)), byteSize(int64(l.Read)), l.Commands, strings.Join(busiest, ", ")}
+	return []any{display.Size(int64(l.Written)), display.Size(int64(l.Read)), l.Commands, strings.Join(busiest, ", ")}
 }
 
 func showNodes(w io.Writer, nodes []apitypes.ClusterNode) error {
@@ -158,7 +159,7 @@ func showMoves(w io.Writer, moves []apitypes.ClusterMove) error {
 	for _, m := range moves {
 		progress := strings.TrimSuffix(m.State+": "+m.Why, ": ")
 		if m.State == apitypes.MoveRunning {
-			progress = byteSize(int64(m.CopiedBytes)) + " of " + byteSize(int64(m.Bytes))
+			progress = display.Size(int64(m.CopiedBytes)) + " of " + display.Size(int64(m.Bytes))
 		}
 		t.row(m.Shard, nodeCell(m.From), nodeCell(m.To), m.Reason, progress)
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/polylog-mq/polylog/internal/bridge/connect/rest"
+	"github.com/polylog-mq/polylog/internal/lib/display"
 )
 
 func (a *App) connectorCommand() *cobra.Command {
@@ -273,7 +274,7 @@ func (a *App) connectorStatus() *cobra.Command {
 			t.row("records", s.Records)
 			t.row("skipped", s.Rejected)
 			t.row("lag", connectorLag(&s))
-			t.row("memory", byteSize(s.MemoryBytes))
+			t.row("memory", display.Size(s.MemoryBytes))
 			for _, f := range s.Facts {
 				t.row(f.Name, cmp.Or(f.Text, fmt.Sprint(f.Number)))
 			}

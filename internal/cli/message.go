@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/polylog-mq/polylog/internal/lib/display"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 )
 
@@ -126,7 +127,7 @@ func (a *App) printSearch(w io.Writer, found *apitypes.Search, wide, succeeded b
 			return err
 		}
 	}
-	fmt.Fprintf(a.Err, "%d found among the %s searched (%s)\n", len(found.Matches), plural(int(found.Records), "message"), byteSize(found.Bytes))
+	fmt.Fprintf(a.Err, "%d found among the %s searched (%s)\n", len(found.Matches), plural(int(found.Records), "message"), display.Size(found.Bytes))
 	if found.Cursor != "" && succeeded {
 		fmt.Fprintln(a.Err, "the search has stopped there; --num 0 searches to the end")
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/polylog-mq/polylog/internal/lib/display"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 )
 
@@ -75,7 +76,7 @@ func showMirror(w io.Writer, m *apitypes.Mirror) error {
 		t.row("moved groups", strings.Join(m.Moved, ","))
 	}
 	showHeldBack(t, m.HeldBack)
-	t.row("memory", byteSize(m.MemoryBytes))
+	t.row("memory", display.Size(m.MemoryBytes))
 	for _, problem := range m.Problems {
 		t.row("problem", problem)
 	}

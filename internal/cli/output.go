@@ -112,21 +112,9 @@ func plural(n int, noun string) string {
 	return fmt.Sprintf("%d %ss", n, noun)
 }
 
-// byteSize formats a number of bytes in binary units, such as "1.5 GiB".
-func byteSize(bytes int64) string {
-	if bytes < 1024 {
-		return fmt.Sprintf("%d B", bytes)
-	}
-	value, units := float64(bytes)/1024, "KMGTP"
-	for value >= 1024 && len(units) > 1 {
-		value, units = value/1024, units[1:]
-	}
-	return fmt.Sprintf("%.1f %ciB", value, units[0])
-}
-
 // bytesIn formats a size with a count, such as "64.0 MiB in 2 objects".
 func bytesIn(bytes, n int64, noun string) string {
-	return byteSize(bytes) + " in " + plural(int(n), noun)
+	return display.Size(bytes) + " in " + plural(int(n), noun)
 }
 
 // figure returns a table's cell for a value that the server may not know.

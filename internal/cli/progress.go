@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/lib/display"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 )
 
@@ -81,9 +82,9 @@ func askWithProgress[R any](ctx context.Context, a *App, c *adminClient, method,
 func progressText(p *apitypes.Progress, held string) (text string) {
 	switch {
 	case p.TotalBytes > 0:
-		text = fmt.Sprintf(": %s of %s", byteSize(p.Bytes), byteSize(p.TotalBytes))
+		text = fmt.Sprintf(": %s of %s", display.Size(p.Bytes), display.Size(p.TotalBytes))
 	case p.Bytes > 0:
-		text = ": " + byteSize(p.Bytes)
+		text = ": " + display.Size(p.Bytes)
 	}
 	if p.Problem != "" {
 		text += ", " + held

@@ -236,7 +236,7 @@ func (p *entityPrinter) query(d *ksqltypes.QueryDescription) {
 			"Tasks", fmt.Sprint(s.Tasks, yes(fmt.Sprintf(", of which %d did not answer", s.UnknownTasks), s.UnknownTasks > 0)))
 		if s.FixedBytes > 0 {
 			facts = append(facts, "Suspended", s.Suspended,
-				"Memory", fmt.Sprintf("%s of state, %s of buffers, %s fixed", byteSize(s.MemoryBytes), byteSize(s.BufferBytes), byteSize(s.FixedBytes)))
+				"Memory", fmt.Sprintf("%s of state, %s of buffers, %s fixed", display.Size(s.MemoryBytes), display.Size(s.BufferBytes), display.Size(s.FixedBytes)))
 		}
 		for _, problem := range s.Errors {
 			facts = append(facts, "Last error", problem)

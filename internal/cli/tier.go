@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/polylog-mq/polylog/internal/lib/display"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 )
 
@@ -42,10 +43,10 @@ func showTier(w io.Writer, s *apitypes.Tier) error {
 	t.row("tiered", bytesIn(s.Bytes, s.Objects, "object"))
 	t.row("to be deleted", plural(int(s.ReleasedObjects), "object"))
 	t.row("node", s.Node)
-	t.row("  waiting", byteSize(s.WaitingBytes))
+	t.row("  waiting", display.Size(s.WaitingBytes))
 	t.row("  uploaded", fmt.Sprintf("%s, %d failed", bytesIn(s.UploadedBytes, s.Uploads, "object"), s.FailedUploads))
 	t.row("  downloaded", fmt.Sprintf("%s, %d failed", bytesIn(s.ReadBytes, s.Reads, "request"), s.FailedReads))
-	t.row("  cache", byteSize(s.CacheBytes)+" of "+byteSize(s.CacheLimitBytes))
+	t.row("  cache", display.Size(s.CacheBytes)+" of "+display.Size(s.CacheLimitBytes))
 	return flushWithWarnings(t, s.Warnings)
 }
 
@@ -106,13 +107,13 @@ func showTierReport(w io.Writer, r *apitypes.TierReport) error {
 	t := newTable(w, "STATE", "KEY", "SIZE", "OFFSETS", "OF")
 	add := func(state string, objects []apitypes.TieredObject) {
 		for _, o := range objects {
-			t.row(state, o.Key, byteSize(o.Bytes), fmt.Sprintf("%d-%d", o.First, o.Last), o.Of)
+			t.row(state, o.Key, display.Size(o.Bytes), fmt.Sprintf("%d-%d", o.First, o.Last), o.Of)
 		}
 	}
 	add("missing", r.Missing)
 	add("damaged", r.Damaged)
 	for _, o := range r.Unknown {
-		t.row("unknown", o.Key, byteSize(o.Bytes), "", "")
+		t.row("unknown", o.Key, display.Size(o.Bytes), "", "")
 	}
 	return t.flush()
 }

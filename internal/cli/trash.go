@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/polylog-mq/polylog/internal/lib/display"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 )
 
@@ -32,7 +33,7 @@ func (a *App) trashList() *cobra.Command {
 			return a.show(list, func(w io.Writer, _ bool) error {
 				t := newTable(w, "ID", "NAME", "TYPE", "VHOST", "OFFSETS", "SIZE", "DELETED", "EXPIRES", "NOTE")
 				for _, x := range list {
-					t.row(x.ID, x.Name, x.Type, x.Tenant, figure(x.Offsets, x.Unknown), figure(byteSize(x.Bytes), x.Unknown),
+					t.row(x.ID, x.Name, x.Type, x.Tenant, figure(x.Offsets, x.Unknown), figure(display.Size(x.Bytes), x.Unknown),
 						x.Deleted.Format(time.RFC3339), x.Expires.Format(time.RFC3339), yes("name in use", x.NameTaken))
 				}
 				return t.flush()

@@ -1,4 +1,4 @@
-// Package display makes text that other users have chosen safe to show, in a terminal or a browser.
+// Package display formats sizes, and makes text that other users have chosen safe to show, in a terminal or a browser.
 package display
 
 import (

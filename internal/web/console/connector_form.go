@@ -13,6 +13,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/bridge/connect"
 	"github.com/polylog-mq/polylog/internal/bridge/connect/plugin"
 	"github.com/polylog-mq/polylog/internal/bridge/connect/rest"
+	"github.com/polylog-mq/polylog/internal/lib/display"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/security/audit"
 )
@@ -120,7 +121,7 @@ func (f *connectorForm) read(q *request) error {
 	if len(form) > maxConnectorFields || len(f.Text) > maxConnectorText {
 		clear(f.draft)
 		f.Text = ""
-		return wrong("a connector's form may have %d fields, and %s of pasted text", maxConnectorFields, size(maxConnectorText))
+		return wrong("a connector's form may have %d fields, and %s of pasted text", maxConnectorFields, display.Size(maxConnectorText))
 	}
 	if f.Based != "" {
 		if err := f.load(); err != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/bridge/connect"
 	"github.com/polylog-mq/polylog/internal/bridge/connect/plugin"
 	"github.com/polylog-mq/polylog/internal/bridge/connect/rest"
+	"github.com/polylog-mq/polylog/internal/lib/display"
 	"github.com/polylog-mq/polylog/internal/ops"
 )
 
@@ -166,7 +167,7 @@ func figureOf(f plugin.Fact) labeled {
 	name, isSize := strings.CutSuffix(f.Name, "_bytes")
 	label := capital(strings.NewReplacer("_wal", " WAL", "_", " ").Replace(name))
 	if isSize {
-		return labeled{label, size(f.Number)}
+		return labeled{label, display.Size(f.Number)}
 	}
 	return labeled{label, cmp.Or(f.Text, count(f.Number))}
 }

@@ -48,7 +48,6 @@ func TestTrace(t *testing.T) {
 func TestWords(t *testing.T) {
 	for got, want := range map[string]string{
 		count(1234567): "1,234,567", count(-999): "-999", count(1, "reply"): "1 reply", count(2, "property"): "2 properties", count(1000, "message"): "1,000 messages",
-		size(1): "1 byte", size(999): "999 bytes", size(1500): "1.5 KB", size(int64(41e9)): "41 GB",
 		rate(0.044): "0.04", rate(3.04): "3", rate(1234.4): "1,234", rate(0): "0",
 		list([]string{"a", "b", "c"}): "a, b and c", quoted("it's"): `'it'\''s'`, quoted("a.b/c"): "a.b/c",
 		local("queue?name=a/b"): "queue?name=a/b", local("https://else.example"): "./", local("//else.example/x"): "./", local(""): "./",

@@ -53,22 +53,6 @@ func span(d time.Duration) string {
 // millis is like span, for milliseconds.
 func millis(ms int64) string { return span(time.Duration(ms) * time.Millisecond) }
 
-// size formats a number of bytes in decimal units.
-func size[N int | int64 | uint64](n N) string {
-	f, unit := float64(n), 0
-	for f >= 999.5 && unit < 4 {
-		f, unit = f/1000, unit+1
-	}
-	name := []string{"bytes", "KB", "MB", "GB", "TB"}[unit]
-	if unit == 0 && n == 1 {
-		name = "byte"
-	}
-	if unit == 0 || f >= 100 {
-		return fmt.Sprintf("%.0f %s", f, name)
-	}
-	return strings.TrimSuffix(fmt.Sprintf("%.1f", f), ".0") + " " + name
-}
-
 // rate formats a per-second rate.
 func rate(f float64) string {
 	switch {

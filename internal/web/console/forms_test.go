@@ -109,5 +109,5 @@ func TestStreamsPageListsSortedSets(t *testing.T) {
 		}
 	}
 	w.see("streams", `>\u202eabc<`, `>\xff\xfe<`, "x…x")
-	w.see("streams", ">jobs<", "&lt;due&gt;", `data-l="members">2<`, "0% of 67.1 MB")
+	w.see("streams", ">jobs<", "&lt;due&gt;", `data-l="members">2<`, "0% of 64.0 MiB")
 }

@@ -93,7 +93,7 @@ func newHeading(f *frame, sort, column, words, class string, numeric bool) headi
 
 var functions = template.FuncMap{
 	"count":   func(n any, word ...string) string { return countAny(n, word...) },
-	"size":    func(n any) string { return size(whole(n)) },
+	"size":    func(n any) string { return display.Size(whole(n)) },
 	"span":    span,
 	"millis":  millis,
 	"rate":    rate,
@@ -253,9 +253,9 @@ func (q *request) alarms() (all []string) {
 		if h.Forwards {
 			effect = "Only the other nodes store new messages"
 		}
-		all = append(all, fmt.Sprintf("The disk is full: %s are free. %s until space is freed; reading and deleting still work.", size(h.Free), effect))
+		all = append(all, fmt.Sprintf("The disk is full: %s are free. %s until space is freed; reading and deleting still work.", display.Size(h.Free), effect))
 	case store.DiskWarn:
-		all = append(all, fmt.Sprintf("The disk is filling up: %s are free. Below %s messages are refused.", size(h.Free), size(h.FullBelow)))
+		all = append(all, fmt.Sprintf("The disk is filling up: %s are free. Below %s messages are refused.", display.Size(h.Free), display.Size(h.FullBelow)))
 	}
 	if h.FollowersFull && h.State != store.DiskFull {
 		all = append(all, "Messages are refused because the disks of other nodes are full.")
@@ -266,7 +266,7 @@ func (q *request) alarms() (all []string) {
 		all = append(all, "A stored file is damaged and is being repaired. Check this node's disk; the log names the file.")
 	}
 	if h.Memory.Low {
-		all = append(all, fmt.Sprintf("The server uses %s of memory, above its limit of %s. Messages are refused until usage falls.", size(h.Memory.Used), size(h.Memory.Limit)))
+		all = append(all, fmt.Sprintf("The server uses %s of memory, above its limit of %s. Messages are refused until usage falls.", display.Size(h.Memory.Used), display.Size(h.Memory.Limit)))
 	}
 	if problem := ops.BudgetProblem(q.c.node.Budget().Usage()); problem != "" {
 		all = append(all, "The server is short of memory: "+problem+".")

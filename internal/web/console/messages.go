@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/lib/display"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/ops/browse"
 	"github.com/polylog-mq/polylog/internal/ops/schemas"
@@ -195,7 +196,7 @@ func (p *messagesPage) describe(q *request, parts []*browse.Log) {
 	if p.Kind != "queue" {
 		facts = append(facts, count(p.Parts, "partition"))
 	}
-	facts = append(facts, count(p.Records, word), size(p.Size))
+	facts = append(facts, count(p.Records, word), display.Size(p.Size))
 	p.Rest = strings.Join(facts, ", ") + "."
 	for _, g := range q.c.history.groupsOf(q) {
 		if slices.ContainsFunc(g.Parts, func(x *partTrack) bool { return x.Log.Topic().ID == p.queue.TopicID() }) {

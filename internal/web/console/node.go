@@ -8,6 +8,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/polylog-mq/polylog/internal/cluster/membership"
+	"github.com/polylog-mq/polylog/internal/lib/display"
 	"github.com/polylog-mq/polylog/internal/ops"
 )
 
@@ -42,7 +43,7 @@ func nodeView(q *request) (*view, error) {
 	p := &nodePage{overviewPage: overviewPage{Version: q.c.node.Version(), Up: span(time.Since(q.c.node.Started()))}, Started: q.c.node.Started()}
 	q.describeNode(&p.overviewPage)
 	h := ops.ResourcesOf(q.c.node)
-	p.Free, p.FullBelow = size(h.Free), size(h.FullBelow)
+	p.Free, p.FullBelow = display.Size(h.Free), display.Size(h.FullBelow)
 	p.Headline = "This node is healthy."
 	if len(q.alarms()) > 0 {
 		p.Headline = "This node needs attention."

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/lib/display"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 )
@@ -201,11 +202,11 @@ func (q *request) needOfGroup(g *groupTrack) *want {
 func (q *request) describeNode(p *overviewPage) {
 	h := ops.ResourcesOf(q.c.node)
 	if h.Total > 0 {
-		p.Disk, p.DiskSub = fmt.Sprintf("%d %%", 100*(h.Total-h.Free)/h.Total), "of "+size(h.Total)+" used"
+		p.Disk, p.DiskSub = fmt.Sprintf("%d %%", 100*(h.Total-h.Free)/h.Total), "of "+display.Size(h.Total)+" used"
 	}
-	p.Memory = size(h.Memory.Used)
+	p.Memory = display.Size(h.Memory.Used)
 	if h.Memory.Limit > 0 {
-		p.MemSub = "of " + size(h.Memory.Limit)
+		p.MemSub = "of " + display.Size(h.Memory.Limit)
 	}
 	for _, l := range q.c.node.Listening() {
 		p.Ports = append(p.Ports, portOf(l))

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/polylog-mq/polylog/internal/lib/display"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/security/audit"
 	"github.com/polylog-mq/polylog/internal/sql"
@@ -80,7 +81,7 @@ func (run *sqlRun) statements(ctx context.Context, script string) (err error) {
 		return err
 	}
 	if len(script) > syntax.MaxStatementBytes {
-		return fmt.Errorf("the editor runs at most %s; for more, use polylog sql -f FILE", size(syntax.MaxStatementBytes))
+		return fmt.Errorf("the editor runs at most %s; for more, use polylog sql -f FILE", display.Size(syntax.MaxStatementBytes))
 	}
 	if n := len(syntax.Split(script)); n == 0 || n > maxSQLStatements {
 		return fmt.Errorf("write 1 to %d statements, such as SHOW TOPICS", maxSQLStatements)

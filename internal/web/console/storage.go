@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/polylog-mq/polylog/internal/lib/display"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 )
 
@@ -38,7 +39,7 @@ func verifyTier(q *request) (*view, error) {
 	if err != nil {
 		return nil, err
 	}
-	text := fmt.Sprintf("The bucket has every tiered object: %s, %s.", count(r.Objects, "object"), size(r.Bytes))
+	text := fmt.Sprintf("The bucket has every tiered object: %s, %s.", count(r.Objects, "object"), display.Size(r.Bytes))
 	if !r.OK {
 		first := slices.Concat(r.Missing, r.Damaged)[0]
 		text = fmt.Sprintf("The bucket lacks %s of %s, such as %s with the offsets %d to %d of %s. 'polylog tier verify' lists them.",
@@ -79,7 +80,7 @@ func verifyBackup(q *request) (*view, error) {
 		return q.verified(false, fmt.Sprintf("The cut of %s %s: %s. 'polylog backup now --full' creates a complete one.",
 			at, apitypes.CutDamage(r.Restorable), r.Problems[0]))
 	}
-	return q.verified(true, fmt.Sprintf("The cut of %s is intact: %s, %s.", at, count(r.Objects, "object"), size(r.Bytes)))
+	return q.verified(true, fmt.Sprintf("The cut of %s is intact: %s, %s.", at, count(r.Objects, "object"), display.Size(r.Bytes)))
 }
 
 func resumeRestored(q *request) (*view, error) {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/lib/display"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/ops/browse"
@@ -73,7 +74,7 @@ func (q *request) retention(x *browse.Log) string {
 		all = append(all, millis(s.Ms))
 	}
 	if s.Bytes >= 0 {
-		all = append(all, size(s.Bytes)+" per partition")
+		all = append(all, display.Size(s.Bytes)+" per partition")
 	}
 	if len(all) == 0 {
 		return "all"
@@ -140,7 +141,7 @@ func says(name, value string) string {
 	case strings.HasSuffix(name, ".ms"):
 		return span(time.Duration(min(n, math.MaxInt64/int64(time.Millisecond))) * time.Millisecond)
 	case strings.HasSuffix(name, ".bytes"):
-		return size(n)
+		return display.Size(n)
 	}
 	return ""
 }
