@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/lib/budget"
+	"github.com/polylog-mq/polylog/internal/lib/display"
 )
 
 // longWait is how long a request or a response may wait for the memory budget before the health
@@ -18,13 +19,5 @@ func BudgetProblem(requests, answers budget.Usage) string {
 		return ""
 	}
 	return fmt.Sprintf("%d large requests and %d large responses are waiting for the memory budget of %s, the oldest for %s",
-		requests.Waiting, answers.Waiting, Size(uint64(requests.Limit+answers.Limit)), longest.Round(time.Second))
-}
-
-// Size formats a size of memory or disk for a message.
-func Size(bytes uint64) string {
-	if bytes < 1<<30 {
-		return fmt.Sprintf("%d MiB", bytes>>20)
-	}
-	return fmt.Sprintf("%.1f GiB", float64(bytes)/(1<<30))
+		requests.Waiting, answers.Waiting, display.Size(uint64(requests.Limit+answers.Limit)), longest.Round(time.Second))
 }

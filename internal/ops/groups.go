@@ -162,19 +162,6 @@ func TimeOf(at record.LogTime) time.Time {
 	return time.UnixMilli(int64(at))
 }
 
-// MissedRecently reports whether the group is below a log start offset, or has moved past missed records
-// within health.LossTime.
-func (g *Group) MissedRecently(now time.Time) bool {
-	return slices.ContainsFunc(g.Positions, func(p Position) bool {
-		return p.Missed > 0 && (p.BelowStart || now.Sub(p.MissedAt) < health.LossTime)
-	})
-}
-
-// BacklogDeletedRecently reports whether Position.BacklogDeletedRecently holds in some partition.
-func (g *Group) BacklogDeletedRecently(now time.Time) bool {
-	return slices.ContainsFunc(g.Positions, func(p Position) bool { return p.BacklogDeletedRecently(now) })
-}
-
 // BacklogDeletedRecently reports whether there is a DeletedBacklog, and the first commit is still due or lies
 // within health.LossTime.
 func (p *Position) BacklogDeletedRecently(now time.Time) bool {

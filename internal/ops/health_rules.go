@@ -157,17 +157,22 @@ func (o *Operator) HealthRules() []apitypes.HealthRule {
 	return list
 }
 
-// authorizedHealthRule reads a rule that the principal may change. Permissions are regular expressions, so only an
-// administrator is known to have the right on everything that a pattern can match.
+// authorizedHealthRule reads a rule that the principal may change.
 func (o *Operator) authorizedHealthRule(asked *apitypes.HealthRule) (health.Rule, error) {
 	r, err := ReadHealthRule(o.Tenant, asked, o.broker.Now())
-	switch {
-	case err != nil:
+	if err != nil {
 		return r, err
-	case r.IsPattern():
-		return r, o.RequireAdministrator()
 	}
-	return r, o.authorizeObject(access.Alter, r.Object)
+	return r, o.AuthorizeHealthRule(&r)
+}
+
+// AuthorizeHealthRule returns nil if the principal may set or delete a rule. Permissions are regular expressions, so
+// only an administrator is known to have the right on everything that a pattern can match.
+func (o *Operator) AuthorizeHealthRule(r *health.Rule) error {
+	if r.IsPattern() || r.Object.Vhost != o.Tenant {
+		return o.RequireAdministrator()
+	}
+	return o.authorizeObject(access.Alter, r.Object)
 }
 
 // PutHealthRule creates or replaces an expectation or a mute. It needs the right to configure the object, which need

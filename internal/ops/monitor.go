@@ -51,24 +51,24 @@ func (m *Monitor) Latest() *health.Judgement {
 	return m.latest
 }
 
-// Findings returns the latest findings and notes that the principal may see, by object, and each object's worst first.
-// They are those of the vhost and, with the role Monitoring, those that belong to no vhost. If objects are named, it
-// returns only theirs.
-func (o *Operator) Findings(of ...health.Object) map[health.Object][]health.Finding {
-	found, latest := map[health.Object][]health.Finding{}, o.node.Monitor().Latest()
-	if latest == nil {
-		return found
-	}
-	for _, f := range latest.Findings {
-		if len(of) > 0 && !slices.Contains(of, f.Object) || !o.mayDescribeObject(f.Object) {
+// VisibleFindings returns the findings and notes that the principal may see, the worst first. The role Monitoring sees
+// those of all vhosts, as in the API.
+func (o *Operator) VisibleFindings(j *health.Judgement) (visible []health.Finding) {
+	monitors, administers := o.RequireMonitoring() == nil, o.RequireAdministrator() == nil
+	for _, f := range j.Findings {
+		// QueryHeldBack names another query, which has its own rights.
+		if !monitors && (f.Code == health.QueryHeldBack || !o.mayDescribeObject(f.Object)) {
 			continue
 		}
 		f.Evidence = slices.DeleteFunc(slices.Clone(f.Evidence), func(x health.Fact) bool {
-			return x.Content && !o.MayReadContent(f.Object) || x.Topic != "" && o.Authorize(access.Describe, access.Topic, x.Topic) != nil
+			if x.Content && !administers && (f.Object.Vhost != o.Tenant || !o.MayReadContent(f.Object)) {
+				return true
+			}
+			return x.Topic != "" && !monitors && o.Authorize(access.Describe, access.Topic, x.Topic) != nil
 		})
-		found[f.Object] = append(found[f.Object], f)
+		visible = append(visible, f)
 	}
-	return found
+	return visible
 }
 
 // MayReadContent reports whether the principal may see parts of an object's messages, such as routing keys.
@@ -94,6 +94,8 @@ func (o *Operator) authorizeObject(a access.Action, x health.Object) error {
 		return o.Authorize(access.AlterConfigs, access.Group, x.Name)
 	case x.Kind == health.Group:
 		return o.Authorize(a, access.Group, x.Name)
+	case x.Kind == health.Query && a == access.Describe && o.node.SQL().NewSession(o.Who, o.Tenant).SeesQuery(x.Name):
+		return nil
 	case a == access.Describe:
 		return o.RequireMonitoring()
 	}

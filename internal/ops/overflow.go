@@ -17,30 +17,24 @@ type Overflow struct {
 	Harm apitypes.Harm
 	// Effect completes a sentence that begins with "it".
 	Effect string
-	// Remedy is advice, as a sentence.
-	Remedy string
-	// Intended is set, and the other fields are empty, for a queue that is meant to stay at its max length.
-	Intended bool
 }
 
 // OverflowOf reports whether a queue has reached its max length, in messages or bytes, and what follows. A
-// queue whose overflow is Intended does not count as full. It may wait for the metadata group's loop.
+// queue that asks for drop-head does not count as full. It may wait for the metadata group's loop.
 func OverflowOf(ctx context.Context, b *broker.Broker, q *queues.Queue, stats queues.QueueStats) (o Overflow, full bool) {
 	s := q.Settings()
 	if s == nil || q.IsStream() || q.IsMirror() || !isFull(s, stats) {
 		return o, false
 	}
-	const remedy = "Add consumers, or raise its max length."
-	const orConfirm = remedy + " If it is meant to stay full, give it a policy with overflow=drop-head."
 	switch {
 	case s.Overflow != lease.DropHead:
-		return Overflow{Harm: apitypes.HarmStopped, Effect: "refuses new messages", Remedy: remedy}, true
+		return Overflow{Harm: apitypes.HarmStopped, Effect: "refuses new messages"}, true
 	case AsksForDropHead(ctx, b, q):
-		return Overflow{Intended: true}, false
+		return o, false
 	case s.DeadLetter:
-		return Overflow{Harm: apitypes.HarmStopped, Effect: "dead-letters its oldest message for each new one", Remedy: orConfirm}, true
+		return Overflow{Harm: apitypes.HarmStopped, Effect: "dead-letters its oldest message for each new one"}, true
 	}
-	return Overflow{Harm: apitypes.HarmLoss, Effect: "drops its oldest message for each new one", Remedy: orConfirm}, true
+	return Overflow{Harm: apitypes.HarmLoss, Effect: "drops its oldest message for each new one"}, true
 }
 
 // AsksForDropHead reports whether a queue's arguments or policies name drop-head. Since that is the default,

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/lib/display"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/record"
 )
@@ -226,7 +227,7 @@ var memoryRules = []nodeRule{{
 	apitypes.ReviewFailed,
 	func(s *nodeSetup) string {
 		return problemIf(s.MemoryBytes > 0 && float64(s.RefuseAbove) > maxMemoryPercent/100.0*float64(s.MemoryBytes),
-			"memory.refuse-above is %s of %s, so the process can be killed before it refuses messages", Size(s.RefuseAbove), Size(s.MemoryBytes))
+			"memory.refuse-above is %s of %s, so the process can be killed before it refuses messages", display.Size(s.RefuseAbove), display.Size(s.MemoryBytes))
 	},
 	"lower memory.refuse-above; the default is 60%",
 }, {

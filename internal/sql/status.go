@@ -185,13 +185,9 @@ func (e *Engine) partitionStatus(q *storedQuery, definition *job.TaskDefinition,
 	return p
 }
 
-// FailedQueries returns the tenant's failed queries that the principal may describe, as this node knows
-// them and without a Status. It does not block, and does not check that the principal may use the tenant.
-func (s *Session) FailedQueries() (failed []*Query) {
-	for _, q := range s.engine.definitions(s.tenant).queries {
-		if q.State == jobstate.Failed && s.seesQuery(q) {
-			failed = append(failed, s.engine.describeQuery(q))
-		}
-	}
-	return failed
+// SeesQuery reports whether a persistent query exists, and the principal may describe it. It does not block, and does
+// not check that the principal may use the tenant.
+func (s *Session) SeesQuery(id string) bool {
+	q := s.engine.definitions(s.tenant).query(id)
+	return q != nil && s.seesQuery(q)
 }

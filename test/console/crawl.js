@@ -17,6 +17,8 @@
       if (name.scrollWidth > name.clientWidth || cell.scrollWidth > cell.clientWidth) found.push(`a name is cut at ${innerWidth} px`);
       if (innerWidth >= 1360 && wraps && name.clientWidth < 200) found.push(`a name has only ${name.clientWidth} px`);
     }
+    const axes = [...document.querySelectorAll("figure.chart > svg")].map((svg) => [...svg.querySelectorAll('text[text-anchor="middle"]')].map((t) => t.textContent).join());
+    if (new Set(axes).size > 1) found.push(`the charts have different time axes: ${axes.join(" and ")}`);
     if (document.querySelector("img[onerror]")) found.push("a name was taken for HTML");
     return [...new Set(found)];
   },

@@ -148,6 +148,8 @@ func createDefinitions(t *testing.T, s *harness.Server) {
 		{"POST", "registry/subjects/" + longName + "-value/versions", `{"schema":"\"long\""}`},
 		{"PUT", "management/parameters/shovel/%2F/" + name, fmt.Sprintf(`{"value":{"src-uri":"amqp://","src-queue":%q,"src-predeclared":true,"dest-uri":"amqp://"}}`, longName+awkward)},
 		{"PUT", "management/parameters/federation-upstream/%2F/" + name, fmt.Sprintf(`{"value":{"uri":"amqp:///%s"}}`, name)},
+		{"POST", "health/rules", `{"kind":"queue","name":"*","maxLag":"1ms"}`},
+		{"POST", "health/rules", fmt.Sprintf(`{"kind":"shovel","name":"*","mute":"LINK_STOPPED","reason":%q}`, longName+awkward)},
 		{"POST", "access-keys", fmt.Sprintf(`{"user":%q}`, longName+awkward)},
 	} {
 		r, err := http.NewRequestWithContext(t.Context(), request[0], s.HTTP()+"/v1/"+request[1], strings.NewReader(request[2]))

@@ -25,8 +25,7 @@ func TestScreenshot(t *testing.T) {
 	}
 	b := open(t, startDemo(t))
 	check(t, chromedp.Do(b.ctx, chromedp.EmulateViewport(1280, 722)))
-	b.reach("", "payments: 8 dead letters")
-	b.see("Falling behind")
+	b.reach("", "holds 8")
 	picture, err := chromedp.Run(b.ctx, chromedp.CaptureScreenshot())
 	check(t, err)
 	if len(picture) > maxScreenshotBytes {

@@ -44,7 +44,8 @@ func TestTour(t *testing.T) {
 	kafkaTraffic(t, s)
 	redisTraffic(t, s)
 	conn := amqpTraffic(t, s)
-	b.reach("groups", "billing has stalled")
+	command(t, s, "", "health", "expect", "group/billing", "--max-lag", "30s")
+	b.reach("group?name=billing", "Cause: hung")
 	for name, page := range stops {
 		b.visit("busy-"+name, page)
 	}

@@ -134,7 +134,7 @@ func TestShareGroup(t *testing.T) {
 	c.Close()
 	const lag = `polylog_group_lag_records\{group="workers",kind="share".*\} `
 	await(t, s, "/metrics/per-object", `polylog_group_archived_records\{group="workers"\} 1`)
-	await(t, s, "/group?name=workers", `(?s)Redrive 1 dead letter.*No members`)
+	await(t, s, "/group?name=workers", `(?s)has no members.*Redrive 1 dead letter`)
 	request(t, s, http.MethodPost, "/redrive-group?name=workers")
 	await(t, s, "/metrics/per-object", lag+"1")
 	request(t, s, http.MethodPost, "/seek?name=workers&to=start")

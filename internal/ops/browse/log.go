@@ -112,14 +112,6 @@ func (l *Log) End() (record.Offset, error) {
 	return log.LastStable(), nil
 }
 
-// ReadFailure returns why the next messages cannot be read, or nil.
-func (l *Log) ReadFailure() error {
-	if failed := l.partition().FailedRead(); failed != nil {
-		return failed.Err
-	}
-	return nil
-}
-
 // Lifetime lists what can remove a message that nobody consumes.
 type Lifetime struct {
 	// ByRetention is set for a topic or stream, to which the other fields do not apply.

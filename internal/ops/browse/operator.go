@@ -150,12 +150,6 @@ func (o *Operator) OldestMessage(ctx context.Context, l *Log) time.Duration {
 	return o.node.Meter().OldestMessage(ctx, l.queue())
 }
 
-// Overflow says what a queue does at its max length, given its counts. It is zero below that length.
-func (o *Operator) Overflow(ctx context.Context, l *Log, counts Counts) ops.Overflow {
-	overflow, _ := ops.OverflowOf(ctx, o.broker, l.queue(), counts)
-	return overflow
-}
-
 // SourceConsumers returns the number of consumers of a queue whose dead letters are in target, which a redrive would
 // reach. The right to read the dead letters is enough.
 func (o *Operator) SourceConsumers(target *Log, source string) int64 {

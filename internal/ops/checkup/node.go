@@ -11,6 +11,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/cluster/membership"
+	"github.com/polylog-mq/polylog/internal/lib/display"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/ops/health"
@@ -27,20 +28,20 @@ func observeReady(_ context.Context, c *round) (string, error) {
 func observeDisk(_ context.Context, c *round) (string, error) { return c.disk(c.broker.Health()), nil }
 
 func (c *round) disk(h shard.Health) (summary string) {
-	free := ops.Size(h.Free) + " free of " + ops.Size(h.Total)
+	free := display.Size(h.Free) + " free of " + display.Size(h.Total)
 	switch {
 	case h.State == store.Dead:
 		c.add(health.DiskFailed, c.self, "the storage has failed: %v", h.Err)
 	case h.Forwards:
 		c.add(health.DiskFull, c.self, "%s: the disk is full, so only the other nodes store new messages; enlarge it, or delete data", free)
 	case h.State == store.DiskFull && h.ResumeAt > h.Free:
-		c.add(health.DiskFull, c.self, "%s: messages are refused until %s are free", free, ops.Size(h.ResumeAt))
+		c.add(health.DiskFull, c.self, "%s: messages are refused until %s are free", free, display.Size(h.ResumeAt))
 	case h.State == store.DiskFull:
 		c.add(health.DiskFull, c.self, "%s: messages are refused", free)
 	case h.FollowersFull:
 		c.add(health.DiskFull, c.self, "%s, but messages are refused because the disks of other nodes are full; see 'polylog cluster status'", free)
 	case h.State == store.DiskWarn:
-		c.add(health.DiskLow, c.self, "%s: messages will be refused below %s", free, ops.Size(h.FullBelow))
+		c.add(health.DiskLow, c.self, "%s: messages will be refused below %s", free, display.Size(h.FullBelow))
 	}
 	if h.Unreadable {
 		c.add(health.DataUnreadable, c.self, "data in %s is damaged and cannot be read (damaged files: %d); see docs/operate/damage.md", h.FirstDamaged, h.Damaged)
@@ -66,8 +67,8 @@ func observeMemory(_ context.Context, c *round) (string, error) {
 
 // memory takes nil for a node without jobs.
 func (c *round) memory(m shard.Memory, jobs *job.Runtime) (summary string) {
-	if summary = ops.Size(m.Used) + " used"; m.Limit > 0 {
-		summary += " of " + ops.Size(m.Limit)
+	if summary = display.Size(m.Used) + " used"; m.Limit > 0 {
+		summary += " of " + display.Size(m.Limit)
 	}
 	var suspended []job.Usage
 	if jobs != nil {
@@ -94,10 +95,10 @@ func (c *round) memory(m shard.Memory, jobs *job.Runtime) (summary string) {
 // items adds each limit of items that is 90 % reached. Sizes are in bytes; a limit of 0 is none.
 func (c *round) items(used, limit, largestSet int64) {
 	if limit > 0 && used >= limit-limit/10 {
-		c.add(health.ItemsNearLimit, c.self, "Redis strings, sorted sets and DynamoDB items take %s of their %s", ops.Size(uint64(used)), ops.Size(uint64(limit)))
+		c.add(health.ItemsNearLimit, c.self, "Redis strings, sorted sets and DynamoDB items take %s of their %s", display.Size(uint64(used)), display.Size(uint64(limit)))
 	}
 	if largestSet >= item.MaxSetBytes-item.MaxSetBytes/10 {
-		c.add(health.ItemsNearLimit, c.self, "a sorted set takes %s of its %s (see 'polylog sorted-set list')", ops.Size(uint64(largestSet)), ops.Size(item.MaxSetBytes))
+		c.add(health.ItemsNearLimit, c.self, "a sorted set takes %s of its %s (see 'polylog sorted-set list')", display.Size(uint64(largestSet)), display.Size(item.MaxSetBytes))
 	}
 }
 
@@ -156,7 +157,7 @@ func observeTier(_ context.Context, c *round) (string, error) {
 	if c.Conditions = append(c.Conditions, found...); !t.Enabled {
 		return "no object storage", nil
 	}
-	return fmt.Sprintf("%s in %s", ops.Size(uint64(t.Bytes)), t.URL), nil
+	return fmt.Sprintf("%s in %s", display.Size(uint64(t.Bytes)), t.URL), nil
 }
 
 func observeBackup(_ context.Context, c *round) (string, error) {

@@ -54,10 +54,10 @@ func TestResources(t *testing.T) {
 	}
 	schemas := func(u subject.Usage) string { return judged("schemas", func(c *round) string { return c.schemas(u) }) }
 	wantPrefixes(t, [][2]string{
-		{disk(store.Healthy, 0), "ok: 5 MiB free of 3.0 GiB"},
-		{disk(store.DiskWarn, 0), "warning: 5 MiB free of 3.0 GiB: messages will be refused below 1 MiB"},
-		{disk(store.DiskFull, 0), "critical: 5 MiB free"},
-		{disk(store.DiskFull, 72<<20), "critical: 5 MiB free of 3.0 GiB: messages are refused until 72 MiB are free"},
+		{disk(store.Healthy, 0), "ok: 5.0 MiB free of 3.0 GiB"},
+		{disk(store.DiskWarn, 0), "warning: 5.0 MiB free of 3.0 GiB: messages will be refused below 1.0 MiB"},
+		{disk(store.DiskFull, 0), "critical: 5.0 MiB free"},
+		{disk(store.DiskFull, 72<<20), "critical: 5.0 MiB free of 3.0 GiB: messages are refused until 72.0 MiB are free"},
 		{disk(store.Dead, 0), "critical: the storage has failed: EIO"},
 		{
 			judged("memory", func(c *round) string { return c.memory(shard.Memory{Used: 2 << 30, Limit: 1 << 30, Low: true}, nil) }),

@@ -49,7 +49,7 @@ var sparesRecords = map[string]string{
 		dynamodb:TagResource dynamodb:UntagResource dynamodb:UpdateTimeToLive dynamodb:UpdateContinuousBackups`,
 	"console": `POST+/login POST+/logout POST+/job POST+/schema POST+/seek POST+/redrive-group POST+/delete-group POST+/new-queue
 		POST+/new-topic POST+/grow-topic POST+/new-exchange POST+/delete-exchange POST+/bind POST+/put-user POST+/delete-user
-		POST+/permit POST+/close POST+/new-group POST+/alter-group POST+/ack-entries POST+/claim-entries POST+/delete-consumer
+		POST+/permit POST+/put-health-rule POST+/delete-health-rule POST+/close POST+/new-group POST+/alter-group POST+/ack-entries POST+/claim-entries POST+/delete-consumer
 		POST+/register-consumer POST+/deregister-consumer POST+/put-acl POST+/delete-acl POST+/put-quota POST+/delete-quota
 		POST+/new-access-key POST+/delete-access-key POST+/new-token POST+/delete-token POST+/put-vhost POST+/protect-vhost
 		POST+/delete-offsets POST+/split-shard POST+/merge-shards POST+/invite-node POST+/drain-node POST+/retire-node POST+/finish-upgrade

@@ -196,7 +196,7 @@ func showShareDeadLetters(n *node) {
 	n.cli("group", "alter", "sharers", "-c", "share.auto.offset.reset=earliest")
 	n.rejectFirstRecord("sharers", "jobs")
 	n.eventually("the console shows the dead letter", func() bool { return strings.Contains(n.page("/dead-letters"), "sharers") })
-	n.contains(n.page("/"), "sharers: 1 dead letter")
+	n.contains(n.page("/"), `<h2>share group "sharers" has 1`)
 	n.contains(n.api("GET", "/v1/groups/sharers", ""), `"deadLetters": 1`)
 	if out, _, code := n.tryCLI("", "check", "dead-letters", "sharers"); code == 0 || !strings.Contains(out, `share group "sharers" has 1`) {
 		n.t.Errorf("health: exit %d, %s", code, out)

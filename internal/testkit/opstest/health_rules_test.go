@@ -2,6 +2,7 @@ package opstest
 
 import (
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 
@@ -34,7 +35,8 @@ func reportAbsentWorker(n *node) {
 		op, err := ops.NewOperator(n.Server, who, "")
 		n.must(err)
 		mails := health.Object{Kind: health.Queue, Vhost: "/", Name: "mails"}
-		if got := op.Findings(mails)[mails]; len(got) != want {
+		got := slices.DeleteFunc(op.VisibleFindings(n.Monitor().Latest()), func(f health.Finding) bool { return f.Object != mails })
+		if len(got) != want {
 			n.t.Errorf("%s sees the findings %+v", who, got)
 		}
 	}

@@ -22,7 +22,7 @@ func acceptIntendedOverflow(n *node) {
 	n.cli("queue", "create", "declared", "--argument", "x-max-length=1", "--argument", "x-overflow=drop-head")
 	n.enqueue("declared", "a", "b")
 	n.cli("check", "queues")
-	n.contains(n.page("/queues"), "At max length")
+	n.contains(n.rowOf(n.page("/queues"), "declared"), ">OK<")
 
 	n.cli("queue", "create", "latest", "--set", "max-length=1")
 	n.enqueue("latest", "a", "b")

@@ -266,17 +266,9 @@ func (n *node) inOrder(text string, parts ...string) {
 
 func rankByHarm(n *node) {
 	n.inOrder(n.cli("health"), "losses", "shovels", "ready")
-	var needs string
-	n.eventually("the overview has sampled the groups", func() bool {
-		n.Sampler().Take()
-		needs, _, _ = strings.Cut(n.page("/"), "</ol>")
-		return strings.Contains(needs, "overtaken")
-	})
-	n.inOrder(needs, "dropping: it is full", "refusing: it is full", "courier")
-	n.inOrder(needs, "overtaken", "refusing: it is full")
-	if strings.Contains(needs, "can wait") {
-		n.t.Errorf("a loss or a stopped flow can wait:\n%s", needs)
-	}
+	needs, _, _ := strings.Cut(n.page("/"), "</ol>")
+	n.inOrder(needs, "QUEUE_OVERFLOWING", "QUEUE_FULL", "courier")
+	n.inOrder(needs, "overtaken", "QUEUE_FULL")
 }
 
 func hideNamesFromLogin(n *node) {
@@ -298,10 +290,10 @@ func TestRetentionOfDeadLetters(t *testing.T) {
 	n.aws("AmazonSQS.CreateQueue", `{"QueueName":"failed"}`)
 	n.cli("queue", "create", "work", "--dead-letter-queue", "failed", "--set", "message-ttl=1ms")
 	n.enqueue("work", "late")
-	// The overview shows the last sample, while the page of dead letters reads the queue.
-	n.eventually("the overview shows the dead letter", func() bool {
+	// The source's page shows the last sample, while the page of dead letters reads the queue.
+	n.eventually("the source shows the dead letter", func() bool {
 		n.Sampler().Take()
-		return strings.Contains(n.page("/"), "They are kept in failed for at most 4 d.")
+		return strings.Contains(n.page("/queue", "name", "work"), "They are kept in failed for at most 4 d.")
 	})
 	n.contains(n.page("/dead-letters"), "1 dead letter")
 	n.contains(n.page("/dead-letters"), "failed keeps them for at most 4 d")

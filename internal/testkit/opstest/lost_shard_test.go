@@ -113,7 +113,7 @@ func TestLostShard(t *testing.T) {
 	n.refuses("cluster recover --shard 2 --lose-nodes 3,4,5", 5, "has lost nodes 3,4, but the request names nodes 3,4,5")
 	n.contains(n.cli("cluster", "recover", "--shard", "2", "--lose-nodes", "3,4"), `"CSAS_COPIED_1" in vhost "/" may lack`)
 	n.contains(n.cli("sql", "-e", "SHOW QUERIES"), "shard 2 was recovered")
-	n.contains(n.page("/sql-query", "name", "CSAS_COPIED_1"), "Check results", "shard 2 was recovered", "Accept the results")
+	n.contains(n.page("/sql-query", "name", "CSAS_COPIED_1"), `data-code="RESULTS_`, "shard 2 was recovered", "Accept the results")
 	n.awaitSettled()
 	for _, s := range n.cluster().Shards {
 		if !slices.Equal(s.Voters, []uint64{1, 2, 5}) {

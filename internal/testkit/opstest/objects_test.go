@@ -111,17 +111,17 @@ func countSharedDeadLetters(n *node) {
 		for range count {
 			n.api("POST", "/v1/queues/"+source+"/messages", `"x"`)
 		}
-		n.eventually("the overview shows the dead letters", func() bool {
-			return strings.Contains(n.page("/"), fmt.Sprintf("%s: %d dead letters", source, count))
+		n.eventually("the source shows its dead letters", func() bool {
+			return strings.Contains(n.page("/queue", "name", source), fmt.Sprintf(">%d dead letters since", count))
 		})
 	}
 	deadLetter("early", 3)
 	n.eventually("the queue is purged", func() bool {
 		n.api("POST", "/v1/queues/parked/purge", "")
-		return !strings.Contains(n.page("/"), "early: ")
+		return !strings.Contains(n.page("/queue", "name", "early"), "They are kept in")
 	})
 	deadLetter("late", 2)
-	if page := n.page("/"); strings.Contains(page, "early: ") {
+	if page := n.page("/queue", "name", "early"); strings.Contains(page, "They are kept in") {
 		n.t.Errorf("the dead letters of another queue are counted:\n%s", page)
 	}
 }

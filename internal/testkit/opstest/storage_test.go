@@ -164,7 +164,7 @@ func tierOneRecord(n *node, folder string) {
 		n.t.Errorf("the partition has %+v, and the cluster %+v", tiered, status)
 	}
 	listing{"/v1/tier", "/storage", []string{"tier", "status"}}.shows(n, true, "file://"+folder, status.Timeline)
-	n.contains(n.page("/topic", "name", "old"), "in object storage, 0 bytes on disk")
+	n.contains(n.page("/topic", "name", "old"), "in object storage, 0 B on disk")
 	n.contains(n.api("GET", "/metrics", ""), "\npolylog_tier_enabled 1\n", `polylog_tier_objects{state="live"} 1`)
 	n.contains(n.cli("check", "tier"), folder)
 	if got := unsearchedOf(n.finds("record --in old"), "old"); !slices.Equal(got, []string{"tiered 0/0"}) {

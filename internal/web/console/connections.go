@@ -91,11 +91,8 @@ func newConnectionRow(c *apitypes.Connection, protocol string) *connectionRow {
 	if c.Deliveries != nil {
 		r.Holds = c.Deliveries.Unacknowledged
 	}
-	switch {
-	case c.State == apitypes.ConnectionBlocked:
+	if c.State == apitypes.ConnectionBlocked {
 		r.Verdict = status{"warn", "Blocked", "it is publishing while the server is low on disk space or memory", 0}
-	case r.Holds > 0 && c.Deliveries.Acknowledged == 0 && time.Since(r.Since) > holdTime:
-		r.Verdict = status{"warn", "Never acks", "", 1}
 	}
 	return r
 }
@@ -108,15 +105,9 @@ func hostOf(address string) string {
 }
 
 func (p *connectionsPage) say(all []*connectionRow) {
-	bad := slices.DeleteFunc(slices.Clone(all), func(r *connectionRow) bool { return r.Verdict.Mark == "" })
-	switch {
-	case len(bad) == 0:
-		p.Headline = count(len(all), "connection") + " running."
-	case bad[0].Verdict.Word == "Blocked":
-		p.Headline, p.Rest = bad[0].Client+" is blocked.", capital(bad[0].Verdict.Why)+"."
-	default:
-		p.Headline = bad[0].Client + " holds " + count(bad[0].Holds, "message") + " and has never acknowledged one."
-		p.Rest = "Closing its connection requeues them."
+	p.Headline = count(len(all), "connection") + " running."
+	if i := slices.IndexFunc(all, func(r *connectionRow) bool { return r.Verdict.Mark != "" }); i >= 0 {
+		p.Headline, p.Rest = all[i].Client+" is blocked.", capital(all[i].Verdict.Why)+"."
 	}
 }
 

@@ -37,14 +37,6 @@ func (q *request) connectors() *ops.Connectors {
 	return connectors
 }
 
-// failedConnectors returns the count for the navigation, or "". It asks no shard.
-func failedConnectors(c *ops.Connectors) string {
-	if n := len(slices.DeleteFunc(c.List(), func(x *connect.Connector) bool { return x.State() != rest.Failed })); n > 0 {
-		return count(n)
-	}
-	return ""
-}
-
 // connectorStates lists the states from the worst to the best.
 var connectorStates = []string{rest.Failed, rest.Unhealthy, rest.Unassigned, rest.Starting, rest.Paused, rest.Stopped, rest.Running}
 
@@ -83,9 +75,7 @@ func connectorRows(q *request, c *ops.Connectors, of ...*connect.Connector) (row
 
 type connectorsPage struct {
 	table[*connectorRow]
-	// Troubled counts the connectors that have a problem.
-	Troubled int
-	Deleted  []*connectorRow
+	Deleted []*connectorRow
 }
 
 func connectorsView(q *request, c *ops.Connectors) (*view, error) {
@@ -93,9 +83,6 @@ func connectorsView(q *request, c *ops.Connectors) (*view, error) {
 	rows := connectorRows(q, c, slices.Concat(live, c.Deleted())...)
 	p := &connectorsPage{Deleted: rows[len(live):]}
 	rows = slices.Clip(rows[:len(live)])
-	for _, row := range rows {
-		p.Troubled += min(len(row.Problems), 1)
-	}
 	rank := func(x *connectorRow) int { return slices.Index(connectorStates, x.Summary()) }
 	p.table = arrange(q, rows, columns[*connectorRow]{
 		"connector": func(a, b *connectorRow) int { return compareNames(a.Name, b.Name) },

@@ -16,7 +16,6 @@ type console struct {
 	notes    notes
 	history  *history
 	scans    scans
-	health   healthReport
 }
 
 //go:embed assets pages

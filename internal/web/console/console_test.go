@@ -265,7 +265,8 @@ func TestRedrive(t *testing.T) {
 	if strings.Contains(page, "<script>alert") || strings.Contains(page, "<b>odd") {
 		t.Error("text of a message became HTML")
 	}
-	w.see("", "work: 31 dead letters", "They are kept in work.failed")
+	w.see("", "work.failed&#34; holds 31", "source: work")
+	w.see("queue?name=work", "31 dead letters since", "They are kept in work.failed")
 	w.see("dead-letters?find=$.id=9007199254740995", `eur&#34;}</code>`, "9007199254740995")
 	_, cause, _ := strings.Cut(page, `name="cause" value="`)
 	cause, _, _ = strings.Cut(cause, `"`)

@@ -172,7 +172,7 @@ func (h *history) countDeadLetter(t *deadTarget, rec *record.Record) {
 	}
 	if time.Since(d.Last) > quiet {
 		d.First, d.Count, d.reason, d.mixed = died, 0, reason, false
-		h.noteLocked(event{Text: name.Name + " dead-lettered a message", Bad: true, vhost: name.Vhost, queue: name.Name, reason: reason})
+		h.noteLocked(event{Text: name.Name + " dead-lettered a message", vhost: name.Vhost, queue: name.Name, reason: reason})
 	}
 	d.mixed = d.mixed || d.reason.summary != reason.summary
 	d.Last, d.reason = time.Now(), reason

@@ -33,12 +33,14 @@ func TestRedrivenDeadLettersAreNotReported(t *testing.T) {
 	w.send(work, "b")
 	w.kill(work, 2)
 	w.c.Sample()
-	w.see("", "work: 2 dead letters")
+	w.see("", "holds 2")
+	w.see("queue?name=work", "2 dead letters since")
 	w.work("redrive", url.Values{"name": {"work.failed"}, "to": {"work"}, "go": {"one"}})
-	w.see("", "work: 1 dead letter")
+	w.see("", "holds 1")
+	w.see("queue?name=work", "1 dead letter since")
 	w.work("discard", url.Values{"name": {"work.failed"}}, "1 message deleted")
 	w.see("", "Everything is healthy")
-	w.see("queues", "All queues are keeping up")
+	w.see("queues", "2 queues.")
 	if strings.Contains(w.see("dead-letters"), "redriven to work") {
 		t.Error("an older, finished job is still shown")
 	}

@@ -13,11 +13,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/polylog-mq/polylog/internal/cluster/membership"
 	"github.com/polylog-mq/polylog/internal/lib/display"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/sql/syntax"
-	"github.com/polylog-mq/polylog/internal/store"
 )
 
 // view is a page's template and data.
@@ -153,12 +151,12 @@ func countAny(n any, word ...string) string { return count(whole(n), word...) }
 var templates = sync.OnceValue(parse)
 
 func parse() map[string]*template.Template {
-	base := template.Must(template.New("").Funcs(functions).ParseFS(files, "pages/frame.html", "pages/parts.html"))
+	base := template.Must(template.New("").Funcs(functions).ParseFS(files, "pages/frame.html", "pages/parts.html", "pages/finding-parts.html"))
 	all := map[string]*template.Template{}
 	names, _ := fs.Glob(files, "pages/*.html") // the pattern is well formed
 	for _, name := range names {
 		page := strings.TrimSuffix(strings.TrimPrefix(name, "pages/"), ".html")
-		if page != "frame" && page != "parts" {
+		if page != "frame" && !strings.HasSuffix(page, "parts") {
 			all[page] = template.Must(template.Must(base.Clone()).ParseFS(files, name))
 		}
 	}
@@ -241,51 +239,6 @@ func (q *request) fail(err error) {
 	q.show(status, &view{page: "problem", Title: "Request failed", Data: problem{capital(err.Error()) + ".", back}})
 }
 
-// alarms describes the conditions that stop the server from accepting messages.
-func (q *request) alarms() (all []string) {
-	h := ops.ResourcesOf(q.c.node)
-	switch h.State {
-	case store.Healthy:
-	case store.Dead:
-		all = append(all, "The disk has failed. All writes are refused. Check the server's log, and restart the server once the disk works.")
-	case store.DiskFull:
-		effect := "Messages are refused"
-		if h.Forwards {
-			effect = "Only the other nodes store new messages"
-		}
-		all = append(all, fmt.Sprintf("The disk is full: %s are free. %s until space is freed; reading and deleting still work.", display.Size(h.Free), effect))
-	case store.DiskWarn:
-		all = append(all, fmt.Sprintf("The disk is filling up: %s are free. Below %s messages are refused.", display.Size(h.Free), display.Size(h.FullBelow)))
-	}
-	if h.FollowersFull && h.State != store.DiskFull {
-		all = append(all, "Messages are refused because the disks of other nodes are full.")
-	}
-	if h.Unreadable {
-		all = append(all, "Stored data is damaged and cannot be read on this node. A cluster repairs it from the other nodes; a single node needs a backup. The log names the file.")
-	} else if h.Damaged > 0 {
-		all = append(all, "A stored file is damaged and is being repaired. Check this node's disk; the log names the file.")
-	}
-	if h.Memory.Low {
-		all = append(all, fmt.Sprintf("The server uses %s of memory, above its limit of %s. Messages are refused until usage falls.", display.Size(h.Memory.Used), display.Size(h.Memory.Limit)))
-	}
-	if problem := ops.BudgetProblem(q.c.node.Budget().Usage()); problem != "" {
-		all = append(all, "The server is short of memory: "+problem+".")
-	}
-	cluster := q.c.node.Members().Status()
-	if health, why := cluster.Health(); cluster.Unavailable() {
-		all = append(all, "The cluster is unavailable: "+why+".")
-	} else if health == membership.HealthDegraded {
-		all = append(all, "The cluster is degraded: "+why+".")
-	}
-	if err := q.silent.Err(); err != nil {
-		all = append(all, "Some figures are unknown, and groups or dead letters may be missing: "+err.Error()+".")
-	}
-	if q.c.node.State() == ops.Stopping {
-		all = append(all, "The server is stopping.")
-	}
-	return all
-}
-
 // wantsStream reports whether the request asks for live updates as server-sent events.
 func wantsStream(r *http.Request) bool { return r.Header.Get("Accept") == "text/event-stream" }
 
@@ -307,6 +260,7 @@ func (c *console) repeat(q *request) {
 	e := newEvents(q)
 	var last [sha256.Size]byte
 	for {
+		q.judged = nil
 		v, err := q.route.handle(q)
 		if err != nil {
 			e.send("gone", []byte(err.Error()))

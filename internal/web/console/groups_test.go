@@ -43,19 +43,19 @@ func TestSeek(t *testing.T) {
 	w.refused(http.MethodGet, "group?name=billing&to=time&time=noon", nil, 400, "is not a time")
 	w.refused(http.MethodGet, "group?name=none", nil, 404, "none")
 	w.do("seek", url.Values{"name": {"billing"}, "to": {"shift"}, "shift": {"-5"}}, "offsets of billing were reset", ">35<")
-	w.do("seek", url.Values{"name": {"billing"}, "to": {"end"}}, "Keeping up")
+	w.do("seek", url.Values{"name": {"billing"}, "to": {"end"}}, "0 records unread")
 	w.do("delete-group", url.Values{"name": {"billing"}}, "The group billing was deleted", "No groups yet")
 }
 
 // TestQueuePages creates, changes, purges and deletes a queue.
 func TestQueuePages(t *testing.T) {
 	w := start(t)
-	w.do("new-queue", url.Values{"name": {"mails"}, "limit": {"5"}, "failed": {"yes"}}, "The queue mails was created", "Keeping up: no messages are ready", "mails.failed")
+	w.do("new-queue", url.Values{"name": {"mails"}, "limit": {"5"}, "failed": {"yes"}}, "The queue mails was created", "0 messages ready, 0 consumers", "mails.failed")
 	q := w.s.Broker().Queue("/", "mails")
 	if s := q.Settings(); s.DeliveryLimit != 5 || !s.DeadLetter || s.DeadLetterKey != "mails.failed" {
 		t.Errorf("%+v", s)
 	}
-	w.do("produce", url.Values{"name": {"mails"}, "value": {"hi"}, "back": {"queue"}}, "1 message was written to mails", "The oldest message has waited")
+	w.do("produce", url.Values{"name": {"mails"}, "value": {"hi"}, "back": {"queue"}}, "1 message was written to mails", "1 message ready")
 	alter := func(name, value string) url.Values {
 		return url.Values{"name": {"mails"}, "setting": {name}, "value": {value}}
 	}
@@ -67,7 +67,7 @@ func TestQueuePages(t *testing.T) {
 	w.refused(http.MethodPost, "alter-queue", alter("message-ttl", "soon"), 400, "is not a valid value")
 	w.refused(http.MethodPost, "alter-queue", alter("dead-letter-target", "nowhere"), 404, "nowhere")
 	w.refused(http.MethodPost, "alter-queue", alter("colour", "red"), 400, "colour")
-	w.see("queues", "mails.failed", "Dead letters")
+	w.see("queues", "mails.failed", "2 queues")
 	w.do("purge", url.Values{"name": {"mails"}}, "1 message deleted")
 	w.do("delete-queue", url.Values{"name": {"mails"}}, "The queue mails was deleted")
 	w.refused(http.MethodGet, "queue?name=mails", nil, 404, "mails")

@@ -2,21 +2,50 @@ package console
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/ops/checkup"
+	"github.com/polylog-mq/polylog/internal/ops/health"
 )
 
-// healthReport is the latest result of the checks that 'polylog health' runs.
-type healthReport struct {
-	mu     sync.Mutex
-	at     time.Time
-	checks []checkRow
+// judged holds the findings that the user of a request may see, the worst first.
+type judged struct {
+	// latest is nil if the node has not judged yet.
+	latest   *health.Judgement
+	all      []*finding
+	byObject map[health.Object][]*finding
+}
+
+// findings returns the node's latest findings. Opening a page that shows them runs the checks first, so that the page
+// agrees with 'polylog health', also right after an action. Live updates use the periodic judgement.
+func (q *request) findings() *judged {
+	if q.judged != nil {
+		return q.judged
+	}
+	j := &judged{byObject: map[health.Object][]*finding{}}
+	if q.judged = j; q.ops == nil {
+		return j
+	}
+	if q.route.judged && !q.live {
+		ctx, cancel := context.WithCancel(q.Context()) // unlike a deadline, this leaves the previous judgement in place
+		defer cancel()
+		defer time.AfterFunc(judgeTime, cancel).Stop()
+		_, _ = checkup.Run(ctx, q.c.node, checkup.Everything()) // it fails only for an unknown check
+	}
+	if j.latest = q.c.node.Monitor().Latest(); j.latest == nil {
+		return j
+	}
+	visible := q.ops.VisibleFindings(j.latest)
+	for i := range visible {
+		f, key := &finding{&visible[i], i - len(visible), q}, keyOf(visible[i].Object)
+		j.all, j.byObject[key] = append(j.all, f), append(j.byObject[key], f)
+	}
+	return j
 }
 
 // checkRow is a health check as the overview shows it. Mark is "" if the check has passed.
@@ -25,76 +54,70 @@ type checkRow struct {
 	Title, Mark, Word string
 }
 
-// healthChecks runs all health checks, or returns nil to a user who may not see them. Live updates
-// share a recent result, because some checks ask every shard.
-func (q *request) healthChecks() ([]checkRow, error) {
-	if !q.sees {
-		return nil, nil
+// healthChecks returns the state of all checks, or nil to a user who may not see them.
+func (q *request) healthChecks() (rows []checkRow) {
+	latest := q.findings().latest
+	if !q.sees || latest == nil {
+		return nil
 	}
-	h := &q.c.health
-	h.mu.Lock()
-	rows, at := h.checks, h.at
-	h.mu.Unlock()
-	if q.live && time.Since(at) < groupTicks*tick {
-		return rows, nil
-	}
-	// Other browsers get the result too, so this one must not spoil it by leaving.
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(q.Context()), ops.CheckupTime)
-	defer cancel()
-	judged, err := checkup.Run(ctx, q.c.node, checkup.Everything())
-	if err != nil {
-		return nil, err
-	}
-	report := judged.Report(nil)
-	rows = make([]checkRow, len(report.Checks))
-	for i, c := range report.Checks {
-		rows[i] = checkRow{c, capital(strings.ReplaceAll(c.Name, "-", " ")), checkMarks[c.Status], capital(c.Status)}
+	for _, c := range latest.Report(func(health.Object) bool { return false }).Checks {
+		row := checkRow{c, capital(strings.ReplaceAll(c.Name, "-", " ")), severityMarks[c.Status], capital(c.Status)}
 		if c.Status == apitypes.StatusOK {
-			rows[i].Word = "OK"
+			row.Word = "OK"
 		}
+		rows = append(rows, row)
 	}
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.checks, h.at = rows, time.Now()
-	return rows, nil
+	return rows
 }
 
-var checkMarks = map[string]string{apitypes.StatusWarning: "warn", apitypes.StatusCritical: "bad"}
-
-// checkPages has the page with the details of a check. The default is this node's page.
-var checkPages = map[string]string{
-	"placement": "cluster", "tier": "storage", "backup": "storage", "schemas": "schemas", "queries": "sql-queries", "lag": "groups", "dead-letters": "dead-letters",
-	"connectors": "connectors", "clock": "cluster", "losses": "queues", "queues": "queues", "redrives": "dead-letters", "mirrors": "mirrors",
-	"shovels": "shovels", "federation": "upstreams", "records": "cluster", "flows": "queues",
-}
-
-// administratorPages are those of checkPages that a monitoring user may not open.
-var administratorPages = []string{"storage", "cluster", "shovels", "upstreams"}
-
-// withFailedChecks adds a problem for each check that has not passed, unless the list already names
-// an object that the check is about, and that is harmed as much. Loss and stopped flow cannot wait.
-func (q *request) withFailedChecks(needs []want, checks []checkRow) []want {
-	for _, c := range checks {
-		if c.Mark == "" || slices.ContainsFunc(needs, func(n want) bool { return n.check == c.Name && n.harm.Compare(c.Harm) >= 0 }) {
-			continue
-		}
-		page, ok := checkPages[c.Name]
-		if !ok || slices.Contains(administratorPages, page) && !q.all {
-			page = "node"
-		}
-		n := want{Mark: c.Mark, Word: c.Word, Rank: 1, Title: "Health check: " + c.Title, Text: c.Message, Href: q.link(page), Do: "View details", harm: c.Harm}
-		switch {
-		case c.Mark == "bad": // the whole server is concerned
-			n.Rank = -1
-			if c.Harm != apitypes.HarmLoss {
-				n.harm = apitypes.HarmStopped
+// alarms returns the lines above every page: the critical findings, and why figures are missing. A critical finding
+// affects all clients, so a user who may not see it still reads the meaning of its code.
+func (q *request) alarms() (all []string) {
+	if latest := q.findings().latest; latest != nil {
+		for i := 0; i < len(latest.Findings) && latest.Findings[i].Severity == health.Critical; i++ {
+			f := &latest.Findings[i]
+			line := health.Catalogue[slices.IndexFunc(health.Catalogue, func(e health.Entry) bool { return e.Code == f.Code })].Meaning
+			if q.sees {
+				line = fmt.Sprintf("%s: %s.", f.Code, f.Message)
 			}
-		case c.Harm == apitypes.HarmLoss:
-			n.Mark, n.Word = "bad", "Loss"
-		case c.Harm == apitypes.HarmStopped:
-			n.Mark, n.Word = "bad", "Stopped"
+			all = append(all, line)
 		}
-		needs = append(needs, n)
 	}
-	return needs
+	if err := q.silent.Err(); err != nil {
+		all = append(all, "Some figures are unknown, and groups or dead letters may be missing: "+err.Error()+".")
+	}
+	if q.c.node.State() == ops.Stopping {
+		all = append(all, "The server is stopping.")
+	}
+	return all
+}
+
+// headline counts findings by their severity. It returns healthy if there are only notes, and no alarms.
+func (q *request) headline(all []*finding, healthy string) string {
+	var critical, warnings, muted int
+	for _, f := range all {
+		switch {
+		case f.Mute != nil:
+			muted++
+		case f.Severity == health.Critical:
+			critical++
+		case f.Severity == health.Warning:
+			warnings++
+		}
+	}
+	var parts []string
+	for i, n := range []int{critical, warnings, muted} {
+		if n > 0 {
+			parts = append(parts, count(n, []string{"critical finding", "warning", "muted finding"}[i]))
+		}
+	}
+	switch {
+	case parts != nil:
+		return list(parts) + "."
+	case len(q.alarms()) > 0:
+		return "The server needs attention."
+	case q.findings().latest == nil:
+		return "The health checks have not finished yet."
+	}
+	return healthy
 }

@@ -59,20 +59,11 @@ const (
 	queueNumbers
 )
 
-// recentTicks is the window for a queue's status: one minute.
-const recentTicks = 12
-
 // queueTrack is a queue's history.
 type queueTrack struct {
-	before browse.Counts
-	now    [queueNumbers]float32
-	trace  *trace // nil until the queue has any activity
-	ready  [recentTicks]int64
-	seen   int // the tick of the latest sample
-	first  int // the tick of the first sample
-	// queueTrack.settled is when a message was last acknowledged. queueTrack.empty is when the
-	// queue last had no ready messages.
-	settled, empty time.Time
+	now   [queueNumbers]float32
+	trace *trace // nil until the queue has any activity
+	seen  int    // the tick of the latest sample
 }
 
 // topicTrack is a topic's history.
@@ -109,7 +100,7 @@ func (h *history) look(sample *ops.Sample) {
 	h.last = now
 	var written, handled float32
 	for q, x := range sample.Queues {
-		if t := h.sampleQueue(q.ID(), &x, now); t != nil {
+		if t := h.sampleQueue(q.ID(), &x); t != nil {
 			written, handled = written+t.now[queueIn], handled+t.now[queueAcked]
 		}
 	}
@@ -131,28 +122,21 @@ func (h *history) look(sample *ops.Sample) {
 }
 
 // sampleQueue samples a queue. It returns nil if too many queues are tracked.
-func (h *history) sampleQueue(id record.PartitionID, x *ops.QueueSample, now time.Time) *queueTrack {
+func (h *history) sampleQueue(id record.PartitionID, x *ops.QueueSample) *queueTrack {
 	s := x.Stats
 	t := h.queues[id]
 	if t == nil {
 		if len(h.queues) >= maxTraced {
 			return nil
 		}
-		t = &queueTrack{before: s, first: h.count, settled: now, empty: now}
+		t = &queueTrack{}
 		h.queues[id] = t
 	}
 	t.now = [queueNumbers]float32{
 		queueIn: float32(x.Rates.Published), queueAcked: float32(x.Rates.Settled),
 		queueAgain: float32(x.Rates.Redelivered), queueReady: float32(s.Ready), queueUnacked: float32(s.Unacked),
 	}
-	if s.Settled != t.before.Settled || s.Unacked == 0 {
-		t.settled = now
-	}
-	if s.Ready == 0 || s.Delivered != t.before.Delivered {
-		t.empty = now
-	}
-	t.before, t.seen = s, h.count
-	t.ready[h.count%recentTicks] = s.Ready
+	t.seen = h.count
 	if t.trace == nil && t.now != [queueNumbers]float32{} {
 		t.trace = &trace{}
 	}
@@ -250,26 +234,14 @@ func (h *history) changes(q *request, most int, about func(event) bool) (out []e
 	return out
 }
 
-// queue returns a copy of a queue's history, without its trace.
-func (h *history) queue(id record.PartitionID) queueTrack {
+// queueRates returns a queue's published and acknowledged messages per second.
+func (h *history) queueRates(id record.PartitionID) (in, out float64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if t := h.queues[id]; t != nil {
-		c := *t
-		c.trace = nil
-		return c
+		return float64(t.now[queueIn]), float64(t.now[queueAcked])
 	}
-	return queueTrack{}
-}
-
-// growth returns the increase in ready messages over the last minute, or over the sampled
-// period if that is shorter, and the period's length in seconds.
-func (t *queueTrack) growth() (n int64, seconds float64) {
-	ticks := min(t.seen-t.first, recentTicks-1)
-	if ticks < 3 {
-		return 0, 0
-	}
-	return t.ready[t.seen%recentTicks] - t.ready[(t.seen-ticks)%recentTicks], float64(ticks) * tick.Seconds()
+	return 0, 0
 }
 
 // draw calls fn under the lock with a queue's trace, which may be nil.

@@ -17,6 +17,8 @@ const (
 	maxForm = 32 << 20
 	// actionTime bounds how long an action waits for the broker.
 	actionTime = 30 * time.Second
+	// judgeTime bounds how long a page waits for the health checks, before it shows their previous result.
+	judgeTime = 3 * time.Second
 
 	// tick is the interval between samples, and between refreshes of live pages.
 	tick = ops.SampleInterval
@@ -34,7 +36,7 @@ const (
 	// search results.
 	pageRows = 100
 	maxFound = 50
-	// maxNeeds is how many problems the overview lists.
+	// maxNeeds is how many findings the overview lists.
 	maxNeeds = 12
 
 	// maxScan bounds the records that one scan of a dead-letter queue or topic reads.

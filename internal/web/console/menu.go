@@ -1,12 +1,14 @@
 package console
 
+import "github.com/polylog-mq/polylog/internal/ops/health"
+
 // link is an entry in the navigation menu.
 type link struct {
 	Href, Name string
 	// Heading is set on the first entry of each section of the menu.
 	Heading string
 	Here    bool
-	Count   string
+	Count   int
 }
 
 // menuEntryOf maps the pages that are not in the menu under their own name to their entry.
@@ -17,66 +19,63 @@ var menuEntryOf = map[string]string{
 	"connector": "connectors", "connector-form": "connectors",
 }
 
-// navigation lists the pages that the user may open, grouped by task, with a count on those that
-// need attention.
+// navigation lists the pages that the user may open, grouped by task, each with the number of its
+// objects that have a finding.
 func (q *request) navigation(page string) (all []link) {
-	dead, behind := q.c.history.needing(q)
-	failed := ""
-	if n := len(q.failedQueries()); n > 0 {
-		failed = count(n)
-	}
-	connectors := q.connectors()
+	alerting := q.findingsWhere((*finding).Alerts)
+	dead := q.findingsWhere(func(f *finding) bool {
+		return f.Alerts() && f.Code == health.DeadLettersParked && f.Object.Vhost == q.vhost
+	})
 	if entry, ok := menuEntryOf[page]; ok {
 		page = entry
 	}
 	heading := ""
-	add := func(visible bool, href, name, attention string) {
+	add := func(visible bool, href, name string, attention int) {
 		if visible {
 			all = append(all, link{Href: q.link(href), Name: name, Heading: heading, Here: href == page, Count: attention})
 			heading = ""
 		}
 	}
-	add(true, "", "Overview", "")
-	add(true, "messages", "Messages", "")
-	add(true, "search", "Find a message", "")
+	add(true, "", "Overview", 0)
+	add(true, "findings", "Findings and rules", len(alerting))
+	add(true, "messages", "Messages", 0)
+	add(true, "search", "Find a message", 0)
 
 	heading = "Queues and routing"
-	add(true, "queues", "Queues", "")
-	add(true, "dead-letters", "Dead letters", dead)
-	add(true, "exchanges", "Exchanges", "")
-	add(q.all, "policies", "Policies", "")
+	add(true, "queues", "Queues", q.troubled(health.Queue))
+	add(true, "dead-letters", "Dead letters", len(dead))
+	add(true, "exchanges", "Exchanges", q.troubled(health.Exchange))
+	add(q.all, "policies", "Policies", 0)
 
 	heading = "Topics and streams"
-	add(true, "topics", "Topics", "")
-	add(true, "streams", "Streams", "")
-	add(true, "groups", "Groups", behind)
-	add(true, "schemas", "Schemas", "")
+	add(true, "topics", "Topics", q.troubled(health.Topic))
+	add(true, "streams", "Streams", q.troubled(health.Stream))
+	add(true, "groups", "Groups", q.troubled(health.Group))
+	add(true, "schemas", "Schemas", 0)
 
 	heading = "Process and move data"
-	add(true, "sql", "SQL", "")
-	add(true, "sql-queries", "SQL queries", failed)
-	if connectors != nil {
-		add(true, "connectors", "Connectors", failedConnectors(connectors))
-	}
-	add(q.sees, "mirrors", "Mirrors", "")
-	add(q.all, "shovels", "Shovels", "")
-	add(q.all, "upstreams", "Upstreams", "")
+	add(true, "sql", "SQL", 0)
+	add(true, "sql-queries", "SQL queries", q.troubled(health.Query))
+	add(q.connectors() != nil, "connectors", "Connectors", q.troubled(health.Connector))
+	add(q.sees, "mirrors", "Mirrors", q.troubled(health.Mirror))
+	add(q.all, "shovels", "Shovels", q.troubled(health.Shovel))
+	add(q.all, "upstreams", "Upstreams", q.troubled(health.Upstream))
 
 	heading = "Operate"
-	add(q.all, "cluster", "Cluster", "")
-	add(true, "node", "This node", "")
-	add(true, "connections", "Connections", "")
-	add(q.sees, "production", "Production check", "")
-	add(q.all, "storage", "Object storage", "")
-	add(q.all, "trash", "Trash", "")
-	add(q.all, "definitions", "Export and import", "")
+	add(q.all, "cluster", "Cluster", 0)
+	add(true, "node", "This node", 0)
+	add(true, "connections", "Connections", 0)
+	add(q.sees, "production", "Production check", 0)
+	add(q.all, "storage", "Object storage", 0)
+	add(q.all, "trash", "Trash", 0)
+	add(q.all, "definitions", "Export and import", 0)
 
 	heading = "Control access"
-	add(q.all, "users", "Users", "")
-	add(q.all, "acls", "ACLs", "")
-	add(q.all, "access", "Check access", "")
-	add(q.all, "credentials", "Keys and tokens", "")
-	add(q.all, "quotas", "Quotas", "")
-	add(q.all, "vhosts", "Vhosts", "")
+	add(q.all, "users", "Users", 0)
+	add(q.all, "acls", "ACLs", 0)
+	add(q.all, "access", "Check access", 0)
+	add(q.all, "credentials", "Keys and tokens", 0)
+	add(q.all, "quotas", "Quotas", 0)
+	add(q.all, "vhosts", "Vhosts", 0)
 	return all
 }

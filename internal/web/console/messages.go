@@ -141,7 +141,7 @@ func (q *request) logRow(parts []*browse.Log) *logRow {
 		s := x.Counts()
 		r.Records = s.Ready + s.Unacked
 	}
-	r.In = float64(q.c.history.queue(x.ID()).now[queueIn])
+	r.In, _ = q.c.history.queueRates(x.ID())
 	return r
 }
 

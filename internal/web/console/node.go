@@ -10,12 +10,12 @@ import (
 	"github.com/polylog-mq/polylog/internal/cluster/membership"
 	"github.com/polylog-mq/polylog/internal/lib/display"
 	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/ops/health"
 )
 
 // nodePage shows this node's status.
 type nodePage struct {
 	overviewPage
-	Headline, Why string
 	Listeners     []listenerRow
 	Free          string
 	FullBelow     string
@@ -29,7 +29,6 @@ type nodePage struct {
 type listenerRow struct {
 	ops.Listener
 	Ends string // when its certificate expires
-	Soon bool
 }
 
 type nodeRow struct {
@@ -44,10 +43,8 @@ func nodeView(q *request) (*view, error) {
 	q.describeNode(&p.overviewPage)
 	h := ops.ResourcesOf(q.c.node)
 	p.Free, p.FullBelow = display.Size(h.Free), display.Size(h.FullBelow)
-	p.Headline = "This node is healthy."
-	if len(q.alarms()) > 0 {
-		p.Headline = "This node needs attention."
-	}
+	p.Findings.Rows = q.findingsWhere(func(f *finding) bool { return f.Object.Kind == health.Node || f.Object.Kind == health.Cluster })
+	p.Headline = q.headline(p.Findings.Rows, "This node is healthy.")
 	facts := ops.FactsOf(q.c.node)
 	p.Cluster, p.Name, p.Node = uuid.UUID(facts.ClusterID).String(), facts.ClusterName, uint64(facts.ID)
 	for _, n := range q.c.node.Members().Status().Nodes {
@@ -69,11 +66,7 @@ func nodeView(q *request) (*view, error) {
 	for _, l := range q.c.node.Listening() {
 		r := listenerRow{Listener: l}
 		if !l.Expires.IsZero() {
-			left := time.Until(l.Expires)
-			r.Ends, r.Soon = "certificate expires in "+span(left), left < 30*24*time.Hour
-			if r.Soon && p.Why == "" {
-				p.Headline, p.Why = "A certificate expires soon.", fmt.Sprintf("The certificate of %s expires on %s.", l.Address, l.Expires.UTC().Format("2 Jan 2006"))
-			}
+			r.Ends = "certificate expires in " + span(time.Until(l.Expires))
 		}
 		p.Listeners = append(p.Listeners, r)
 	}

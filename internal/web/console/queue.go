@@ -3,6 +3,7 @@ package console
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"math"
 	"slices"
 	"strconv"
@@ -19,7 +20,9 @@ import (
 // queuePage is one queue.
 type queuePage struct {
 	*queueRow
-	Headline, Why  string
+	Headline, Why string
+	// Dies has the messages that the queue has dead-lettered recently, or is nil.
+	Dies           *deadLetterTrack
 	Rates, Waiting *chart
 	Consumers      []consumerRow
 	From           []browse.Source
@@ -74,11 +77,12 @@ func queueView(q *request) (*view, error) {
 		return nil, err
 	}
 	p := &queuePage{
-		queueRow: q.judge(x), Size: bounds.Bytes, KafkaName: x.KafkaAlias(), Kind: queueKinds[x.QueueType()],
+		queueRow: q.queueRow(x), Size: bounds.Bytes, KafkaName: x.KafkaAlias(), Kind: queueKinds[x.QueueType()],
 		MayRead: q.mayRead(name) == nil, MayWrite: q.mayWrite(name) == nil, MayAlter: q.may(alterQueue.action, alterQueue.on, name) == nil,
 	}
 	p.Oldest = q.oldest(p.queueRow)
-	p.explain()
+	p.Dies = q.c.history.recentDeadLetters(q, queueName{x.Vhost(), name})
+	p.describe()
 	q.c.history.draw(x.ID(), func(t *trace) {
 		if p.Rates = t.chart("/s", "in", "acknowledged", "redelivered"); p.Rates != nil {
 			p.Waiting = t.chart("msg", "", "", "", "unacknowledged", "ready")
@@ -103,9 +107,6 @@ func (p *queuePage) look(q *request) error {
 	if p.Described, err = q.ops.Queue(q.Context(), p.Name); err != nil {
 		return err
 	}
-	if d := &p.Described; d.DeadLettersStuck != "" {
-		p.Headline, p.Why = count(d.Dying, "dead letter")+" cannot be sent.", capital(d.DeadLettersStuck)+"."
-	}
 	if p.Scheduled == 0 {
 		return nil
 	}
@@ -115,28 +116,18 @@ func (p *queuePage) look(q *request) error {
 	return err
 }
 
-// explain writes the headline.
-func (p *queuePage) explain() {
-	v := p.Verdict
+// describe states what the queue holds, and what it has dead-lettered.
+func (p *queuePage) describe() {
 	switch {
-	case v.Word == "Stalled", v.Word == "Read-only mirror":
-		p.Headline, p.Why = v.Word+": "+v.Why+".", p.Explain
-	case v.Word == "Full":
-		p.Headline, p.Why = capital(v.Why)+".", p.Explain
-	case p.Dies != nil:
-		p.Headline, p.Why = count(p.Dies.Count, "dead letter")+".", capital(p.Dies.Why)+". "+p.Dies.kept()
-	case p.Dead:
-		p.Headline = "Holds " + count(p.Ready+p.Unacked, "dead letter") + "."
-	case v.Word == "Keeping up" && p.Ready == 0:
-		p.Headline = "Keeping up: no messages are ready."
-	case v.Word == "Keeping up":
-		p.Headline, p.Why = "Keeping up.", "The oldest message has waited for "+span(p.Oldest)+"."
-	case v.Word == "Stream":
+	case p.queue.IsMirror():
+		p.Headline, p.Why = "Read-only mirror: it follows another cluster.", "It opens for clients when its mirror is promoted or fails over."
+	case p.queue.IsStream():
 		p.Headline = "A stream: reading does not remove its messages."
-	case v.Why != "":
-		p.Headline, p.Why = v.Word+": "+v.Why+".", p.Explain
 	default:
-		p.Headline = v.Word + "."
+		p.Headline = count(p.Ready, "message") + " ready, " + count(p.Counts.Consumers, "consumer") + "."
+	}
+	if d := p.Dies; d != nil {
+		p.Why = fmt.Sprintf("%s since %s: %s. %s", count(d.Count, "dead letter"), clock(d.First), strings.TrimSuffix(d.Why, "."), d.kept())
 	}
 }
 

@@ -35,6 +35,8 @@ type request struct {
 	// request.ops acts for the user in the vhost. It is nil on pages that need no login, and
 	// if the user may not enter the vhost.
 	ops *ops.Operator
+	// judged is nil until request.findings has been called for the page.
+	judged *judged
 	// request.live is set when the page is rendered for a live update.
 	live bool
 }

@@ -100,7 +100,8 @@ func TestDeadLetterReasonNeedsRead(t *testing.T) {
 		}
 	}
 	w.logIn("reader", "/", "^payroll")
-	w.see("", "payroll dead-lettered a message: salary is SECRET", "kept in payroll.failed")
+	w.see("", "payroll dead-lettered a message: salary is SECRET")
+	w.see("queue?name=payroll", "kept in payroll.failed")
 }
 
 // text gets a page, whatever its status.

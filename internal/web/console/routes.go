@@ -49,6 +49,8 @@ type pageRoute struct {
 	// is set for pages that send their own server-sent events instead.
 	live   bool
 	stream func(*request)
+	// judged is set for pages that show findings. Opening one runs the checks.
+	judged bool
 	// kafka is set for routes about Kafka topics, which are always in the default vhost.
 	kafka bool
 }
@@ -61,7 +63,11 @@ var routes = []pageRoute{
 	{pattern: "GET /oidc-login", need: nobody, handle: startOpenID},
 	{pattern: "GET /oidc-callback", need: nobody, handle: finishOpenID},
 
-	{pattern: "GET /{$}", need: user, handle: overview, live: true},
+	{pattern: "GET /{$}", need: user, handle: overview, live: true, judged: true},
+	{pattern: "GET /findings", need: user, handle: findingsView, live: true, judged: true},
+	{pattern: "POST /put-health-rule", need: user, handle: putHealthRule},
+	{pattern: "POST /delete-health-rule", need: user, handle: deleteHealthRule},
+
 	{pattern: "GET /dead-letters", need: user, handle: deadLetters, live: true},
 	{pattern: "POST /redrive", need: readQueue, handle: redrive},
 	{pattern: "POST /discard", need: readQueue, handle: discard},
@@ -73,8 +79,8 @@ var routes = []pageRoute{
 	{pattern: "POST /schema", need: administrator, handle: putSchema},
 	{pattern: "GET /download", need: readQueue, handle: download},
 
-	{pattern: "GET /groups", need: user, handle: groupsView, live: true},
-	{pattern: "GET /group", need: readGroup, handle: groupView, live: true},
+	{pattern: "GET /groups", need: user, handle: groupsView, live: true, judged: true},
+	{pattern: "GET /group", need: readGroup, handle: groupView, live: true, judged: true},
 	{pattern: "POST /seek", need: readGroup, handle: seek},
 	{pattern: "POST /redrive-group", need: administrator, handle: redriveGroup, kafka: true},
 	{pattern: "POST /delete-group", need: readGroup, handle: deleteGroup},
@@ -85,8 +91,8 @@ var routes = []pageRoute{
 	{pattern: "POST /claim-entries", need: readGroup, handle: claimEntries},
 	{pattern: "POST /delete-consumer", need: readGroup, handle: deleteGroupConsumer},
 
-	{pattern: "GET /streams", need: user, handle: streamsView, live: true},
-	{pattern: "GET /stream", need: user, handle: streamView, live: true},
+	{pattern: "GET /streams", need: user, handle: streamsView, live: true, judged: true},
+	{pattern: "GET /stream", need: user, handle: streamView, live: true, judged: true},
 	{pattern: "POST /new-stream", need: createQueue, handle: newStream},
 	{pattern: "POST /alter-stream", need: seeQueue, handle: alterStream},
 	{pattern: "POST /split-shard", need: alterQueue, handle: splitShard},
@@ -96,16 +102,16 @@ var routes = []pageRoute{
 	{pattern: "POST /register-consumer", need: readQueue, handle: registerConsumer},
 	{pattern: "POST /deregister-consumer", need: readQueue, handle: deregisterConsumer},
 
-	{pattern: "GET /queues", need: user, handle: queuesView, live: true},
-	{pattern: "GET /queue", need: user, handle: queueView, live: true},
+	{pattern: "GET /queues", need: user, handle: queuesView, live: true, judged: true},
+	{pattern: "GET /queue", need: user, handle: queueView, live: true, judged: true},
 	{pattern: "POST /new-queue", need: createQueue, handle: newQueue},
 	{pattern: "POST /purge", need: readQueue, handle: purge},
 	{pattern: "POST /delete-queue", need: deleteQueue, handle: removeQueue},
 	{pattern: "POST /alter-queue", need: alterQueue, handle: alter},
 	{pattern: "POST /deliver", need: readQueue, handle: deliver},
 
-	{pattern: "GET /topics", need: user, handle: topics, live: true},
-	{pattern: "GET /topic", need: user, handle: topicView, live: true, kafka: true},
+	{pattern: "GET /topics", need: user, handle: topics, live: true, judged: true},
+	{pattern: "GET /topic", need: user, handle: topicView, live: true, kafka: true, judged: true},
 	{pattern: "POST /new-topic", need: createQueue, handle: newTopic, kafka: true},
 	{pattern: "POST /alter-topic", need: seeQueue, handle: alterTopic, kafka: true},
 	{pattern: "POST /grow-topic", need: alterQueue, handle: growTopic, kafka: true},
@@ -120,12 +126,12 @@ var routes = []pageRoute{
 	{pattern: "GET /sql", need: user, handle: sqlEditor},
 	{pattern: "POST /sql", need: user, handle: runSQL, stream: streamSQL},
 	{pattern: "GET /sql-relation", need: user, handle: sqlRelationView, live: true},
-	{pattern: "GET /sql-queries", need: user, handle: sqlQueriesView, live: true},
-	{pattern: "GET /sql-query", need: user, handle: sqlQueryView, live: true},
+	{pattern: "GET /sql-queries", need: user, handle: sqlQueriesView, live: true, judged: true},
+	{pattern: "GET /sql-query", need: user, handle: sqlQueryView, live: true, judged: true},
 	{pattern: "POST /control-sql-query", need: user, handle: controlSQLQuery},
 
-	{pattern: "GET /connectors", need: user, handle: withConnectors(connectorsView), live: true},
-	{pattern: "GET /connector", need: user, handle: withConnectors(connectorView), live: true},
+	{pattern: "GET /connectors", need: user, handle: withConnectors(connectorsView), live: true, judged: true},
+	{pattern: "GET /connector", need: user, handle: withConnectors(connectorView), live: true, judged: true},
 	{pattern: "GET /connector-form", need: administrator, handle: withConnectors(openConnectorForm)},
 	{pattern: "POST /connector-form", need: administrator, handle: withConnectorForm(reshapeConnectorForm)},
 	{pattern: "POST /test-connector", need: administrator, handle: withConnectorForm(testConnector)},
@@ -138,8 +144,8 @@ var routes = []pageRoute{
 	{pattern: "POST /snapshot-connector", need: administrator, handle: withConnectors(snapshotConnector)},
 	{pattern: "POST /delete-connector", need: administrator, handle: withConnectors(deleteConnector)},
 
-	{pattern: "GET /exchanges", need: user, handle: exchanges, live: true},
-	{pattern: "GET /exchange", need: seeExchange, handle: exchangeView},
+	{pattern: "GET /exchanges", need: user, handle: exchanges, live: true, judged: true},
+	{pattern: "GET /exchange", need: seeExchange, handle: exchangeView, judged: true},
 	{pattern: "POST /new-exchange", need: createExchange, handle: newExchange},
 	{pattern: "POST /delete-exchange", need: deleteExchangeNeed, handle: deleteExchange},
 	{pattern: "POST /bind", need: readExchange, handle: bind},
@@ -178,10 +184,10 @@ var routes = []pageRoute{
 	{pattern: "POST /protect-vhost", need: administrator, handle: protectVhost},
 	{pattern: "POST /delete-vhost", need: administrator, handle: deleteVhost},
 
-	{pattern: "GET /shovels", need: administrator, handle: shovels.view, live: true},
+	{pattern: "GET /shovels", need: administrator, handle: shovels.view, live: true, judged: true},
 	{pattern: "POST /put-shovel", need: administrator, handle: shovels.put},
 	{pattern: "POST /delete-shovel", need: administrator, handle: shovels.remove},
-	{pattern: "GET /upstreams", need: administrator, handle: upstreams.view, live: true},
+	{pattern: "GET /upstreams", need: administrator, handle: upstreams.view, live: true, judged: true},
 	{pattern: "POST /put-upstream", need: administrator, handle: upstreams.put},
 	{pattern: "POST /delete-upstream", need: administrator, handle: upstreams.remove},
 
@@ -190,8 +196,8 @@ var routes = []pageRoute{
 	{pattern: "POST /plan-import", need: administrator, handle: planImport},
 	{pattern: "POST /import", need: administrator, handle: applyImport},
 
-	{pattern: "GET /mirrors", need: monitoring, handle: mirrorsView, live: true},
-	{pattern: "GET /mirror", need: monitoring, handle: mirrorView, live: true},
+	{pattern: "GET /mirrors", need: monitoring, handle: mirrorsView, live: true, judged: true},
+	{pattern: "GET /mirror", need: monitoring, handle: mirrorView, live: true, judged: true},
 	{pattern: "POST /new-mirror", need: administrator, handle: newMirror},
 	{pattern: "POST /pause-mirror", need: administrator, handle: pauseMirror},
 	{pattern: "POST /resume-mirror", need: administrator, handle: resumeMirror},
@@ -201,7 +207,7 @@ var routes = []pageRoute{
 	{pattern: "POST /save-diverged", need: administrator, handle: saveDiverged},
 	{pattern: "POST /delete-mirror", need: administrator, handle: deleteMirror},
 
-	{pattern: "GET /cluster", need: administrator, handle: clusterView, live: true},
+	{pattern: "GET /cluster", need: administrator, handle: clusterView, live: true, judged: true},
 	{pattern: "POST /invite-node", need: administrator, handle: inviteNode},
 	{pattern: "POST /drain-node", need: administrator, handle: drainNode},
 	{pattern: "POST /retire-node", need: administrator, handle: retireNode},
@@ -215,7 +221,7 @@ var routes = []pageRoute{
 	{pattern: "POST /restore-trashed", need: administrator, handle: restoreTrashed},
 	{pattern: "POST /erase-trashed", need: administrator, handle: eraseTrashed},
 
-	{pattern: "GET /storage", need: administrator, handle: storageView, live: true},
+	{pattern: "GET /storage", need: administrator, handle: storageView, live: true, judged: true},
 	{pattern: "POST /verify-tier", need: administrator, handle: verifyTier},
 	{pattern: "POST /take-over", need: administrator, handle: takeOver},
 	{pattern: "POST /back-up", need: administrator, handle: backUp},
@@ -223,7 +229,7 @@ var routes = []pageRoute{
 	{pattern: "POST /resume-restored", need: administrator, handle: resumeRestored},
 
 	{pattern: "GET /production", need: monitoring, handle: productionView},
-	{pattern: "GET /node", need: user, handle: nodeView, live: true},
+	{pattern: "GET /node", need: user, handle: nodeView, live: true, judged: true},
 	{pattern: "GET /connections", need: user, handle: connections, live: true},
 	{pattern: "POST /close", need: user, handle: closeConnection},
 	{pattern: "GET /find", need: user, handle: find},

@@ -59,11 +59,11 @@ func (q *request) plan(g *groupTrack, dryRun bool) (*seekPlan, error) {
 }
 
 // seekForm returns a plan in which only the form fields are set. If the form asks to skip a
-// record and names no partition, the stalled partition is selected.
+// record and names no partition, the partition in which the group hangs is selected.
 func (q *request) seekForm(g *groupTrack) (*seekPlan, error) {
 	p := &seekPlan{To: q.FormValue("to"), Topic: q.FormValue("topic"), Part: q.FormValue("part"), Time: q.FormValue("time"), Shift: q.FormValue("shift")}
 	if p.To == "skip" && p.Part == "" {
-		stuck := g.stalled()
+		stuck := q.stuckPart(g)
 		if stuck == nil {
 			return nil, wrong("the group is not stuck at a record any more")
 		}

@@ -1,7 +1,7 @@
 package console
 
 // unknownStatus is the status of a queue or group whose figures lie in a silent shard.
-var unknownStatus = status{"bad", "Unknown", "its shard does not answer", 0}
+var unknownStatus = status{"off", "Unknown", "its shard does not answer", 0}
 
 // findSilent finds the shards whose figures the page must show as unknown.
 func (q *request) findSilent() { q.silent = q.logs().FindSilent(q.Context()) }

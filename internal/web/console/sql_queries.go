@@ -77,19 +77,16 @@ func (q *request) newSQLQuery(query *sql.Query) *sqlQuery {
 	case sql.Failed:
 		x.Mark, x.Word = "bad", "Failed"
 	case sql.Running:
-		if query.Warning != "" {
-			x.Mark, x.Word = "warn", "Check results"
-		}
 	}
 	s := query.Status
 	if s == nil {
 		return x
 	}
 	if s.Unknown > 0 && query.State == sql.Running {
-		x.Mark, x.Word = "warn", "Partly unknown"
+		x.Mark, x.Word = "off", "Partly unknown"
 	}
 	if s.Suspended != "" {
-		x.Mark, x.Word = "warn", "Suspended"
+		x.Mark, x.Word = "off", "Suspended"
 	}
 	x.Lag, x.In, x.Out, x.Problems = s.Lag, s.Counters[exec.RecordsIn], s.Counters[exec.RecordsOut], problemsOf(&s.Counters)
 	for _, p := range x.Problems {
@@ -107,15 +104,6 @@ func (q *request) newSQLQueries(queries []*sql.Query) (all []*sqlQuery) {
 		all = append(all, q.newSQLQuery(query))
 	}
 	return all
-}
-
-// failedQueries returns the vhost's failed queries that the user may see.
-func (q *request) failedQueries() []*sql.Query {
-	engine := q.c.node.SQL()
-	if engine == nil || q.ops == nil {
-		return nil
-	}
-	return engine.NewSession(q.who, q.vhost).FailedQueries()
 }
 
 // sqlQueriesPage is the list of queries, with the numbers of those that do not run.

@@ -84,8 +84,8 @@ func TestOverviewShowsWhatHealthReports(t *testing.T) {
 	for now := meta.Jobs(); now.Jobs.All()[0].Failure == ""; now = meta.Jobs() {
 		<-now.Changed
 	}
-	const menu, problem = "SQL queries <b>1</b>", "the SQL query has stopped"
-	page := w.see("", "One issue needs attention now", menu, problem)
+	const menu, problem = "SQL queries <b>1</b>", `data-code="QUERY_FAILED"`
+	page := w.see("", "1 warning.", menu, problem)
 	report, err := checkup.Run(t.Context(), w.s, checkup.Everything())
 	if err != nil {
 		t.Fatal(err)
@@ -96,7 +96,7 @@ func TestOverviewShowsWhatHealthReports(t *testing.T) {
 			t.Errorf("the overview lacks the check %+v", c)
 		}
 	}
-	w.see("?vhost=empty", "One issue needs attention now", "Health check: Queries")
+	w.see("?vhost=empty", "1 warning.", problem)
 
 	w.logIn("ann", "/", ".*")
 	w.see("", menu, problem)
