@@ -57,7 +57,8 @@ var sparesRecords = map[string]string{
 		POST+/connector-form POST+/test-connector POST+/pause-connector POST+/stop-connector POST+/reset-connector POST+/delete-connector
 		POST+/register-schema POST+/plan-import POST+/import POST+/delete-shovel POST+/delete-upstream
 		POST+/alter-sns-topic POST+/subscribe POST+/alter-subscription POST+/unsubscribe POST+/pause-mirror POST+/promote-mirror POST+/fail-over-mirror`,
-	"http": `POST+/v1/operations/{name}/pause POST+/v1/operations/{name}/stop POST+/v1/quotas POST+/v1/quotas/remove
+	"http": `POST+/v1/health/rules POST+/v1/health/rules/remove
+		POST+/v1/operations/{name}/pause POST+/v1/operations/{name}/stop POST+/v1/quotas POST+/v1/quotas/remove
 		PUT+/v1/streams/{name}/consumers DELETE+/v1/streams/{name}/consumers POST+/v1/streams/{name}/split POST+/v1/streams/{name}/merge
 		POST+/v1/tier/verify POST+/v1/backup/cuts POST+/v1/backup/verify POST+/v1/clock/reset
 		POST+/v1/mirror/topics POST+/v1/mirror/ends POST+/v1/mirror/records POST+/v1/mirror/state POST+/v1/mirror/offsets POST+/v1/mirror/items
