@@ -11,6 +11,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/bridge/connect"
 	"github.com/polylog-mq/polylog/internal/bridge/connect/plugin"
 	"github.com/polylog-mq/polylog/internal/bridge/connect/rest"
+	"github.com/polylog-mq/polylog/internal/lib/display"
 	"github.com/polylog-mq/polylog/internal/ops"
 )
 
@@ -34,14 +35,6 @@ func (q *request) connectors() *ops.Connectors {
 	}
 	connectors, _ := q.ops.Connectors() // nil with the error
 	return connectors
-}
-
-// failedConnectors returns the count for the navigation, or "". It asks no shard.
-func failedConnectors(c *ops.Connectors) string {
-	if n := len(slices.DeleteFunc(c.List(), func(x *connect.Connector) bool { return x.State() != rest.Failed })); n > 0 {
-		return count(n)
-	}
-	return ""
 }
 
 // connectorStates lists the states from the worst to the best.
@@ -82,9 +75,7 @@ func connectorRows(q *request, c *ops.Connectors, of ...*connect.Connector) (row
 
 type connectorsPage struct {
 	table[*connectorRow]
-	// Troubled counts the connectors that have a problem.
-	Troubled int
-	Deleted  []*connectorRow
+	Deleted []*connectorRow
 }
 
 func connectorsView(q *request, c *ops.Connectors) (*view, error) {
@@ -92,9 +83,6 @@ func connectorsView(q *request, c *ops.Connectors) (*view, error) {
 	rows := connectorRows(q, c, slices.Concat(live, c.Deleted())...)
 	p := &connectorsPage{Deleted: rows[len(live):]}
 	rows = slices.Clip(rows[:len(live)])
-	for _, row := range rows {
-		p.Troubled += min(len(row.Problems), 1)
-	}
 	rank := func(x *connectorRow) int { return slices.Index(connectorStates, x.Summary()) }
 	p.table = arrange(q, rows, columns[*connectorRow]{
 		"connector": func(a, b *connectorRow) int { return compareNames(a.Name, b.Name) },
@@ -166,7 +154,7 @@ func figureOf(f plugin.Fact) labeled {
 	name, isSize := strings.CutSuffix(f.Name, "_bytes")
 	label := capital(strings.NewReplacer("_wal", " WAL", "_", " ").Replace(name))
 	if isSize {
-		return labeled{label, size(f.Number)}
+		return labeled{label, display.Size(f.Number)}
 	}
 	return labeled{label, cmp.Or(f.Text, count(f.Number))}
 }
