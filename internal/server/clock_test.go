@@ -113,5 +113,10 @@ func TestOnlyANewFolderStartsAtTheHighestLevel(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.Stop()
-	want(c.start(t, old, 0), member.HighestLevel)
+	s = c.start(t, old, 0) // it can serve at the lower level, so the raise may follow its start
+	for members, changed := s.Broker().Metadata.WatchMembers(); members.FeatureLevel() < member.HighestLevel; {
+		<-changed
+		members, changed = s.Broker().Metadata.WatchMembers()
+	}
+	want(s, member.HighestLevel)
 }
