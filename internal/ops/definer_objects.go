@@ -92,7 +92,7 @@ func (d *Definer) DeclareQueue(ctx context.Context, s *broker.QueueSpec) (_ *que
 
 // DefineSQSQueue creates an SQS queue without its redrive policy, or compares it with the existing one. If adds is set,
 // it gives the attributes to an object that the Definer has created. See sqs.Definition.
-func (d *Definer) DefineSQSQueue(ctx context.Context, x sqs.Definition, adds bool) error {
+func (d *Definer) DefineSQSQueue(x sqs.Definition, adds bool) error {
 	if d.draft != nil {
 		x.Draft = d.draft.SQS()
 	}

@@ -140,6 +140,7 @@ func (o *Operator) AlterTopic(ctx context.Context, name string, change apitypes.
 	return nil
 }
 
+// ConfigChanges returns a request's changes of settings: those that it sets, by name, and then those that it resets.
 func ConfigChanges(c apitypes.ConfigChange) (changes []metadata.ConfigChange) {
 	for _, name := range slices.Sorted(maps.Keys(c.Set)) {
 		changes = append(changes, metadata.ConfigChange{Op: metadata.ConfigSet, Name: name, Value: c.Set[name]})

@@ -168,9 +168,9 @@ func (x *sqsInfo) definition(im *importing) definition {
 	x.Vhost = im.vhostOf(x.Vhost)
 	d := sqs.Definition{Tenant: x.Vhost, Name: x.Name, Attributes: x.Attributes, Tags: x.Tags}
 	what := called("SQS queue", d.Name, d.Tenant)
-	return definition{what, func(ctx context.Context) error {
+	return definition{what, func(context.Context) error {
 		moved := im.vhost != "" && d.MoveRedriveSources()
-		if err := im.define(d.Tenant, d.Name, func(adds bool) error { return im.to.DefineSQSQueue(ctx, d, adds) }); err != nil {
+		if err := im.define(d.Tenant, d.Name, func(adds bool) error { return im.to.DefineSQSQueue(d, adds) }); err != nil {
 			return err
 		}
 		created := func(name string) bool { return im.hasCreated(objectID{d.Tenant, name}) }

@@ -68,9 +68,9 @@ func (c CheckInfo) message(found []apitypes.Finding) string {
 	if c.whole {
 		separator, named = "; ", min(len(found), 2*maxNamed)
 	}
-	texts := make([]string, named)
-	for i := range texts {
-		texts[i] = found[i].Message
+	var texts []string
+	for i := range named {
+		texts = append(texts, found[i].Message)
 	}
 	if more := len(found) - named; more > 0 {
 		texts = append(texts, fmt.Sprintf("and %d more", more))

@@ -42,9 +42,11 @@ func (l *plainLog) RemovedEnd() record.Offset { return l.Start - l.markers }
 func (l *plainLog) Ends() Ends {
 	return Ends{Start: l.Start, End: l.End, Len: int64(l.End - l.Start), Added: int64(l.End), LastID: idAt(l.End - 1), Deleted: l.deleted}
 }
+
 func (l *plainLog) Has(o record.Offset) bool {
 	return o >= l.Start && o < l.End && !slices.Contains(l.holes, o)
 }
+
 func (l *plainLog) Skip(from record.Offset, n int64) record.Offset {
 	for from += record.Offset(n); slices.Contains(l.holes, from); {
 		from++

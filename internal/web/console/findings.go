@@ -142,7 +142,7 @@ func (q *request) troubled(kind health.Kind) int {
 	return len(objects)
 }
 
-// Summary returns the headline of a list of objects, such as "5 queues, 1 with a finding."
+// Summary returns the headline of a list of objects, such as "5 queues, 1 with a finding".
 func (f *frame) Summary(total int, kind health.Kind) string {
 	if n := f.q.troubled(kind); n > 0 {
 		return count(total, string(kind)) + ", " + count(n) + " with a finding."

@@ -24,16 +24,20 @@ func TestFindings(t *testing.T) {
 	w := writer{out: bufio.NewWriter(&page)}
 	w.findings(all)
 	w.end()
-	for text, want := range map[string]int{
-		`polylog_health_finding{code="READER_BEHIND"`: maxObjectsPerCode + 1,
-		`object="queue/0"`:                            1,
-		`object="others",scope="application",severity="warning",stream="",vhost=""} 7`:                                                              1,
-		`polylog_health_finding{code="DEAD_LETTERS",harm="lag",object="queue/failed",scope="application",severity="warning",stream="",vhost="/"} 1`: 1,
-		`polylog_health_muted{code="READER_BEHIND",harm="lag",object="queue/audit"`:                                                                 1,
-		"polylog_health_muted{": 1,
-		"queue/audit":           1,
-		"queue/noted":           0,
+	for _, c := range []struct {
+		text string
+		want int
+	}{
+		{`polylog_health_finding{code="READER_BEHIND"`, maxObjectsPerCode + 1},
+		{`object="queue/0"`, 1},
+		{`object="others",scope="application",severity="warning",stream="",vhost=""} 7`, 1},
+		{`polylog_health_finding{code="DEAD_LETTERS",harm="lag",object="queue/failed",scope="application",severity="warning",stream="",vhost="/"} 1`, 1},
+		{`polylog_health_muted{code="READER_BEHIND",harm="lag",object="queue/audit"`, 1},
+		{"polylog_health_muted{", 1},
+		{"queue/audit", 1},
+		{"queue/noted", 0},
 	} {
+		text, want := c.text, c.want
 		if got := strings.Count(page.String(), text); got != want {
 			t.Errorf("%s occurs %d times, want %d", text, got, want)
 		}

@@ -68,7 +68,7 @@ func TestReadableForOthers(t *testing.T) {
 	} {
 		var p Packer
 		var fields [][]byte
-		for _, w := range strings.Fields(c.fields) {
+		for w := range strings.FieldsSeq(c.fields) {
 			fields = append(fields, []byte(w))
 		}
 		if r := p.Pack(fields); string(r.Value) != c.value || string(r.Key) != c.key {
