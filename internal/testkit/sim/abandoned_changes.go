@@ -70,7 +70,7 @@ func (h *heldChanges) prepare() {
 func (h *heldChanges) send() {
 	w, lasts, timeout := h.w, 600*time.Millisecond, 300*time.Millisecond
 	if h.waits {
-		lasts, timeout = 1500*time.Millisecond, 5*time.Second
+		lasts, timeout = 1200*time.Millisecond, 5*time.Second // with the redial, that stays below shard.MaxDelay
 	}
 	leaders := []*node{w.leader(record.MetadataShard), w.leader(1)}
 	follower := w.nodes[slices.IndexFunc(w.nodes, func(n *node) bool { return !slices.Contains(leaders, n) })]

@@ -204,8 +204,9 @@ func (t *peers) Send(to record.NodeID, m replica.Message) {
 		if !w.healed && w.net.Float64() < lateFraction {
 			delay = upTo(w.net, maxLateness)
 		}
+		restores := w.restores
 		w.after(delay, func() {
-			if dst := w.node(to); dst != nil && !dst.down && !slices.Contains(dst.deafTo, arriving.Group) {
+			if dst := w.node(to); dst != nil && w.restores == restores && !dst.down && !slices.Contains(dst.deafTo, arriving.Group) {
 				dst.receive(n.id, arriving)
 			}
 		})

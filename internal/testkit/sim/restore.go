@@ -88,6 +88,7 @@ func (w *world) forgetAcknowledgements() {
 	w.roster.at = 0
 	clear(w.roster.groups)
 	clear(w.promises)
+	w.restores++
 }
 
 // startClientsAfterRestore creates a topic, and produces to each of its partitions.

@@ -77,6 +77,8 @@ type world struct {
 
 	// steady keeps connections from being reset at random.
 	steady bool
+	// restores counts the restores of disks. Each ends the messages in flight, which would tell a node that its disk is old.
+	restores int
 }
 
 // variant changes a run for tests, in ways that clients must not be able to observe.
