@@ -39,6 +39,9 @@ func (a *App) ruleCommand(cmd *cobra.Command, r *apitypes.HealthRule, remove *bo
 		if err := c.ask(cmd.Context(), "POST", c.path("health/rules", "", ""), r, &stored); err != nil {
 			return err
 		}
+		if stored.Warning != "" {
+			fmt.Fprintf(a.Err, "warning: %s\n", display.Escape(stored.Warning, ""))
+		}
 		_, err := fmt.Fprintf(a.Out, "%s holds %s\n", display.Escape(stored.String(), ""), ruleTerm(&stored))
 		return err
 	}

@@ -182,7 +182,35 @@ func (o *Operator) PutHealthRule(ctx context.Context, asked *apitypes.HealthRule
 	if err != nil {
 		return apitypes.HealthRule{}, err
 	}
-	return r.Describe(), NewDefiner(o.broker, shard.ClientOf(ctx)).PutHealthRule(ctx, &r)
+	stored := r.Describe()
+	stored.Warning = o.whyIdle(&r)
+	return stored, NewDefiner(o.broker, shard.ClientOf(ctx)).PutHealthRule(ctx, &r)
+}
+
+// whyIdle says why a rule has no effect at present, or returns "". A rule may precede its object, so that is no error.
+func (o *Operator) whyIdle(r *health.Rule) string {
+	x := r.Object
+	if r.IsPattern() {
+		return ""
+	}
+	if x.Kind == health.Queue || x.Kind == health.Topic {
+		switch t := o.broker.Metadata.TopicOf(x.Vhost, x.Name); {
+		case t == nil:
+			return fmt.Sprintf("there is no %s %q yet; a * stands for any text only at the end of a name", x.Kind, x.Name)
+		case x.Kind == health.Topic && t.Definition != nil:
+			return fmt.Sprintf("%q is a queue, so the rule needs the kind queue", x.Name)
+		case x.Kind == health.Queue && t.Definition == nil:
+			return fmt.Sprintf("%q is a topic, so the rule needs the kind topic", x.Name)
+		}
+	}
+	if j := o.node.Monitor().Latest(); j != nil && x.Kind == health.Group && x.Stream == "" {
+		for _, f := range o.VisibleFindings(j) {
+			if x.Stream = f.Object.Stream; x.Stream != "" && x == f.Object {
+				return fmt.Sprintf("it does not apply to the Redis group on %q: for that, name the stream too", x.Stream)
+			}
+		}
+	}
+	return ""
 }
 
 // DeleteHealthRule deletes a rule. It needs the same rights as PutHealthRule.

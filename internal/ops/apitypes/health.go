@@ -60,14 +60,15 @@ type Evidence struct {
 
 // HealthRule is an expectation or a mute. Its kind, name, stream and mute identify it within a vhost.
 type HealthRule struct {
-	Kind   string    `json:"kind" yaml:"kind" required:"true" doc:"As in a finding's object."`
-	Name   string    `json:"name,omitempty" yaml:"name,omitempty" doc:"A * at the end stands for any text."`
-	Stream string    `json:"stream,omitempty" yaml:"stream,omitempty" doc:"The stream of a Redis group."`
-	Mute   string    `json:"mute,omitempty" yaml:"mute,omitempty" doc:"The code to mute; omitted in an expectation."`
-	MaxLag string    `json:"maxLag,omitempty" yaml:"maxLag,omitempty" doc:"How long messages may wait, such as 26h; only in an expectation."`
-	Reason string    `json:"reason,omitempty" yaml:"reason,omitempty"`
-	For    string    `json:"for,omitempty" yaml:"for,omitempty" doc:"In a request: how long a mute lasts, such as 2h; omitted for a permanent rule."`
-	Until  time.Time `json:"until,omitzero" yaml:"until,omitempty" doc:"In a response: when a temporary mute ends."`
+	Kind    string    `json:"kind" yaml:"kind" required:"true" doc:"As in a finding's object."`
+	Name    string    `json:"name,omitempty" yaml:"name,omitempty" doc:"A * at the end stands for any text."`
+	Stream  string    `json:"stream,omitempty" yaml:"stream,omitempty" doc:"The stream of a Redis group."`
+	Mute    string    `json:"mute,omitempty" yaml:"mute,omitempty" doc:"The code to mute; omitted in an expectation."`
+	MaxLag  string    `json:"maxLag,omitempty" yaml:"maxLag,omitempty" doc:"How long messages may wait, such as 26h; only in an expectation."`
+	Reason  string    `json:"reason,omitempty" yaml:"reason,omitempty"`
+	For     string    `json:"for,omitempty" yaml:"for,omitempty" doc:"In a request: how long a mute lasts, such as 2h; omitted for a permanent rule."`
+	Until   time.Time `json:"until,omitzero" yaml:"until,omitempty" doc:"In a response: when a temporary mute ends."`
+	Warning string    `json:"warning,omitempty" yaml:"warning,omitempty" doc:"In the response to a change: why the rule has no effect at present."`
 }
 
 // Harm is what a problem does to messages. It is "" if the problem is only a risk, or its effect is unknown.

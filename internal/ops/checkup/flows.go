@@ -70,7 +70,8 @@ func (c *round) queueReader(ctx context.Context, q *consumed, p *part, parked in
 	// The time of a message's append includes its delay, and the oldest message may be a dead letter.
 	s := p.queue.Settings()
 	misleading := parked > 0 || p.stats.Scheduled > 0 || s != nil && s.Delay > 0
-	if r.Waiting > 0 && !misleading && c.node.Monitor().NeedsAge(&r) {
+	r.Grouped = s != nil && s.Grouped // its messages leave out of order, so counts do not give their age
+	if r.Waiting > 0 && !misleading && (r.Grouped || c.node.Monitor().NeedsAge(&r)) {
 		r.Age = c.node.Meter().OldestMessage(ctx, p.queue)
 		r.Measured = r.Age > 0
 	}

@@ -96,6 +96,8 @@ type Reader struct {
 	Age      time.Duration
 	Measured bool
 	AgeError string
+	// Grouped is set for a queue with message groups, in which one group can be blocked while the others flow.
+	Grouped bool
 	// PendingFor is how long a Redis group's oldest pending entry has waited for its acknowledgement.
 	PendingFor time.Duration
 	// Batching is how long a sink may hold records by its configuration. It extends the limit.

@@ -98,6 +98,8 @@ func (j *judge) causeOf(r *Reader, t *track, limit time.Duration) Cause {
 		return Hung
 	case t.falling() || t.draining():
 		return CatchingUp
+	case r.Grouped && t.oldestStays():
+		return Hung
 	}
 	return TooSlow
 }

@@ -132,3 +132,6 @@ func (t *track) draining() bool {
 	gone := float64(t.older.waiting - t.waiting)
 	return gone > 0 && gone*drainTime.Seconds() >= float64(t.waiting)*t.seen.Sub(t.older.at).Seconds()
 }
+
+// oldestStays reports whether the age has risen with the clock, so that the oldest message is still the same.
+func (t *track) oldestStays() bool { return t.age-t.older.age >= t.seen.Sub(t.older.at)*9/10 }

@@ -35,6 +35,24 @@ func TestFailingQueuesAndStreams(t *testing.T) {
 	})
 }
 
+func TestARuleThatMatchesNothingIsPointedOut(t *testing.T) {
+	t.Parallel()
+	everywhere(t, map[string]func(*node){"kinds and names": func(n *node) {
+		n.cli("queue", "create", "imports")
+		for rule, want := range map[string]string{
+			`"kind":"queue","name":"imports"`: "",
+			`"kind":"queue","name":"imp*"`:    "",
+			`"kind":"queue","name":"*ports"`:  "there is no queue",
+			`"kind":"topic","name":"imports"`: "is a queue",
+		} {
+			got := decoded[apitypes.HealthRule](n, n.api("POST", "/v1/health/rules", "{"+rule+"}")).Warning
+			if (got == "") != (want == "") || !strings.Contains(got, want) {
+				n.t.Errorf("%s: the warning is %q, want %q", rule, got, want)
+			}
+		}
+	}})
+}
+
 // alarms returns the warnings about the objects whose names begin with a prefix, and a line for each.
 func (n *node) alarms(prefix string) (found []apitypes.Finding, lines []string) {
 	n.t.Helper()

@@ -91,6 +91,9 @@ func putHealthRule(q *request) (*view, error) {
 	if err != nil {
 		return nil, err
 	}
+	if rule.Warning != "" {
+		return q.done("findings", nil, "%s was set, but %s.", capital(rule.String()), rule.Warning)
+	}
 	return q.done("findings", nil, "%s was set.", capital(rule.String()))
 }
 
