@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/polylog-mq/polylog/internal/broker/coordinator"
+	"github.com/polylog-mq/polylog/internal/broker/intents"
 	"github.com/polylog-mq/polylog/internal/broker/items"
 	"github.com/polylog-mq/polylog/internal/broker/jobs"
 	"github.com/polylog-mq/polylog/internal/broker/keylocks"
@@ -45,6 +46,8 @@ type Broker struct {
 	Items *items.Items
 	// KeyLocks isolates Redis transactions.
 	KeyLocks *keylocks.Locks
+	// Intents finishes Redis transactions that a failure has interrupted.
+	Intents *intents.Intents
 	// PubSub delivers the messages of Redis channels, which are not stored.
 	PubSub *pubsub.Hub
 	// Registry is the schema registry.
@@ -120,15 +123,16 @@ func Open(opts Options) (*Broker, error) {
 // openComponents creates the remaining parts, and returns the function that builds all state
 // machines of one data shard. A shard applies and ticks them in this order.
 func (b *Broker) openComponents(groups coordinator.Hooks) func(*shard.Shard) []shard.Component {
-	var ofRedisGroups, ofItems, ofShareGroups, ofJobs func(*shard.Shard) shard.Component
+	var ofRedisGroups, ofItems, ofIntents, ofShareGroups, ofJobs func(*shard.Shard) shard.Component
 	b.RedisGroups, ofRedisGroups = redisgroups.New(b.node, redisgroups.Keys{IsRedisStream: IsPlainStream, Expire: b.expireKey})
 	b.Items, ofItems = items.New(b.node)
+	b.Intents, ofIntents = intents.New(b.node, func() uint64 { return b.metadataHooks.Owner(0).Incarnation })
 	b.Jobs, ofJobs = jobs.New(b.node, b.metadataHooks)
 	b.ShareGroups, ofShareGroups = sharegroups.New(sharegroups.Options{
 		Node: b.node, Definitions: b.Metadata, Policies: b.metadataHooks, Groups: groups, Letters: b.queueHooks,
 	})
 	return func(s *shard.Shard) []shard.Component {
-		return append(groups.Components(s), b.queueHooks.Component(s), ofRedisGroups(s), ofItems(s), ofShareGroups(s), ofJobs(s))
+		return append(groups.Components(s), b.queueHooks.Component(s), ofRedisGroups(s), ofItems(s), ofShareGroups(s), ofJobs(s), ofIntents(s))
 	}
 }
 

@@ -118,7 +118,7 @@ func (l *Locks) Linked(node record.NodeID, up bool) {
 func (l *Locks) disconnect(node record.NodeID) {
 	p := l.peer(node)
 	p.connected = false
-	l.dropRequests(p)
+	l.dropRequests(node)
 	for _, h := range l.holds {
 		if h.waitsFor == node {
 			h.resume()
@@ -126,14 +126,34 @@ func (l *Locks) disconnect(node record.NodeID) {
 	}
 }
 
-func (l *Locks) dropRequests(p *peer) {
-	for _, r := range p.requests {
-		r.granted = func() {}
-	}
-	for _, r := range p.requests {
-		l.table.shorten(r, 0)
+// dropRequests ends a node's requests, but keeps the granted ones for Options.Orphaned.
+func (l *Locks) dropRequests(node record.NodeID) {
+	p := l.peer(node)
+	var granted, waiting []*request
+	for _, id := range slices.Sorted(maps.Keys(p.requests)) {
+		r := p.requests[id]
+		if r.granted = func() {}; r.missing == 0 {
+			granted = append(granted, r)
+		} else {
+			waiting = append(waiting, r)
+		}
 	}
 	clear(p.requests)
+	l.releaseAll(waiting)
+	release := func() {
+		l.mu.Lock()
+		defer l.unlock()
+		l.releaseAll(granted)
+	}
+	if len(granted) > 0 && !l.o.Orphaned(node, release) {
+		l.releaseAll(granted)
+	}
+}
+
+func (l *Locks) releaseAll(requests []*request) {
+	for _, r := range requests {
+		l.table.shorten(r, 0)
+	}
 }
 
 // Received handles a message for which IsPeerMessage is true. An error means that it is malformed.
@@ -176,7 +196,7 @@ func (l *Locks) reset(from record.NodeID, m message) bool {
 	defer l.unlock()
 	l.exchanged = true
 	p := l.peer(from)
-	l.dropRequests(p)
+	l.dropRequests(from)
 	window := max(m.disconnected, now-p.lost)
 	return m.idle <= window && l.anyUse.idleFor(now) <= window
 }

@@ -44,6 +44,7 @@ const (
 	KindTier   Kind = 22 // tier.Command
 
 	KindMirror Kind = 28 // topic.MirrorCommand
+	KindIntent Kind = 29 // intent.Command; see Step
 
 	KindRoute  Kind = 32 // route.Command, in the metadata group
 	KindAccess Kind = 33 // access.Command, in the metadata group

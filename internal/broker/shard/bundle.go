@@ -67,6 +67,9 @@ func (b *Bundle) Append(p *Partition, a *Append) {
 	})
 }
 
+// SetClient replaces the client for which the bundle is committed.
+func (b *Bundle) SetClient(client Client) { b.client = client }
+
 // Commit sends the bundle to the shard's leader. After its parts are answered, done receives
 // the bundle's outcome, as from Proposer.Propose.
 func (b *Bundle) Commit(done func(error)) {
@@ -103,21 +106,33 @@ func (s *Shard) applyBundle(e *replica.Entry, payload []byte, end int) error {
 		return err
 	}
 	var results []partResult
+	var refusal error
+	start, rest := end-len(payload), parts
+	if kind, header, _ := rest.Next(); kind == KindIntent {
+		results, refusal, err = s.applyStep(e, header, rest, start)
+	} else {
+		results, err = s.applyParts(e, parts, start)
+	}
+	if local != nil {
+		local.Result, local.Err = results, refusal
+	}
+	return err
+}
+
+// applyParts applies the remaining parts of a bundle whose payload has the given position in the entry's data.
+func (s *Shard) applyParts(e *replica.Entry, parts Body, start int) (results []partResult, err error) {
 	for parts.More() {
 		kind, part, err := parts.Next()
 		if err != nil {
-			return err
+			return nil, err
 		}
-		r, err := s.applyPart(e, kind, part, end-len(payload)+parts.pos)
+		r, err := s.applyPart(e, kind, part, start+parts.pos)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		results = append(results, r)
 	}
-	if local != nil {
-		local.Result = results
-	}
-	return nil
+	return results, nil
 }
 
 // applyPart applies one part. Like a command from a proposal queue, the part is not among the
@@ -132,6 +147,11 @@ func (s *Shard) applyPart(e *replica.Entry, kind Kind, payload []byte, end int) 
 	}
 	c := new(Command)
 	s.locals.local = c
-	err := s.applyComponent(e, kind, payload, end)
+	var err error
+	if kind == KindTopic {
+		err = s.applyTopic(e, payload)
+	} else {
+		err = s.applyComponent(e, kind, payload, end)
+	}
 	return partResult{kind, c.Result, c.Err}, err
 }

@@ -37,6 +37,14 @@ func (m *Member) takes(kind Kind) bool { return kind.ofMetadata() == (m.id == re
 
 // Propose implements Proposer.
 func (s proposer) Propose(client Client, kind Kind, body []byte, done func(result any, err error)) {
+	if step, ok := client.(Step); ok {
+		s.proposeStep(step, kind, body, done)
+		return
+	}
+	s.propose(client, kind, body, done)
+}
+
+func (s proposer) propose(client Client, kind Kind, body []byte, done func(result any, err error)) {
 	if !s.m.takes(kind) {
 		done(nil, replica.ErrNotLeader)
 		return

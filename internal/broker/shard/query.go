@@ -73,6 +73,7 @@ const (
 	QueryLogStarts
 	queryCount
 	QueryOpenTransactions
+	QueryIntents
 	numQueryKinds
 )
 

@@ -8,6 +8,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/state/dedup"
 	"github.com/polylog-mq/polylog/internal/state/group"
+	"github.com/polylog-mq/polylog/internal/state/intent"
 	"github.com/polylog-mq/polylog/internal/state/item"
 	"github.com/polylog-mq/polylog/internal/state/job"
 	"github.com/polylog-mq/polylog/internal/state/lease"
@@ -62,6 +63,8 @@ var wireErrors = [...]error{
 	lease.ErrLettersWait,
 
 	ErrMalformed,
+
+	intent.ErrFenced, intent.ErrFinished, intent.ErrFull,
 }
 
 // peerError is an error that occurred on another node.

@@ -359,6 +359,14 @@ const (
 	UnsearchedMeansAbsent
 	// EvictedMeansAcknowledged takes a removal that the history has forgotten for an acknowledgement (state/lease).
 	EvictedMeansAcknowledged
+	// StepAppliedTwice makes a finisher ignore the steps that other shards than the home have committed (broker/intents).
+	StepAppliedTwice
+	// StepAfterFence accepts the steps of a sender whose transaction was taken over (state/intent).
+	StepAfterFence
+	// IntentClearedEarly clears an intent as soon as it is stored (broker/intents).
+	IntentClearedEarly
+	// LateRemovalUnbounded lets a finisher remove what was written after the transaction began (protocol/redis).
+	LateRemovalUnbounded
 	end
 
 	// The simulator does not speak Kafka's protocol, so their packages' tests plant the following bugs.
@@ -412,6 +420,7 @@ var names = [...]string{
 	"tombstone-on-return", "create-shard-twice",
 	"purge-counts-as-ack", "unroutable-counts-as-delivered",
 	"unsearched-means-absent", "evicted-means-acknowledged",
+	"step-applied-twice", "step-after-fence", "intent-cleared-early", "late-removal-unbounded",
 	FollowerOutOfRange: "follower-out-of-range", RedirectToLagging: "redirect-to-lagging",
 }
 
