@@ -15,14 +15,19 @@ func redisProtocol() *protocol {
 		endpoint:        func(c *config.Config) config.Endpoint { return c.Redis.Endpoint },
 		optionalAddress: config.DefaultRedis,
 		start:           startRedis,
+		inProcess:       true, // any node may have to finish a transaction
 	}
 }
 
 func startRedis(s *Server) (service, error) {
-	return redisService{redis.New(redis.Options{
+	server := redis.New(redis.Options{
 		Broker: s.Broker(), Access: s.Broker(), Clock: s.opts.Clock, Logger: s.log, Software: "Polylog " + s.opts.Version,
 		Flush: s.opts.Config.Redis.Flush, Audit: s.audit, Budget: s.Budget(), RequireLogin: s.opts.Config.RequireLogin,
-	})}, nil
+	})
+	if len(s.of("redis")) == 0 {
+		return server, nil // which is not listed among the protocols
+	}
+	return redisService{server}, nil
 }
 
 // redisService adapts the Redis server to ops.Clients.

@@ -2,6 +2,9 @@ package items
 
 import (
 	"errors"
+	"maps"
+	"slices"
+	"strings"
 
 	"github.com/polylog-mq/polylog/internal/lib/clock"
 	"github.com/polylog-mq/polylog/internal/state/item"
@@ -40,4 +43,26 @@ func (x *Items) admitToSet(k item.Key, operations []item.Operation) (growth int6
 	})
 	err = clock.Receive(x.node.Clock, decided)
 	return growth, err
+}
+
+// AdmitValues checks that the limits allow items that are spread by name to get the given sizes in bytes, and reserves
+// nothing. It blocks. Errors: ErrFull, ErrMemoryLow, ErrDiskFull, and those of shard.Node.Query.
+func (x *Items) AdmitValues(sizes map[item.Key]int64) error {
+	var reserved int64
+	defer func() { x.growing.Add(-reserved) }()
+	for _, k := range slices.SortedFunc(maps.Keys(sizes), func(a, b item.Key) int { return strings.Compare(a.Name, b.Name) }) {
+		var growth int64
+		var err error
+		if home := x.home(k, true); x.isLocal(home) {
+			growth, err = x.reserve(home, k, sizes[k])
+		} else {
+			decided := make(chan error, 1)
+			x.askForRoom(home, k, sizes[k], func(err error) { decided <- err })
+			err = clock.Receive(x.node.Clock, decided)
+		}
+		if reserved += growth; err != nil {
+			return err
+		}
+	}
+	return nil
 }

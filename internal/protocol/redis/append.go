@@ -18,6 +18,7 @@ type adding struct {
 	part    *shard.Partition
 	builder record.Builder // backs Append.Batch
 	retry   retry
+	exec    uint64 // see steps.exec
 }
 
 // fill implements filler for the nth entry.
@@ -66,6 +67,7 @@ func (s *session) add(st *stream, x *adds) {
 		}
 	}
 	s.leave(a, a.builder.Count())
+	s.multi.steps.gather(st.part.Shard(), st.part.Limited())
 	a.builder.Add(r)
 	if alone || a.builder.Count() >= maxBatchCount || a.builder.Size() >= maxBatchBytes || st.checksEntries() || a.part.Limited() {
 		s.send(a)
@@ -97,7 +99,7 @@ func (s *session) beginBatch(st *stream) *adding {
 	}
 	s.bundle(st.part) // sets the shard's position in the transaction's commit order
 	a := s.server.newAdding()
-	a.answers, a.part = &s.answers, st.part
+	a.answers, a.part, a.exec = &s.answers, st.part, s.multi.steps.exec
 	a.builder.Reset(record.Template(record.None))
 	s.open = append(s.open, a)
 	return a
@@ -162,10 +164,12 @@ func (s *session) settle() {
 		s.sharedKeys = keys[:0]
 	}
 	s.confirmMessages()
+	for _, a := range s.flying {
+		a.Err = s.multi.outcome(a.exec, a.Err)
+	}
 	s.complete()
 	for i, a := range s.flying {
 		s.noteOutcome(a.Err)
-		s.multi.noteFailure(a.Err)
 		s.flying[i] = nil
 		a.answers, a.part, a.retry = nil, nil, retry{}
 		if errors.Is(a.Err, broker.ErrUnknownFate) {

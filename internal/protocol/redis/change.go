@@ -21,10 +21,18 @@ func in(st *stream, group []byte) redisstream.In {
 	return redisstream.In{Partition: st.part.ID(), Group: string(group)}
 }
 
-// propose proposes a command to the stream's shard and waits for its result.
+// propose proposes the running command's change to the stream's shard, and waits for its result.
 func propose[T any](s *session, st *stream, c redisstream.Command) (result T, err error) {
+	client, err := s.stepClient()
+	if err != nil {
+		return result, err
+	}
+	return proposeAs[T](s, client, st, c)
+}
+
+func proposeAs[T any](s *session, client shard.Client, st *stream, c redisstream.Command) (result T, err error) {
 	err = s.await(func(done func(error)) {
-		s.server.opts.Broker.RedisGroups.Propose(s.client(), st.part, nil, c, func(r any, err error) {
+		s.server.opts.Broker.RedisGroups.Propose(client, st.part, nil, c, func(r any, err error) {
 			result, _ = r.(T)
 			done(err)
 		})
@@ -38,8 +46,9 @@ func (s *session) submit(st *stream, c redisstream.Command) *submitted {
 	if a := s.openBatch(st); a != nil {
 		s.send(a)
 	}
-	x := &submitted{session: s, command: c}
+	x := &submitted{session: s, command: c, exec: s.multi.steps.exec}
 	s.leave(x, 0)
+	s.multi.steps.gather(st.part.Shard(), false)
 	s.began()
 	s.server.opts.Broker.RedisGroups.Propose(s.client(), st.part, s.bundle(st.part), c, func(result any, err error) {
 		x.result, x.err = result, err
@@ -54,6 +63,7 @@ type submitted struct {
 	command redisstream.Command
 	result  any
 	err     error
+	exec    uint64 // see steps.exec
 	// change, if not nil, is audited if the result is a count above 0.
 	change *audit.Entry
 }
@@ -69,7 +79,7 @@ func (x *submitted) fill(w *resp.Writer, _ int) {
 	}
 	switch {
 	case x.err != nil && !errors.Is(x.err, redisstream.ErrUnknown):
-		w.Error(errorText(x.err))
+		w.Error(errorText(x.session.multi.outcome(x.exec, x.err)))
 	case deletes:
 		writeOutcomes(w, outcomes, len(deletion.Entries))
 	default:
@@ -181,7 +191,7 @@ func (s *session) entriesOf(st *stream, ids []id, locate bool) ([]redisstream.Ru
 // failed writes an error reply if err is not nil, and reports whether it did.
 func (s *session) failed(err error) bool {
 	if err != nil {
-		s.Error(errorText(err))
+		s.Error(errorText(s.multi.explain(err)))
 	}
 	return err != nil
 }

@@ -64,7 +64,14 @@ func (s *session) addInShard(key []byte, c item.Addition) (sum []byte, err error
 		if err != nil {
 			return nil, err
 		}
-		i, err := s.awaitItem(key, was, func(done func(*item.Item, error)) { s.server.opts.Broker.Items.Increment(s.client(), c, was, done) })
+		if _, err := c.AsPut(was); err != nil { // before an intent is built for it
+			return nil, err
+		}
+		client, err := s.stepClient()
+		if err != nil {
+			return nil, err
+		}
+		i, err := s.awaitItem(key, was, func(done func(*item.Item, error)) { s.server.opts.Broker.Items.Increment(client, c, was, done) })
 		if err == nil {
 			return i.Value, nil
 		}

@@ -8,6 +8,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/pubsub"
 	"github.com/polylog-mq/polylog/internal/state/access"
+	"github.com/polylog-mq/polylog/internal/state/intent"
 	"github.com/polylog-mq/polylog/internal/state/item"
 	"github.com/polylog-mq/polylog/internal/state/redisstream"
 )
@@ -34,6 +35,8 @@ var errorCodes = []struct {
 	{broker.ErrPromoting, "TRYAGAIN the key is a mirror that is being promoted"},
 	{broker.ErrClosed, "LOADING the server is stopping"},
 	{item.ErrClaimed, "TRYAGAIN a stream is being created under this key, or a node has failed while it did that"},
+	{intent.ErrFull, "TRYAGAIN too many transactions are unfinished"},
+	{intent.ErrFenced, "TRYAGAIN other nodes have taken this one for failed"},
 	{broker.ErrBusy, "TRYAGAIN the server is busy"},
 	{broker.ErrDiskFull, "MISCONF the disk is full: nothing is written until it has room"},
 	{broker.ErrNoRoom, "MISCONF the disk might have no room for this"},
@@ -60,6 +63,9 @@ var errorCodes = []struct {
 
 // errorText converts a broker error to an error reply.
 func errorText(err error) string {
+	if errors.Is(err, errDelayed) {
+		return "ERR " + strings.ReplaceAll(err.Error(), "\n", " ")
+	}
 	if errors.Is(err, broker.ErrUnavailable) && !errors.Is(err, broker.ErrUnknownFate) {
 		return "CLUSTERDOWN " + strings.ReplaceAll(err.Error(), "\n", " ")
 	}

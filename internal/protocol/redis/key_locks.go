@@ -66,8 +66,24 @@ func (s *session) runExclusively(c *command, args [][]byte, keys []keylocks.Key)
 	if hold == nil && s.failed(s.awaitKeys(func() { hold = locks.Lock(distinct, nil) }, func() { hold.Close() })) {
 		return
 	}
-	defer hold.Close()
-	s.run(c, args)
+	l := &transactionLocks{hold: hold}
+	defer s.unlockTransaction(l)
+	if c.deletesKeys() && s.server.hasIntents() {
+		s.runAsTransaction(queued{command: c, args: args}, l)
+	} else {
+		s.run(c, args)
+	}
+}
+
+// runAsTransaction runs a command with several steps outside MULTI.
+func (s *session) runAsTransaction(q queued, l *transactionLocks) {
+	if s.settle(); s.server.inCluster() && s.failed(s.admit()) {
+		return
+	}
+	watched, queue := s.multi.watched, []queued{q}
+	s.multi = transaction{steps: s.numberSteps(queue)}
+	s.runCommands(queue, l)
+	s.multi.watched = watched
 }
 
 // runOnEntries is session.run for a command outside a transaction for which changesEntries is true. Its key is not in
@@ -118,6 +134,8 @@ type transactionLocks struct {
 	writesStreams bool
 	// hold is nil if there are no exclusive keys.
 	hold *keylocks.Hold
+	// waited is set if the keys were not free.
+	waited bool
 }
 
 type keyUse struct {
@@ -127,14 +145,15 @@ type keyUse struct {
 
 // planLocks returns the locks that a transaction needs. One that watches nothing and uses one string or sorted set in one
 // step is atomic for that key, so it shares the lock, and with that its commit. But a write after XADD or PUBLISH is
-// exclusive, because the message's receiver may look for it at once.
+// exclusive, because the message's receiver may look for it at once. So is one that replaces a value after any other
+// write, because a finisher may have to run it.
 func (s *session) planLocks(t *transaction) *transactionLocks {
 	var uses []keyUse
 	for _, w := range t.watched {
 		uses = append(uses, keyUse{keylocks.KeyOf(s.tenant, w.key), -1})
 	}
 	l, exclusive := new(transactionLocks), len(uses) > 0
-	lastChange, notified := -1, false
+	lastChange, notified, wrote := -1, false, false
 	for at, q := range t.queue {
 		if q.command.changesEntries() || q.command.locksKeys() && q.command.has(write) {
 			lastChange = at
@@ -149,11 +168,13 @@ func (s *session) planLocks(t *transaction) *transactionLocks {
 		case c.changesEntries(), c.locksKeys() && c.has(write) && s.joinsBundle(q):
 			l.shared, l.writesStreams = append(l.shared, keylocks.KeyOf(s.tenant, q.args[1])), true
 		case c.locksKeys(), at < lastChange && c.onlyForStreams() && c.has(readonly):
-			exclusive = exclusive || c.onlyForStreams() || notified && lastWrite(t.queue[at:at+n]) >= 0
+			exclusive = exclusive || c.onlyForStreams() || notified && lastWrite(t.queue[at:at+n]) >= 0 ||
+				wrote && slices.ContainsFunc(t.queue[at:at+n], func(q queued) bool { return q.command.replacesValue() })
 			for _, name := range c.keysOf(q.args) {
 				uses = append(uses, keyUse{keylocks.KeyOf(s.tenant, name), at})
 			}
 		}
+		wrote = wrote || lastWrite(t.queue[at:at+n]) >= 0
 	}
 	switch l.shared = slices.Compact(l.shared); {
 	case len(uses) == 0:
@@ -191,6 +212,7 @@ func (s *session) lockTransaction(t *transaction) (*transactionLocks, error) {
 	if l.hold != nil || len(l.exclusive) == 0 && locks.TryShare(l.shared...) {
 		return l, nil
 	}
+	l.waited = true
 	if err := s.awaitKeys(lock, func() { s.unlockTransaction(l) }); err != nil {
 		return nil, err
 	}
@@ -210,6 +232,15 @@ func (l *transactionLocks) releaseBefore(command int) {
 		l.last = l.last[n:]
 		l.hold.Keep(len(l.last))
 	}
+}
+
+// handOver returns the function that releases the exclusive keys, which unlockTransaction then does not.
+func (l *transactionLocks) handOver() (release func()) {
+	if l.hold == nil {
+		return func() {}
+	}
+	release, *l = l.hold.Close, transactionLocks{}
+	return release
 }
 
 // unlockTransaction releases a transaction's keys once its writes have committed. It waits for those only if other clients

@@ -6,13 +6,19 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/lib/glob"
 	"github.com/polylog-mq/polylog/internal/protocol/redis/resp"
+	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/access"
+	"github.com/polylog-mq/polylog/internal/state/redisstream"
 )
 
 // del deletes strings, sorted sets, and streams with their entries and groups.
 func del(s *session, args [][]byte) {
-	n := int64(0)
-	for _, key := range args[1:] {
+	n, steps := int64(0), &s.multi.steps
+	for i, key := range args[1:] {
+		if steps.enabled {
+			steps.first += uint32(min(i, 1))
+			steps.end = steps.first + 1
+		}
 		st, is, err := s.find(key)
 		switch {
 		case s.failed(err), is == nothing && s.failed(s.checkString(key, nil)):
@@ -28,21 +34,52 @@ func del(s *session, args [][]byte) {
 				n++
 			}
 			continue
-		case !s.deletable(key, st, is), s.failed(s.beforeDeletion(key)), s.failedInStorage(s.checkStream(st, key)):
+		case !s.deletable(key, st, is):
 			return
 		}
-		err = s.await(func(done func(error)) { s.server.opts.Broker.DeleteKey(s.client(), st.topic, done) })
-		delete(s.streams, string(key))
-		if wasDeleted(err) { // by another client
-			continue
-		}
-		if s.failed(err) {
+		switch deleted, err := s.deleteStream(key, st); {
+		case wasDeleted(err): // by another client
+		case s.failedInStorage(err):
 			return
+		case deleted:
+			s.changed(access.Topic, string(key))
+			n++
 		}
-		s.changed(access.Topic, string(key))
-		n++
 	}
 	s.Int(n)
+}
+
+// deleteStream deletes a stream. If a transaction has read it and others have added entries since, it only removes
+// those that were read.
+func (s *session) deleteStream(key []byte, st *stream) (deleted bool, err error) {
+	b, read := s.server.opts.Broker, s.multi.read.stream(st.part, key)
+	switch {
+	case !s.multi.steps.enabled:
+		if err = s.beforeDeletion(key); err == nil {
+			err = s.checkStream(st, key)
+		}
+	case read != nil && read.foreign && read.added == 0:
+		return false, nil
+	default:
+		err = s.beforeUnrecordedStep(st)
+	}
+	if err != nil {
+		return false, err
+	}
+	defer delete(s.streams, string(key))
+	if read == nil || !s.multi.steps.enabled {
+		return true, s.await(func(done func(error)) { b.DeleteKey(s.client(), st.topic, done) })
+	}
+	err = s.await(func(done func(error)) {
+		b.DeleteTopicIfEnd(s.client(), st.topic, read.end+record.Offset(read.added), func(sealed bool, err error) {
+			deleted = sealed
+			done(err)
+		})
+	})
+	if err == nil && !deleted {
+		_, err = propose[int](s, st, &redisstream.Shorten{In: in(st, nil), Trim: redisstream.Trim{By: redisstream.TrimByID, Before: read.end}})
+	}
+	return true, err
 }
 
 // deletable reports whether a key that is no value is a whole stream, and no mirror's copy. If not, it

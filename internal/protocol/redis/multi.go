@@ -58,13 +58,16 @@ type transaction struct {
 	guard    *watched
 	conflict bool
 
-	read readSet
+	read  readSet
+	steps steps
 }
 
 // queued is a command that waits for EXEC.
 type queued struct {
 	command *command
 	args    [][]byte
+	// step is the number of the command's first step, or of the next command's if it has none.
+	step uint32
 }
 
 // watched is a key and what it held when it was first watched.
@@ -198,19 +201,15 @@ func execCommand(s *session, _ [][]byte) {
 		}
 	}
 	s.sendAll()
-	if spansCommits(t.queue) {
-		if text := s.moveRefusal(t.queue); text != "" {
-			s.abortTransaction(text)
-			return
-		}
-		release, err := s.admitTransaction(t.queue)
-		if err != nil {
-			s.abortTransaction(errorText(err))
-			return
-		}
-		defer release()
-		s.multi.admitted = true
+	if s.server.hasIntents() {
+		s.multi.steps = s.numberSteps(t.queue)
 	}
+	release, refused := s.admitExec(t.queue, locks)
+	if refused != "" {
+		s.abortTransaction(refused)
+		return
+	}
+	defer release()
 	if len(t.watched) == 0 && readsValues(t.queue) {
 		s.runSnapshot(t.queue)
 		return
@@ -231,14 +230,29 @@ func (s *session) abortTransaction(refused string) {
 // runTransaction runs the commands of a transaction, and writes the reply of EXEC. Unless locks is nil, it releases
 // the keys that the remaining commands do not use.
 func (s *session) runTransaction(queue []queued, locks *transactionLocks) {
-	t, mark, lastAddition, last := &s.multi, len(s.B), lastAddition(queue), lastWrite(queue)
-	s.Array(len(queue))
+	mark := len(s.B)
+	if s.Array(len(queue)); !s.runCommands(queue, locks) { // lockWatchers has left no gaps before mark
+		s.B = s.B[:mark]
+		s.NullArray()
+	}
+}
+
+// runCommands is runTransaction without the reply's header. It returns false if a watched key has changed, and
+// nothing was written.
+func (s *session) runCommands(queue []queued, locks *transactionLocks) (ran bool) {
+	t, addition, last := &s.multi, -1, lastWrite(queue)
+	if !t.steps.enabled {
+		addition = lastAddition(queue)
+	}
 	t.running, t.started = true, s.server.opts.Clock.Mono()
 	var n int // commands in the present step
 	for at := 0; at < len(queue); at += n {
-		locks.releaseBefore(at)
-		n, t.addsLater = max(setCommandsAt(queue[at:]), 1), at <= lastAddition
-		t.holding, t.writesLater = at+n <= lastAddition, at <= last
+		if t.steps.delay == nil { // or else a finisher needs them
+			locks.releaseBefore(at)
+		}
+		n, t.addsLater = max(setCommandsAt(queue[at:]), 1), at <= addition
+		t.holding, t.writesLater = at+n <= addition, at <= last
+		t.steps.enter(queue[at : at+n])
 		switch err := s.markStep(queue[at:at+n], at+n <= last); {
 		case err != nil:
 			for range n {
@@ -249,9 +263,7 @@ func (s *session) runTransaction(queue []queued, locks *transactionLocks) {
 		default:
 			s.run(queue[at].command, queue[at].args)
 		}
-		if t.guard = nil; t.conflict { // nothing was written, and lockWatchers has left no gaps before mark
-			s.B = s.B[:mark]
-			s.NullArray()
+		if t.guard = nil; t.conflict {
 			break
 		}
 		if q := queue[at]; len(t.read.strings) > 0 && lastWrite(queue[at:at+n]) >= 0 {
@@ -268,13 +280,17 @@ func (s *session) runTransaction(queue []queued, locks *transactionLocks) {
 			_ = s.memory.Await(s.cost(0)) // the transaction runs to its end even if the client has gone
 		}
 	}
-	locks.releaseBefore(len(queue))
-	t.addsLater, t.writesLater = false, false
+	if t.steps.delay == nil {
+		locks.releaseBefore(len(queue))
+	}
+	t.addsLater, t.writesLater, t.steps.first, t.steps.end = false, false, t.steps.count, t.steps.count
 	s.commit()
+	s.endSteps(locks)
 	s.endHolds()
 	s.endMove()
 	s.settleSplit()
-	s.multi = transaction{}
+	ran, s.multi = !t.conflict, transaction{}
+	return ran
 }
 
 // runBriefly runs one command of a transaction after the EXEC reply has reached its size limit.
@@ -311,37 +327,18 @@ func (s *session) bundle(p *shard.Partition) *shard.Bundle {
 	return t.bundles[i]
 }
 
-// commit submits all pending writes. In a transaction, shards commit in the order of their
-// first write, but those with an XADD before the others, so that a failure never loses the XADD
-// while keeping an XACK on another shard.
+// commit submits all pending writes.
 func (s *session) commit() {
 	s.sendAll()
-	var err error
+	var refusal error
 	if s.abandoned {
-		err = broker.ErrAbandoned
+		refusal = broker.ErrAbandoned
 	}
-	t := &s.multi
-	if t.overtaken && t.halted {
-		err = errSkipped
+	if s.multi.steps.enabled {
+		s.commitSteps(refusal)
+	} else {
+		s.commitInOrder(refusal)
 	}
-	if err == nil && (len(t.bundles) > 1 || len(t.bundles) == 1 && t.writesLater) {
-		err = s.beginSplit()
-	}
-	if t.entriesFrom != nil && t.addsLater && err == nil {
-		err = s.beginMove(t.entriesFrom)
-	}
-	slices.SortStableFunc(t.bundles, func(a, b *shard.Bundle) int { return t.commitRank(a) - t.commitRank(b) })
-	for i, b := range t.bundles {
-		switch {
-		case err != nil:
-			b.Abandon(err)
-		case i == len(t.bundles)-1:
-			b.Commit(func(error) {})
-		default:
-			err = s.await(b.Commit)
-		}
-	}
-	t.bundles, t.appended, t.entriesFrom, t.keepsBundles, t.overtaken = nil, nil, nil, false, false
 }
 
 // lockWatchers takes a lock that excludes all other transactions with WATCH, so that two of

@@ -12,6 +12,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/item"
 )
 
+// This file and multi_splits.go serve a cluster without intents. Delete them when member.OldestLevel has those.
+//
 // A transaction that removes a message from one key and then adds it to another takes several commits. A failure
 // between them may repeat the message, but must not lose it (ADR 29):
 //
@@ -135,7 +137,7 @@ func (s *session) endMove() {
 // and notes that. Those name entries by their ids, so the addition cannot change what they do.
 func (s *session) overtakes(c *command) bool {
 	t := &s.multi
-	if len(t.bundles) == 0 || t.keepsBundles || !c.addsMessage() {
+	if len(t.bundles) == 0 || t.steps.enabled || t.keepsBundles || !c.addsMessage() {
 		return false
 	}
 	t.overtaken = true
@@ -155,4 +157,31 @@ func (t *transaction) commitRank(b *shard.Bundle) int {
 		return 0
 	}
 	return 1
+}
+
+// commitInOrder commits a transaction's bundles in the order of their first write, but those with an XADD before the
+// others, so that a failure never loses the XADD while keeping an XACK on another shard. err refuses them all.
+func (s *session) commitInOrder(err error) {
+	t := &s.multi
+	if t.overtaken && t.halted {
+		err = errSkipped
+	}
+	if err == nil && (len(t.bundles) > 1 || len(t.bundles) == 1 && t.writesLater) {
+		err = s.beginSplit()
+	}
+	if t.entriesFrom != nil && t.addsLater && err == nil {
+		err = s.beginMove(t.entriesFrom)
+	}
+	slices.SortStableFunc(t.bundles, func(a, b *shard.Bundle) int { return t.commitRank(a) - t.commitRank(b) })
+	for i, b := range t.bundles {
+		switch {
+		case err != nil:
+			b.Abandon(err)
+		case i == len(t.bundles)-1:
+			b.Commit(func(error) {})
+		default:
+			err = s.await(b.Commit)
+		}
+	}
+	t.bundles, t.appended, t.entriesFrom, t.keepsBundles, t.overtaken = nil, nil, nil, false, false
 }

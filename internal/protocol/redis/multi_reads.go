@@ -38,6 +38,8 @@ type streamKey struct {
 type streamRead struct {
 	end   record.Offset
 	added int64
+	// foreign is set for a finisher if another client has created the stream since the transaction began.
+	foreign bool
 }
 
 // stringRead is the version and expiry time of a string, both 0 if it was absent.
@@ -193,18 +195,21 @@ func (t *transaction) noteString(key []byte, i *item.Item) {
 	t.read.strings[string(key)] = read
 }
 
-// checkString returns errChangedSinceRead, and halts the transaction, if a key's item is not the one that it has read.
+// checkString returns errChangedSinceRead if a key's item is not the one that the transaction has read.
 // now is nil for an absent key. Expiry is no change.
 func (s *session) checkString(key []byte, now *item.Item) error {
-	read, ok := s.multi.read.strings[string(key)]
-	switch {
-	case !ok, now != nil && now.Version == read.version:
-	case now == nil && (read.version == 0 || read.ends != 0 && int64(read.ends) <= s.now()):
-	default:
-		s.multi.halt()
-		return errChangedSinceRead
+	if read, ok := s.multi.read.strings[string(key)]; !ok || s.isAsRead(read, now) {
+		return nil
 	}
-	return nil
+	s.multi.noteFailure(errChangedSinceRead)
+	return errChangedSinceRead
+}
+
+func (s *session) isAsRead(read stringRead, now *item.Item) bool {
+	if now != nil {
+		return now.Version == read.version
+	}
+	return read.version == 0 || read.ends != 0 && int64(read.ends) <= s.server.opts.Clock.Now().UnixMilli()
 }
 
 // forgetStrings drops the reads of keys that the transaction has written itself.

@@ -36,7 +36,7 @@ func (s *session) admitTransaction(queue []queued) (release func(), err error) {
 	writes, appends := map[item.Key][]item.Operation{}, false
 	deleted := map[item.Key]bool{} // since the key's latest write
 	for _, q := range queue {
-		if q.command.name == "del" || q.command.name == "unlink" {
+		if q.command.deletesKeys() {
 			for _, key := range q.args[1:] {
 				deleted[s.itemKey(key)] = true
 			}
@@ -78,7 +78,7 @@ func (s *session) moveRefusal(queue []queued) string {
 			}
 			refreshed[string(key)] = true
 		}
-		if text := s.addRefusal(q); text != "" {
+		if text := s.addRefusal(q, map[*shard.Partition]bool{}); text != "" {
 			return text
 		}
 	}
@@ -86,8 +86,8 @@ func (s *session) moveRefusal(queue []queued) string {
 }
 
 // addRefusal returns the permission or limit that an XADD would fail on, or "". It ignores the errors after which
-// Redis continues a transaction.
-func (s *session) addRefusal(q queued) string {
+// Redis continues a transaction. checked has the streams that have accepted an entry, and so accept all small ones.
+func (s *session) addRefusal(q queued, checked map[*shard.Partition]bool) string {
 	var a adds
 	at, malformed := a.parse(q.args, true)
 	key, fields := q.args[1], q.args[min(at+1, len(q.args)):]
@@ -101,7 +101,7 @@ func (s *session) addRefusal(q queued) string {
 	switch {
 	case err != nil:
 	case is == isStream:
-		err = s.checkEntry(st, fields)
+		err, checked[st.part] = s.checkEntry(st, fields, checked[st.part]), true
 	case is != nothing || a.dontMake:
 	case !s.allows(access.Create, access.Topic, string(key)):
 		return refusal(s.principal, "", true)
@@ -115,8 +115,11 @@ func (s *session) addRefusal(q queued) string {
 }
 
 // checkEntry returns why a stream would refuse an entry, or nil.
-func (s *session) checkEntry(st *stream, fields [][]byte) error {
+func (s *session) checkEntry(st *stream, fields [][]byte, acceptsSmall bool) error {
 	r := s.packer.Pack(fields)
+	if acceptsSmall && !st.checksEntries() && 2*entrySize(&r, fields) < st.largest() {
+		return nil
+	}
 	r.Timestamp = s.now()
 	var b record.Builder
 	b.Reset(record.Template(record.None))
@@ -126,7 +129,7 @@ func (s *session) checkEntry(st *stream, fields [][]byte) error {
 	if err != nil || settings == nil {
 		return err
 	}
-	return cmp.Or(settings.CheckSize(len(batch)), st.part.CheckWrite(batch), st.part.CheckSchemas(batch, shard.CurrentSchemas))
+	return cmp.Or(st.part.MirrorRefusal(), settings.CheckSize(len(batch)), st.part.CheckWrite(batch), st.part.CheckSchemas(batch, shard.CurrentSchemas))
 }
 
 // misfits are the errors of a command that does not fit its key's type, value or ids.
@@ -135,11 +138,15 @@ var misfits = []error{
 }
 
 // noteFailure halts a running transaction after an error, which may be nil. As in Redis, it continues after misfits.
+// Once it has begun, so it does after the other errors that concern only their own command.
 func (t *transaction) noteFailure(err error) {
-	if t.running && err != nil && !slices.ContainsFunc(misfits, func(misfit error) bool { return errors.Is(err, misfit) }) {
+	if t.running && err != nil && !isAny(err, misfits) && (!t.steps.begun() || !isAny(err, ownErrors)) {
 		t.halt()
+		_ = t.explain(err)
 	}
 }
+
+var ownErrors = []error{item.ErrResultTooLarge, errChangedSinceRead}
 
 // halt makes a running transaction skip its remaining writes.
 func (t *transaction) halt() { t.halted = t.running }
@@ -148,8 +155,11 @@ var errHalted = errors.New("not done, because an earlier command of the transact
 
 // haltRefusal returns why a command of a transaction is skipped, "" if it is not.
 func (t *transaction) haltRefusal(c *command) string {
-	if t.halted && (c.has(write) || c.onChannels == access.Produce) {
+	switch {
+	case !t.halted || !c.has(write) && c.onChannels != access.Produce:
+		return ""
+	case t.steps.first == t.steps.end: // no finisher runs it
 		return errorText(errHalted)
 	}
-	return ""
+	return errorText(t.explain(errHalted))
 }

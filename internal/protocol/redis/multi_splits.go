@@ -27,7 +27,7 @@ func lastWrite(queue []queued) int {
 // are marked by session.commit. After an error the step must not run.
 func (s *session) markStep(step []queued, writesLater bool) error {
 	t, q := &s.multi, step[0]
-	if t.split != nil || t.halted || lastWrite(step) < 0 || s.joinsBundle(q) {
+	if t.steps.enabled || t.split != nil || t.halted || lastWrite(step) < 0 || s.joinsBundle(q) {
 		return nil
 	}
 	if writesLater || len(t.bundles) > 0 || len(q.command.keysOf(q.args)) > 1 {
@@ -49,7 +49,7 @@ func (s *session) joinsBundle(q queued) bool {
 // the caller must not commit.
 func (s *session) beginSplit() error {
 	t, clock := &s.multi, s.server.opts.Clock
-	if t.split != nil {
+	if t.steps.enabled || t.split != nil {
 		return nil
 	}
 	began := clock.Mono()

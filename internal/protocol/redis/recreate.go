@@ -49,7 +49,8 @@ func (s *session) retryDeleted() {
 	s.leavePoller()
 	// Creating a stream may settle, which must not see the pipeline's unfinished replies.
 	flying, gaps, answering, tracked := s.flying, s.gaps, s.answering, s.streak.command
-	s.flying, s.gaps = nil, nil
+	running := s.multi // a later transaction, whose bundles the batches must not join
+	s.flying, s.gaps, s.multi = nil, nil, transaction{}
 	for _, a := range flying[first:] {
 		for try := 0; try < maxRecreations && a.needsRetry(); try++ {
 			s.track(a.retry.command)
@@ -57,7 +58,7 @@ func (s *session) retryDeleted() {
 			s.retryBatch(a)
 		}
 	}
-	s.flying, s.gaps, s.answering = flying, gaps, answering
+	s.flying, s.gaps, s.answering, s.multi = flying, gaps, answering, running
 	s.track(tracked)
 }
 

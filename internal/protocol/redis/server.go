@@ -19,6 +19,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/security/audit"
 	"github.com/polylog-mq/polylog/internal/state/access"
+	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // Authorizer checks the permissions of every command. Authorize returns nil if the principal
@@ -41,6 +42,8 @@ type Options struct {
 	Budget *budget.Budget
 	// Clock provides entry timestamps and the timeouts of blocking commands.
 	Clock clock.Clock
+	// Tasks runs the finishers of interrupted transactions; default clock.Goroutines.
+	Tasks clock.Scheduler
 	// Audit records refusals and changes, and delays failed logins; nil does neither.
 	Audit *audit.Log
 	// Logger; default slog.Default().
@@ -62,6 +65,9 @@ type Server struct {
 	countedBytes int
 	// inCluster reports whether this node has peers. Tests replace it.
 	inCluster func() bool
+	// hasIntents reports whether transactions can be rolled forward. Tests replace it.
+	hasIntents func() bool
+	finishers  finishers
 
 	ids      atomic.Int64 // last client ID assigned
 	accepted atomic.Int64 // connections so far
@@ -94,6 +100,9 @@ func New(opts Options) *Server {
 	if opts.Clock == nil {
 		opts.Clock = clock.System()
 	}
+	if opts.Tasks == nil {
+		opts.Tasks = clock.Goroutines{}
+	}
 	if opts.Budget == nil {
 		opts.Budget = budget.New(budget.DefaultLimit, opts.Logger)
 	}
@@ -104,9 +113,11 @@ func New(opts Options) *Server {
 		keyLocks: opts.Broker.KeyLocks, splits: opts.Broker.Items.NewSplitMarks(),
 	}
 	s.inCluster = func() bool { return opts.Broker.Replicated(record.MetadataShard) }
+	s.hasIntents = func() bool { return opts.Broker.Has(member.Intents) }
 	s.tuning.init()
 	s.screen = mismatch.NewScreen(mismatch.Redis, s.log)
 	s.gate = listen.New(listen.Clients(), s.log, s.newConn)
+	s.startFinishers()
 	return s
 }
 
@@ -119,10 +130,13 @@ func (s *Server) ServeConn(nc net.Conn) { s.newConn(nc).Serve() }
 // Shutdown stops reading from all connections, lets commands in flight reply until ctx is done,
 // and closes the connections. The caller must close the listeners first.
 func (s *Server) Shutdown(ctx context.Context) {
+	finished := s.finishers.stop()
 	s.gate.Shutdown(ctx)
 	s.poller.Close()
-	select {
-	case <-s.splits.Close():
-	case <-ctx.Done():
+	for _, ended := range []<-chan struct{}{finished, s.splits.Close()} {
+		select {
+		case <-ended:
+		case <-ctx.Done():
+		}
 	}
 }

@@ -57,7 +57,11 @@ type session struct {
 	// snapshot is set while a read of several keys runs without exclusive locks.
 	snapshot *snapshot
 
+	// finishing is nil unless the session is a finisher.
+	finishing *finishing
+
 	multi transaction
+	execs uint64 // see steps.exec
 	quiet quiet
 	over  bool // the connection is to end once the answers are written
 
@@ -191,6 +195,7 @@ func (s *session) dispatch(args [][]byte) {
 		return
 	}
 	switch {
+	case s.failed(s.awaitResumed(c)):
 	case c.changesEntries():
 		s.runOnEntries(c, args)
 	case c.locksKeys():

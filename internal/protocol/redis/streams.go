@@ -193,7 +193,7 @@ func (s *session) create(key []byte) (st *stream, ok bool) {
 	st, ok = s.read(key)
 	t := &s.server.tuning
 	if w := (redisstream.Window{Seconds: t.idmpSeconds.Load(), Size: t.idmpSize.Load()}); st != nil && w != redisstream.DefaultWindow() {
-		if _, err = propose[any](s, st, &redisstream.Configure{In: in(st, nil), Window: w}); err != nil {
+		if _, err = proposeAs[any](s, s.client(), st, &redisstream.Configure{In: in(st, nil), Window: w}); err != nil {
 			return nil, wasDeleted(err) || !s.failedInStorage(err)
 		}
 	}

@@ -46,7 +46,13 @@ func (s *session) readValue(key []byte) (i *item.Item, ok bool) {
 	return nil, !s.failed(err)
 }
 
-func (s *session) now() int64 { return s.server.opts.Clock.Now().UnixMilli() }
+// now returns the time from which a command's lifetimes count, in ms since the Unix epoch.
+func (s *session) now() int64 {
+	if s.finishing != nil {
+		return s.finishing.at
+	}
+	return s.server.opts.Clock.Now().UnixMilli()
+}
 
 // valueUse says what an update does with the old value of a string.
 type valueUse uint8
@@ -93,7 +99,11 @@ func (s *session) change(key []byte, use valueUse, fn func(was *item.Item) (*ite
 		if conflicts > 0 && use != readsValue && was != nil && !was.IsSet() && was.Mirror == 0 && s.multi.guard == nil {
 			c.Overwrite = &item.Overwrite{Ends: was.Ends, KeepValue: use == keepsValue}
 		}
-		result, err := s.awaitItem(key, was, func(done func(*item.Item, error)) { store.PutItem(s.client(), c, true, done) })
+		client, err := s.stepClient()
+		if err != nil {
+			return err
+		}
+		result, err := s.awaitItem(key, was, func(done func(*item.Item, error)) { store.PutItem(client, c, true, done) })
 		if err == nil && c.Overwrite != nil {
 			fn(result)
 		}
@@ -255,10 +265,16 @@ func setnx(s *session, args [][]byte) {
 	}
 }
 
+const errStringSize = "ERR string exceeds maximum allowed size"
+
+func fitsItem(key, value []byte) bool {
+	return len(value) <= item.MaxValue && len(key) <= item.MaxNameLen
+}
+
 // fits reports whether a string is within the limits. If not, it writes the error reply.
 func (s *session) fits(key, value []byte) bool {
-	if len(value) > item.MaxValue || len(key) > item.MaxNameLen {
-		s.Error("ERR string exceeds maximum allowed size")
+	if !fitsItem(key, value) {
+		s.Error(errStringSize)
 		s.multi.halt()
 		return false
 	}

@@ -142,7 +142,7 @@ func (s *session) writeClaimed(st *stream, list []redisstream.PendingEntry, just
 	}
 	if err := s.writePendingEntries(st, list); err != nil {
 		s.B = s.B[:mark]
-		s.Error(errorText(err))
+		s.failed(err)
 	}
 }
 

@@ -33,7 +33,7 @@ func (s *session) groupError(err error, key, group []byte) {
 	case errors.Is(err, redisstream.ErrExists):
 		s.Error("BUSYGROUP Consumer Group name already exists")
 	default:
-		s.Error(errorText(err))
+		s.failed(err)
 	}
 }
 

@@ -58,7 +58,7 @@ func xsetid(s *session, args [][]byte) {
 		case errors.Is(err, topic.ErrStale):
 			continue // something was appended meanwhile
 		case err != nil:
-			s.Error(errorText(err))
+			s.failed(err)
 		default:
 			s.ok()
 		}
@@ -101,5 +101,9 @@ func (s *session) trySetID(st *stream, c topic.SetID) (refused string, err error
 	if c.Added >= 0 { // the shard's counter includes offsets without an entry, so add those
 		c.Added += min(entries.Gaps+max(int64(e.End-entries.End), 0), math.MaxInt64-c.Added)
 	}
-	return "", s.await(func(done func(error)) { st.part.SetID(s.client(), &c, done) })
+	client, err := s.stepClient()
+	if err != nil {
+		return "", err
+	}
+	return "", s.await(func(done func(error)) { st.part.SetID(client, &c, done) })
 }

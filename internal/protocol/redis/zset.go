@@ -26,7 +26,7 @@ type setCall struct {
 type setParser func(args [][]byte) setCall
 
 func runOnSet(s *session, args [][]byte) {
-	s.callSet([]queued{{s.answering, args}})
+	s.callSet([]queued{{command: s.answering, args: args}})
 }
 
 // setCommandsAt returns how many commands at the start of a transaction's queue are for the same sorted set.
@@ -51,7 +51,7 @@ func (s *session) runSetCommands(commands []queued) {
 	if err := s.refresh(s.answering, commands[0].args); err != nil {
 		s.multi.noteFailure(err)
 		for range commands {
-			s.Error(errorText(err))
+			s.failed(err)
 		}
 		return
 	}
@@ -159,8 +159,14 @@ func addsToSet(op item.Operation) bool { return op.Kind == item.Add }
 
 // runOperations calls items.Items.RunWithHold, and waits for its results.
 func (s *session) runOperations(key []byte, was *item.Item, operations []item.Operation, room int64) (results []item.Result, err error) {
+	client := s.client()
+	if slices.ContainsFunc(operations, writesSet) {
+		if client, err = s.stepClient(); err != nil {
+			return nil, err
+		}
+	}
 	err = s.awaitValue(key, slices.ContainsFunc(operations, addsToSet), func(done func(error)) {
-		s.server.opts.Broker.Items.RunWithHold(s.client(), s.holdFor(key, operations), s.itemKey(key), was, operations, room, func(r []item.Result, err error) {
+		s.server.opts.Broker.Items.RunWithHold(client, s.holdFor(key, operations), s.itemKey(key), was, operations, room, func(r []item.Result, err error) {
 			results = r
 			done(err)
 		})

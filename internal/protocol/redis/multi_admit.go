@@ -1,0 +1,115 @@
+package redis
+
+import (
+	"slices"
+
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/state/item"
+)
+
+// A transaction that has begun is never rolled back. So one that may take several commits is refused beforehand if
+// one of its writes would be, for a right, a schema or a limit.
+
+// admitExec returns why a transaction is refused, or "". In that case the caller calls release after its last command.
+func (s *session) admitExec(queue []queued, locks *transactionLocks) (release func(), refused string) {
+	switch {
+	case s.multi.steps.enabled && s.takesSeveralCommits(queue):
+		refused = s.stepsRefusal(queue, locks.waited)
+	case !s.multi.steps.enabled && spansCommits(queue):
+		refused = s.moveRefusal(queue)
+	default:
+		return func() {}, ""
+	}
+	if refused != "" {
+		return nil, refused
+	}
+	release, err := s.admitTransaction(queue)
+	if err != nil {
+		return nil, errorText(err)
+	}
+	s.multi.admitted = true
+	return release, ""
+}
+
+// takesSeveralCommits reports whether a transaction has several steps, other than consecutive ones for one sorted set or for
+// the streams of one shard.
+func (s *session) takesSeveralCommits(queue []queued) bool {
+	if s.multi.steps.count < 2 {
+		return false
+	}
+	queue = queue[slices.IndexFunc(queue, func(q queued) bool { return q.stepCount() > 0 }) : lastWrite(queue)+1]
+	if setCommandsAt(queue) == len(queue) {
+		return false
+	}
+	var first *shard.Partition
+	for _, q := range queue {
+		if !q.command.has(prompt) || !q.command.has(write) {
+			return true
+		}
+		st, is, _ := s.find(q.args[1]) // the command reports an error
+		if is != isStream || first != nil && st.part.Shard() != first.Shard() {
+			return true
+		}
+		first = st.part
+	}
+	return false
+}
+
+// stepsRefusal returns why the server would refuse one of a transaction's steps, or "". If the transaction has waited
+// for its locks, their holder may have deleted a stream through another node.
+func (s *session) stepsRefusal(queue []queued, waited bool) string {
+	// checked has the streams that have accepted an entry, and deleted the keys whose present state does not matter.
+	checked, deleted := map[*shard.Partition]bool{}, map[string]bool{}
+	sizes := map[item.Key]int64{}
+	for _, q := range queue {
+		if q.stepCount() == 0 {
+			continue
+		}
+		text := s.commandDenial(q.command, q.args)
+		switch c := q.command; {
+		case text != "":
+		case c.deletesKeys():
+			for _, key := range q.args[1:] {
+				deleted[string(key)] = true
+			}
+		case c.name == "xadd" && !deleted[string(q.args[1])]:
+			text = s.entryRefusal(q, checked, waited)
+		case c.group == stringGroup:
+			key, value := s.itemKey(q.args[1]), q.storedValue()
+			if sizes[key] = item.SizeOf(key, value); !fitsItem(q.args[1], value) {
+				text = errStringSize
+			}
+		}
+		if text != "" {
+			return text
+		}
+	}
+	if err := s.server.opts.Broker.Items.AdmitValues(sizes); err != nil {
+		return errorText(err)
+	}
+	return ""
+}
+
+// storedValue returns the string that a write stores, or nil for a counter.
+func (q queued) storedValue() []byte {
+	switch {
+	case q.command.counts():
+		return nil
+	case q.command.arity == 4: // SETEX and PSETEX
+		return q.args[3]
+	}
+	return q.args[2]
+}
+
+// entryRefusal is addRefusal, but catches up with the cluster only if the stream may be new or gone.
+func (s *session) entryRefusal(q queued, checked map[*shard.Partition]bool, waited bool) string {
+	st, is, err := s.find(q.args[1])
+	if err == nil && (is != isStream || waited && !checked[st.part]) && !checked[nil] {
+		err = s.refreshKey(q.args[1])
+		checked[nil] = is != isStream // one barrier shows all new streams
+	}
+	if err != nil {
+		return errorText(err)
+	}
+	return s.addRefusal(q, checked)
+}
