@@ -1,8 +1,6 @@
 package broker
 
 import (
-	"errors"
-
 	"github.com/polylog-mq/polylog/internal/broker/items"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
@@ -184,7 +182,7 @@ var (
 	// PRECONDITION_FAILED.
 	ErrInUse = route.ErrInUse
 	// ErrNotEmpty: the queue has messages. AMQP: 406 PRECONDITION_FAILED.
-	ErrNotEmpty = errors.New("not empty")
+	ErrNotEmpty = queues.ErrNotEmpty
 	// ErrUnknownPolicy: no policy of this name.
 	ErrUnknownPolicy = route.ErrUnknownPolicy
 	// ErrChanged: the definition has changed since the caller read it.

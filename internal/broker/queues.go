@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"errors"
 	"fmt"
 	"iter"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/access"
+	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
@@ -44,7 +46,7 @@ func (s *QueueSpec) Needs() []access.Right { return metadata.QueueNeeds(s.Tenant
 // equivalent (otherwise a *NotEquivalentError, which wraps ErrNotEquivalent). A topic is
 // equivalent to a durable queue without arguments, and to any stream if it has one partition;
 // done then receives one of its partitions (QueuesOf returns all). done is called when the
-// queue can be used. Errors: ErrUnknownTenant, ErrLocked, ErrNotQueue, ErrInvalidTopic,
+// queue can be used. A sealed queue is replaced, after its deletion. Errors: ErrUnknownTenant, ErrLocked, ErrNotQueue, ErrInvalidTopic,
 // ErrInvalidArgument, ErrPolicy.
 func (b *Broker) DeclareQueue(client shard.Client, s *QueueSpec, done func(q *queues.Queue, created bool, err error)) {
 	spec := &metadata.QueueSpec{
@@ -52,21 +54,31 @@ func (b *Broker) DeclareQueue(client shard.Client, s *QueueSpec, done func(q *qu
 		Exclusive: s.Exclusive != nil, Session: s.Exclusive.Number(),
 		Arguments: s.Arguments, Settings: s.Settings, ProtocolAttributes: s.ProtocolAttributes, Refusal: s.Refusal,
 	}
-	b.Metadata.DeclareQueue(client, spec, func(t *shard.Topic, created bool, err error) {
-		if err != nil {
-			done(nil, false, err)
+	b.Metadata.DeclareQueue(client, spec, func(t *shard.Topic, created bool, refusal error) {
+		var q *queues.Queue
+		if refusal == nil {
+			q = b.queueHooks.Of(t.Partitions[0])
+			q.Use()
+			if t.Definition == nil {
+				b.Metadata.LogIgnored(ignored.TopicAsStream, t.Tenant, "topic "+t.Name, "", ignored.InTable(s.Arguments))
+			}
+		} else if errors.Is(refusal, ErrNotEquivalent) || errors.Is(refusal, ErrLocked) {
+			t = b.node.Topics.ByName(s.Tenant, s.Name)
+		}
+		if created || t == nil {
+			done(q, created, refusal)
 			return
 		}
-		q := b.queueHooks.Of(t.Partitions[0])
-		q.Use()
-		if t.Definition == nil {
-			b.Metadata.LogIgnored(ignored.TopicAsStream, t.Tenant, "topic "+t.Name, "", ignored.InTable(s.Arguments))
-		}
-		if created {
-			done(q, created, nil)
-			return
-		}
-		q.Count(func() { done(q, created, nil) })
+		b.AwaitIfSealed(t, func(deleted bool, err error) {
+			switch {
+			case err != nil:
+				done(nil, false, err)
+			case deleted:
+				b.DeclareQueue(client, s, done)
+			default:
+				done(q, false, refusal)
+			}
+		})
 	})
 }
 
@@ -112,25 +124,42 @@ func (b *Broker) deleteQueue(client shard.Client, q *queues.Queue, ifUnused, ifE
 		done(0, ErrNotQueue)
 		return
 	}
-	since := b.node.Clock.Mono()
+	c, remove := queues.DeleteIf{Unused: ifUnused, Empty: ifEmpty, NoDeadLetters: ifEmpty && operator}, b.countAndDelete
+	if (ifUnused || ifEmpty) && b.Has(member.Seals) {
+		remove = b.sealQueue
+	}
+	remove(client, q, c, func(had queues.Contents, err error) {
+		switch {
+		case errors.Is(err, ErrInUse), errors.Is(err, ErrNotEmpty):
+			done(0, fmt.Errorf("queue '%s' in vhost '%s' %w", t.Name, t.Tenant, err)) // RabbitMQ's words
+		case operator:
+			done(had.Held, err)
+		default:
+			done(had.Ready, err)
+		}
+	})
+}
+
+// countAndDelete counts a queue's messages, and then deletes it. The conditions may no longer hold by then, so
+// only a cluster without member.Seals checks them here.
+func (b *Broker) countAndDelete(client shard.Client, q *queues.Queue, c queues.DeleteIf, done func(queues.Contents, error)) {
+	t, since := q.Topic(), b.node.Clock.Mono()
 	q.Recount(func(err error) {
 		stats := q.Stats()
+		had := stats.Contents()
 		switch {
 		case b.node.Abandoned(client, since):
-			done(0, shard.UnavailableError(false))
-		case err != nil && (ifUnused || ifEmpty):
-			done(0, err)
-		case ifUnused && stats.Consumers > 0:
-			done(0, &deleteQueueError{t, "in use", ErrInUse})
-		case ifEmpty && (stats.Ready > 0 || operator && stats.DeadLettering > 0):
-			done(0, &deleteQueueError{t, "not empty", ErrNotEmpty})
-		case err != nil:
-			b.Metadata.DeleteQueue(client, t, func(err error) { done(UnknownCount, err) })
-		case operator:
-			b.Metadata.DeleteQueue(client, t, func(err error) { done(stats.Held(), err) })
-		default:
-			b.Metadata.DeleteQueue(client, t, func(err error) { done(stats.Ready, err) })
+			err = shard.UnavailableError(false)
+		case err == nil:
+			err = c.Check(stats)
+		case c == queues.DeleteIf{}:
+			had, err = queues.Contents{Ready: UnknownCount, Held: UnknownCount}, nil
 		}
+		if err != nil {
+			done(queues.Contents{}, err)
+			return
+		}
+		b.Metadata.DeleteQueue(client, t, func(err error) { done(had, err) })
 	})
 }
 
@@ -144,19 +173,6 @@ func (b *Broker) EmptyQueue(client shard.Client, q *queues.Queue, done func(erro
 	}
 	q.Partition().DeleteRecords(client, -1, func(_ record.Offset, err error) { done(err) })
 }
-
-// deleteQueueError says in RabbitMQ's words why a queue is not deleted.
-type deleteQueueError struct {
-	t        *shard.Topic
-	reason   string
-	sentinel error
-}
-
-func (e *deleteQueueError) Error() string {
-	return fmt.Sprintf("queue '%s' in vhost '%s' %s", e.t.Name, e.t.Tenant, e.reason)
-}
-
-func (e *deleteQueueError) Unwrap() error { return e.sentinel }
 
 // EndExclusive deletes the queues that are exclusive to a session. A protocol
 // that declared exclusive queues calls it when the session has ended.

@@ -265,10 +265,10 @@ func ingestResult(name string, batches []*ingestBatch, records int) (apitypes.Pr
 		switch err := b.publish.Err; {
 		case errors.Is(err, broker.ErrBusy), errors.Is(err, broker.ErrMemoryLow), errors.Is(err, broker.ErrRejected):
 			return apitypes.Produced{}, Errorf(Overloaded, "writing to '%s': %w; try again later", name, err)
+		case errors.Is(err, broker.ErrUnknownQueue):
+			return apitypes.Produced{}, Errorf(NotFound, "'%s' was deleted during the write", name)
 		case err != nil:
 			return apitypes.Produced{}, fmt.Errorf("writing to '%s': %w", name, err)
-		case b.partition.Deleted(): // a publish to a deleted queue succeeds
-			return apitypes.Produced{}, Errorf(NotFound, "'%s' was deleted during the write", name)
 		}
 		for n, i := range b.indexes {
 			positions[i] = apitypes.ProducedRecord{Partition: b.partition.Number(), Offset: int64(b.publish.Base) + int64(n), Duplicate: b.publish.Repeat}

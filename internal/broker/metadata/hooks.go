@@ -60,7 +60,7 @@ func (h Hooks) Gone(ids []record.TopicID, done func(gone []record.TopicID)) {
 
 // DeleteUnused deletes a queue unless used() returns true; that callback runs on the metadata
 // group's loop. The leader of the queue's shard calls DeleteUnused, since that node knows the
-// consumers. Failures are ignored.
+// consumers. Failures are ignored. It is for a cluster without member.Seals.
 func (h Hooks) DeleteUnused(queue *shard.Topic, used func() bool) {
 	m := h.meta.machine
 	m.Post(func() {

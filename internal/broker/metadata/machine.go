@@ -59,6 +59,8 @@ type machine struct {
 	// waiting holds callbacks that receive a topic once its shards have applied its
 	// latest change.
 	waiting map[topic.ID][]func(*topic.Topic, error)
+	// deletionWaiters wait for the deletions of sealed topics.
+	deletionWaiters []*deletionWaiter
 	// sending holds, on the leader, the shards with a definition in flight.
 	sending map[record.ShardID]bool
 	// confirms is a scratch buffer; now is the last entry's log time.
@@ -202,6 +204,7 @@ func (m *machine) apply(e *replica.Entry, batch []replica.Proposal) error {
 		}
 	}
 	m.tickTrash(e)
+	m.releaseDeletionWaiters()
 	m.publish()
 	m.sendAll()
 	if !m.sweeping {
@@ -369,6 +372,7 @@ func (m *machine) Restore(source replica.PageSource) error {
 	m.publish()
 	m.meta.publishOnly(m.catalog)
 	m.watchTrash()
+	m.releaseDeletionWaiters()
 	return nil
 }
 

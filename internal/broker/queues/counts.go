@@ -21,7 +21,10 @@ const countsInterval = 250 * time.Millisecond
 
 // Recount calls done when Stats is up to date, or with the reason why the
 // leader could not be asked.
-func (q *Queue) Recount(done func(error)) {
+func (q *Queue) Recount(done func(error)) { q.recountWith(reqStats, q.awaitLocalCounts, done) }
+
+// recountWith sends the leader a request for the counts. If this node leads, it calls await instead.
+func (q *Queue) recountWith(typ msgType, await func(done func(error)), done func(error)) {
 	if !q.owner.shard.Shared() {
 		done(nil)
 		return
@@ -30,15 +33,15 @@ func (q *Queue) Recount(done func(error)) {
 		done = q.thenRecountLog(done)
 	}
 	local := func() {
-		q.awaitLocalCounts(func(err error) {
-			if err != nil {
-				q.Recount(done)
+		await(func(err error) {
+			if isNotLeader(err) {
+				q.recountWith(typ, await, done)
 				return
 			}
-			done(nil)
+			done(err)
 		})
 	}
-	q.forward(&call{typ: reqStats, local: local, done: func(r *codec.Reader, err error) {
+	q.forward(&call{typ: typ, local: local, done: func(r *codec.Reader, err error) {
 		if err == nil {
 			q.readCounts(r)
 		}

@@ -230,7 +230,7 @@ func (d *dispatcher) work() {
 		return
 	}
 	d.failures.blocked = false
-	if d.q.failover != nil || d.queue.trashed() {
+	if d.q.failover != nil || d.queue.suspended() {
 		d.q.report(d) // outcomes of timed leases need not wait: those leases are in the log
 		return
 	}

@@ -9,5 +9,6 @@ var (
 	ErrSettled         = errors.New("the record is settled")
 	ErrLeaseOver       = errors.New("the lease has expired")
 	ErrLeaseLost       = errors.New("the lease has another owner")
+	ErrNotEmpty        = errors.New("not empty")
 	ErrTooLong         = errors.New("the lease would exceed its maximum duration")
 )

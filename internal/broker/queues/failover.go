@@ -102,7 +102,7 @@ func (q *shardQueues) finishFailover() {
 	}
 	sortLeases(all)
 	for _, o := range all {
-		if d := q.dispatcherOf(o.Partition); d != nil && !d.queue.trashed() && !fault.On(fault.ForgetLeases) {
+		if d := q.dispatcherOf(o.Partition); d != nil && !d.queue.suspended() && !fault.On(fault.ForgetLeases) {
 			d.Adopt(&d.holder(o.session).Holder, o.Held)
 			if !o.session.join(q, d.part.Shard()) { // the session has ended, but its outcomes still apply
 				q.afterFailover(func() { q.endSession(o.session) })

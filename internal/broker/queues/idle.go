@@ -9,6 +9,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/codec"
 	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/state/lease"
+	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
@@ -37,7 +38,7 @@ func (q *Queue) Use() {
 func (q *Queue) lastConsumerGone() {
 	q.Use()
 	if d := q.Definition(); d != nil && d.AutoDelete {
-		q.owner.all.deleteUnused(q)
+		q.owner.all.deleteUnused(q, nil)
 	}
 }
 
@@ -84,23 +85,28 @@ func (x *Queues) checkExpiry(q *Queue) {
 	if q.Stats().Consumers > 0 || !q.decidesExpiry() || x.definitions.HoldsExpiry() || q.part.MirrorRefusal() != nil {
 		q.idle.used.Store(int64(x.node.Clock.Mono()))
 	}
-	idle := (int64(x.node.Clock.Mono()) - q.idle.used.Load()) / int64(time.Millisecond)
+	used := q.idle.used.Load()
+	idle := (int64(x.node.Clock.Mono()) - used) / int64(time.Millisecond)
 	if t := q.Topic(); t != nil && t.Mirror.Phase == topic.Opened { // clients get the whole time to come to a copy
 		idle = min(idle, max(x.node.Clock.Now().UnixMilli()-int64(t.Mirror.Since), 0))
 	}
 	if idle >= after {
-		x.deleteUnused(q)
+		x.deleteUnused(q, func() bool { return q.idle.used.Load() != used })
 		idle = 0
 	}
 	x.scheduleExpiryCheck(q, after-idle)
 }
 
-// deleteUnused deletes a queue unless it has gained a consumer. A failed
-// deletion is retried only when the queue next loses its last consumer or
-// expires.
-func (x *Queues) deleteUnused(q *Queue) {
+// deleteUnused deletes a queue unless it has gained a consumer, or used, which may be nil, reports another
+// use. A failed deletion is retried only when the queue next loses its last consumer or expires.
+func (x *Queues) deleteUnused(q *Queue, used func() bool) {
 	t := q.Topic()
 	if q.part.MirrorRefusal() != nil {
+		return
+	}
+	if x.node.Has(member.Seals) && !fault.On(fault.ExpireByOwnCount) {
+		deletion := topic.DeleteSealed{UUID: t.UUID, Count: t.Settings.TrashCount}
+		q.seal(&sealRequest{DeleteIf{Unused: true}, deletion, used}, func(Contents, error) {})
 		return
 	}
 	if !q.owner.shard.Shared() || fault.On(fault.ExpireByOwnCount) {
@@ -129,6 +135,6 @@ const orphanTimeout = 30 * time.Second
 // loop when this node becomes leader.
 func (q *Queue) awaitConsumers() {
 	if d := q.Definition(); q.stats.consumers.Swap(0) > 0 && d != nil && d.AutoDelete {
-		q.owner.clock.AfterFunc(orphanTimeout, func() { q.owner.all.deleteUnused(q) })
+		q.owner.clock.AfterFunc(orphanTimeout, func() { q.owner.all.deleteUnused(q, nil) })
 	}
 }

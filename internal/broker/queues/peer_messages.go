@@ -52,6 +52,10 @@ const (
 	reqAttempts
 
 	reqStatuses // any node sends it
+
+	// These need member.Seals.
+	reqSeal
+	reqLiveStats // reqStats that fails for a sealed queue
 )
 
 // Responses from the leader to the client's node.
@@ -87,6 +91,7 @@ var wireErrors = [...]error{
 	replica.ErrNotLeader, replica.ErrUnknown, replica.ErrBusy, replica.ErrStopped, route.ErrUnknownQueue,
 	route.ErrInvalidArgument, shard.ErrNotQueue, ErrExclusive, ErrConsumerTimeout, ErrSettled, ErrLeaseOver,
 	ErrLeaseLost, ErrTooLong, shard.ErrStorage, errStalled,
+	route.ErrInUse, ErrNotEmpty, // only for a reqSeal
 }
 
 // These errors keep their identity and their text.

@@ -336,14 +336,11 @@ func (p *proxy) serveQueue(q *Queue, typ msgType, number uint64, r *codec.Reader
 	case reqReserve:
 		p.reserve(q, number, r)
 	case reqStats:
-		if f := q.part.FailedRead(); f != nil {
-			p.send(respRead, 0, encodeRead(q.part, f.Offset, f.Err))
-		}
-		// The other node may have applied entries that this node has not applied yet, so catch
-		// up first.
-		q.owner.shard.CatchUp(func() {
-			q.awaitLocalCounts(func(err error) { p.reply(number, err, q.appendCounts(nil)) })
-		})
+		p.count(q, number, q.awaitLocalCounts)
+	case reqLiveStats:
+		p.count(q, number, q.awaitLiveCounts)
+	case reqSeal:
+		p.seal(q, number, r)
 	case reqScheduled:
 		q.Scheduled(shard.ReadInt64(r), int(shard.ReadInt64(r)), listReply(p, number, appendScheduled))
 	case reqAttempts:
@@ -353,6 +350,18 @@ func (p *proxy) serveQueue(q *Queue, typ msgType, number uint64, r *codec.Reader
 	default:
 		p.reply(number, replica.ErrUnknown, nil) // a request of a newer version
 	}
+}
+
+// count replies with a queue's counts once await has called back.
+func (p *proxy) count(q *Queue, number uint64, await func(done func(error))) {
+	if f := q.part.FailedRead(); f != nil {
+		p.send(respRead, 0, encodeRead(q.part, f.Offset, f.Err))
+	}
+	// The other node may have applied entries that this node has not applied yet, so catch
+	// up first.
+	q.owner.shard.CatchUp(func() {
+		await(func(err error) { p.reply(number, err, q.appendCounts(nil)) })
+	})
 }
 
 // consume starts a consumer for the other node.

@@ -10,6 +10,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
+	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
 // BatchInfo describes published records, so that the broker need not parse them. It applies to
@@ -41,8 +42,8 @@ type Publish struct {
 	// Batch is one record batch with a valid checksum. The broker references it until
 	// Done and never modifies it. A large batch is spliced into the log.
 	Batch []byte
-	// Targets are the queues, without duplicates. A queue that is deleted before the batch
-	// reaches it counts as a success.
+	// Targets are the queues, without duplicates. A queue that is sealed or deleted before the batch
+	// reaches it is skipped. If all are, the batch is unroutable, and Err is ErrUnknownQueue.
 	Targets []*Queue
 	Info    BatchInfo
 	// Conditions are evaluated per queue. Their deduplication key applies to the batch as a
@@ -73,8 +74,10 @@ type Publish struct {
 // publishState is the internal state of a Publish.
 type publishState struct {
 	left atomic.Int32
-	mu   sync.Mutex        // guards Err while several shards answer
-	one  shard.Publication // for the first target's shard
+	// missing counts the targets that were skipped.
+	missing atomic.Int32
+	mu      sync.Mutex        // guards Err while several shards answer
+	one     shard.Publication // for the first target's shard
 }
 
 // Publish appends a batch to queues. It blocks only with shard.CurrentSchemas. Publishes from
@@ -87,6 +90,7 @@ func (x *Queues) PublishQuietly(p *Publish) { x.publish(p, true) }
 
 func (x *Queues) publish(p *Publish, quiet bool) {
 	p.Err = nil
+	p.missing.Store(0)
 	p.left.Store(1) // released at the end of this function
 	some, others, err := p.addTargets()
 	if err == nil && some {
@@ -160,10 +164,16 @@ func (p *publisher) Fail(err error) {
 	}
 }
 
+// Missing counts a skipped target.
+func (p *publisher) Missing() { p.missing.Add(1) }
+
 // Finish records one shard's result, and calls Done after the last.
 func (p *publisher) Finish(err error) {
 	p.Fail(err)
 	if p.left.Add(-1) == 0 {
+		if n := int(p.missing.Load()); p.Err == nil && n > 0 && n == len(p.Targets) {
+			p.Err = route.ErrUnknownQueue
+		}
 		p.Answer = p.one.Answer()
 		p.Done((*Publish)(p))
 	}

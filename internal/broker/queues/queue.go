@@ -77,6 +77,9 @@ type Queue struct {
 	// none; q.dispatcher is nil except on the leader.
 	set        *lease.Set
 	dispatcher *dispatcher
+	// sealing is set while this node's proposal of a seal is unanswered. afterSeal holds what waits for the answer.
+	sealing   bool
+	afterSeal []func()
 }
 
 // Name returns the queue's name within its tenant.

@@ -202,7 +202,7 @@ func (q *Queue) onLeader(refuse func(error), fn func(*dispatcher)) {
 			refuse(route.ErrUnknownQueue)
 		case !s.Leads():
 			refuse(replica.ErrNotLeader)
-		case d == nil, q.trashed(): // the topic was never consumed as a queue, or is still being restored
+		case d == nil, q.suspended(): // the topic was never consumed as a queue, or is still being restored
 			q.owner.refuseUnknown(refuse)
 		default:
 			fn(d)

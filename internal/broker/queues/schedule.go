@@ -100,7 +100,7 @@ func (q *shardQueues) applyScheduleChange(e *replica.Entry, payload []byte, loca
 	switch {
 	case set != nil && q.queues[l.entry.Partition].mirrored():
 		err = q.queues[l.entry.Partition].part.LastReplica().State().Refusal()
-	case set == nil || q.queues[l.entry.Partition].trashed() || !q.schedule.Remove(l.entry):
+	case set == nil || q.queues[l.entry.Partition].suspended() || !q.schedule.Remove(l.entry):
 		err = shard.ErrNotScheduled
 	case l.now || fault.On(fault.KeepCancelled):
 		if d := q.dispatcherOf(l.entry.Partition); d != nil {

@@ -192,8 +192,10 @@ func (q *shardQueues) withDispatcher(queue *Queue, session *Session, refuse func
 			refuse(route.ErrUnknownQueue)
 		case !q.shard.Leads():
 			refuse(replica.ErrNotLeader)
-		case p.LastReplica().State() == nil, queue.trashed():
+		case p.LastReplica().State() == nil, queue.suspended():
 			q.refuseUnknown(refuse)
+		case queue.sealing:
+			queue.afterSeal = append(queue.afterSeal, func() { q.withDispatcher(queue, session, refuse, fn) })
 		case queue.dispatcher == nil:
 			q.openSet(queue, refuse, func() { q.withDispatcher(queue, session, refuse, fn) })
 		default:
@@ -421,7 +423,7 @@ func (q *Queue) asQueue(refuse func(error), fn func(*dispatcher)) {
 			refuse(route.ErrUnknownQueue)
 		case !s.shard.Leads():
 			refuse(replica.ErrNotLeader)
-		case q.part.LastReplica().State() == nil, q.trashed():
+		case q.part.LastReplica().State() == nil, q.suspended():
 			s.refuseUnknown(refuse)
 		case s.failover != nil:
 			s.afterFailover(func() { q.asQueue(refuse, fn) })

@@ -310,7 +310,7 @@ func (q *shardQueues) opened(x *Queue) {
 		x.dispatcher.noteDelay(false)
 		x.dispatcher.heads = nil // their deadlines may have changed
 		x.dispatcher.drainState = initialDrainState(x.set.Settings())
-		if x.setGate(); x.trashed() {
+		if x.setGate(); x.suspended() {
 			x.dispatcher.dismissClients()
 		}
 	case q.shard.Leads():
@@ -325,7 +325,7 @@ func (q *shardQueues) opened(x *Queue) {
 // setGate makes the dispatcher the partition's Gate if the queue refuses publishes when
 // it is full.
 func (q *Queue) setGate() {
-	if q.dispatcher == nil || q.trashed() || !q.dispatcher.Set().Settings().Refuses() {
+	if q.dispatcher == nil || q.suspended() || !q.dispatcher.Set().Settings().Refuses() {
 		q.part.SetGate(nil)
 		return
 	}

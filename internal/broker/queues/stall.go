@@ -16,7 +16,7 @@ var errStalled = errors.New("the request was held up in a stalled connection")
 // returnIfStalled answers a call with errStalled, and reports true, if the call could undo later
 // ones and has arrived for the first time since a recent stall.
 func (p *proxy) returnIfStalled(typ msgType, number uint64) bool {
-	if typ != reqPurge && typ != reqDiscard && typ != reqExtend {
+	if typ != reqPurge && typ != reqDiscard && typ != reqExtend && typ != reqSeal {
 		return false
 	}
 	at := p.q.shard.RecentStall(p.from)

@@ -5,13 +5,13 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
-// A queue in the trash keeps its dispatcher, which still has to log the outcomes that it has received. It has no
-// clients, and delivers, expires and dead-letters nothing.
+// A queue that is sealed or in the trash keeps its dispatcher, which still has to log the outcomes that it has received.
+// It has no clients, and delivers, expires and dead-letters nothing.
 
-// trashed reports whether this node's replica has the queue in the trash. It is called on the shard's loop.
-func (q *Queue) trashed() bool {
+// suspended reports whether this node's replica has the queue sealed or in the trash. It is called on the shard's loop.
+func (q *Queue) suspended() bool {
 	state := q.part.LastReplica().State()
-	return state != nil && state.Trashed()
+	return state != nil && (state.Sealed() || state.Trashed())
 }
 
 // dismissClients ends all consumers and requests, as a deletion does. The records that they hold become ready,

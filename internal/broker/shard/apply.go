@@ -94,8 +94,8 @@ func (a *appender) appendAll(batches []byte) error {
 	return nil
 }
 
-// failMissing answers for a target that the shard does not have. A publish to a deleted queue
-// succeeds, but a publish to a queue that is still being created must fail.
+// failMissing answers for a target that the shard does not have. A publish skips a deleted or
+// sealed queue, but a publish to a queue that is still being created must fail.
 func (a *appender) failMissing() {
 	if r := a.s.locals.result; r != nil {
 		r.missing = append(r.missing, a.target.Partition)
@@ -104,6 +104,8 @@ func (a *appender) failMissing() {
 	case a.local == nil:
 	case a.local.owner == nil && a.s.node.undefined(a.target.Partition, a.local.hadUndefined):
 		a.local.fail(errUndefined)
+	case a.local.owner == nil:
+		a.local.publisher.Missing()
 	case a.answers:
 		a.local.fail(topic.ErrUnknownPartition)
 	}

@@ -12,10 +12,11 @@ import (
 
 // recordingPublisher is a publisher that records its answer.
 type recordingPublisher struct {
-	err error
-	n   int
+	err        error
+	n, missing int
 }
 
+func (p *recordingPublisher) Missing()         { p.missing++ }
 func (p *recordingPublisher) Fail(err error)   { p.err = err }
 func (p *recordingPublisher) Finish(err error) { p.err, p.n = errors.Join(p.err, err), p.n+1 }
 

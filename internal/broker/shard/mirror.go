@@ -60,7 +60,7 @@ func (s *Shard) applyMirror(e *replica.Entry, payload []byte, end int) error {
 // copyInto indexes the batches that apply adds to a partition. They begin at start in the entry's data.
 func (s *Shard) copyInto(e *replica.Entry, id record.PartitionID, start int, apply func(*topic.Partition, topic.Stored) error) error {
 	p := s.parts[id]
-	if p == nil || p.state.Dropped() {
+	if p == nil || p.state.Dropped() || p.state.Sealed() {
 		return topic.ErrUnknownPartition
 	}
 	a := appender{s: s, e: e, target: Target{Partition: id}, part: p, info: BatchInfo{TTL: -1, Bytes: -1}}

@@ -73,6 +73,8 @@ func (a *Publication) Answer() Answer { return a.proposal.result }
 type Publisher interface {
 	// Fail reports that a partition did not accept the batch. Finish follows.
 	Fail(err error)
+	// Missing reports that a partition is deleted or sealed, and was skipped. Finish follows.
+	Missing()
 	// Finish is called once, when all partitions have answered; err is why the batch was
 	// not appended, or ErrRejected.
 	Finish(err error)
@@ -184,7 +186,7 @@ func (p *appendProposal) notifyGates(err error) {
 // errUndefined refuses a batch for a queue that its shard does not have yet.
 var errUndefined = fmt.Errorf("%w: a queue is still being created", replica.ErrBusy)
 
-// failPublish records a target's error. A deleted queue counts as success.
+// failPublish records a target's error. A deleted queue is reported with Missing instead.
 func (p *appendProposal) failPublish(err error) {
 	if !errors.Is(err, topic.ErrUnknownPartition) {
 		p.publisher.Fail(&TargetError{p.current, err})

@@ -91,6 +91,8 @@ func (p *appendProposal) judge(got *Append, err error, targets targetList, missi
 		if p.hadUndefined && p.partition.shard.node.undefined(id, true) && !fault.On(fault.MissingIsDeleted) {
 			p.current = id
 			p.fail(errUndefined)
+		} else if p.owner == nil {
+			p.publisher.Missing()
 		}
 	}
 	if err != nil {

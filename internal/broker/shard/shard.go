@@ -307,7 +307,7 @@ func (p *Partition) addedStableBytes(was record.Offset) int {
 	return p.addedBytes
 }
 
-// define makes a partition, or its new settings, known.
+// define makes a partition, its new settings or its seal known.
 func (s *Shard) define(st *topic.Partition) {
 	if st.Dropped() {
 		return
@@ -322,6 +322,7 @@ func (s *Shard) define(st *topic.Partition) {
 		s.partitionComponent.Defined(p)
 	}
 	s.notifyTrashWatchers(p)
+	s.deleteSealed(st)
 }
 
 func (s *Shard) drop(id record.PartitionID) {
@@ -405,6 +406,7 @@ func (s *Shard) changeLeader(self bool, leader record.NodeID, term record.Term) 
 	}
 	for _, st := range s.topics.All() { // in a deterministic order
 		s.parts[st.ID()].waiters.wakeAll()
+		s.deleteSealed(st)
 	}
 	s.startAccounting()
 	s.node.LeaderChanged(s.id, self, leader)

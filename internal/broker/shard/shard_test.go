@@ -477,7 +477,7 @@ func BenchmarkShard(b *testing.B) {
 	}
 }
 
-// A publish to a deleted queue succeeds. A publish to a queue that is visible before its shard
+// A publish skips a deleted queue. A publish to a queue that is visible before its shard
 // has it must fail, whatever its position among the targets.
 func TestPublishToAMissingQueue(t *testing.T) {
 	const present, deleted, undefined = 1, 2, 9
@@ -501,6 +501,9 @@ func TestPublishToAMissingQueue(t *testing.T) {
 		})
 		if by.n != 1 || !errors.Is(by.err, c.want) {
 			t.Errorf("%v: answered %d times, with %v; want %v", c.targets, by.n, by.err, c.want)
+		}
+		if (by.missing == 1) != (c.want == nil) {
+			t.Errorf("%v: %d targets were reported as missing", c.targets, by.missing)
 		}
 	}
 }

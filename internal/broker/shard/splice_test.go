@@ -54,5 +54,6 @@ func TestSpliceIsEncode(t *testing.T) {
 // nopPublisher is a publisher that ignores its answer.
 type nopPublisher struct{}
 
+func (nopPublisher) Missing()     {}
 func (nopPublisher) Fail(error)   {}
 func (nopPublisher) Finish(error) {}

@@ -296,6 +296,9 @@ func (o *outgoing) publishParts(parts []notifyPart, schemas shard.SchemaCheck, d
 // namedError returns p.Err with the name of the queue that caused it. A refusal by a queue's settings
 // has the name already, and one by this node concerns no particular queue.
 func namedError(p *queues.Publish) error {
+	if errors.Is(p.Err, route.ErrUnknownQueue) { // a deleted queue is no subscriber, and a retry would repeat the other parts
+		return nil
+	}
 	if e, ok := errors.AsType[*shard.TargetError](p.Err); ok {
 		for _, q := range p.Targets {
 			if q.ID() == e.Target {

@@ -318,6 +318,8 @@ const (
 	EraseAfterRestore
 	// TrashFillsDisk keeps the trash although the disk is short (broker/metadata).
 	TrashFillsDisk
+	// SealIgnoresEnd seals a partition that has grown since it was found empty (state/topic).
+	SealIgnoresEnd
 	// RemoteIsEmpty takes a shard without a replica on this node for one that holds nothing (broker,
 	// cluster/membership).
 	RemoteIsEmpty
@@ -405,6 +407,7 @@ var names = [...]string{
 	"mirror-closes-gaps", "mirror-keeps-epoch", "foreign-producer-in-dedup", "offsets-before-records", "offsets-before-marker",
 	"overwrite-moved-group", "promote-before-drained", "open-transaction-after-failover",
 	"trash-forgets-offsets", "trash-skips-marker", "recover-drops-trash", "stale-handle", "erase-after-restore", "trash-fills-disk",
+	"seal-ignores-end",
 	"remote-is-empty", "result-on-leader-only", "missing-is-deleted", "await-members-only",
 	"learner-is-local", "promise-after-drop", "serve-after-drop",
 	"discard-before-mark", "marked-replica-serves", "full-stays-local", "repair-fills-target", "slow-leader-flaps",

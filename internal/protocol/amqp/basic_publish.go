@@ -327,15 +327,11 @@ func (ch *channel) unroutable(body []byte) {
 
 // sendReturn sends basic.return, immediately followed by its confirm.
 func (ch *channel) sendReturn(exchange, key, properties, body []byte) {
-	m := wire.BasicReturn{
-		ReplyCode: uint16(codeNoRoute), ReplyText: []byte("NO_ROUTE"), Exchange: exchange, RoutingKey: key,
-	}
+	m := message{exchange: exchange, key: key, properties: properties, body: body}
 	ch.endRun()
 	ch.out.append(func(b []byte) []byte {
 		b = ch.confirms.appendTo(b, ch.number) // earlier confirms that are ready
-		b = wire.AppendMethod(b, ch.number, &m)
-		b = wire.AppendRawContentHeader(b, ch.number, uint64(len(body)), properties)
-		b = wire.AppendBody(b, ch.number, body, ch.frameMax)
+		b = ch.appendReturn(b, &m)
 		if ch.confirms.active() {
 			b = ch.confirms.ackReturned(b, ch.number)
 		}

@@ -24,6 +24,8 @@ type batch struct {
 	limit   int            // bytes of the largest batch that all targets accept
 	stage   atomic.Int32
 	memory  budget.Reservation // reserved for its large messages
+	// whole is set if no other batch has its messages, or copies of them. They are then all mandatory, or none is.
+	whole, mandatory bool
 	// onResult, if set, receives the result instead of the channel's confirms.
 	onResult func(error)
 }
@@ -43,12 +45,19 @@ func (ch *channel) newBatchFor(targets []*queues.Queue, f queues.BatchInfo) *bat
 	b := ch.server.newBatch()
 	b.ch, b.Targets, b.Info, b.spans = ch, targets, f, b.spans[:0]
 	b.single = slices.ContainsFunc(targets, (*queues.Queue).Refuses)
-	b.Info.Bytes, b.limit = 0, math.MaxInt
+	b.Info.Bytes, b.limit, b.whole, b.mandatory = 0, math.MaxInt, false, ch.content.mandatory
 	for _, q := range targets {
 		b.limit = min(b.limit, q.Partition().MaxPublishBytes())
 		b.single = b.single || q.Partition().ValidatesSchemas()
 	}
 	b.builder.Reset(record.Template(record.None))
+	return b
+}
+
+// newWholeBatch is newBatchFor for the channel's message, given all of its queues.
+func (ch *channel) newWholeBatch(targets []*queues.Queue, f queues.BatchInfo) *batch {
+	b := ch.newBatchFor(targets, f)
+	b.whole = true
 	return b
 }
 
@@ -71,10 +80,11 @@ func (b *batch) add(ch *channel, body []byte) bool {
 	return true
 }
 
-// accepts reports whether a message for these queues and with this BatchInfo can join the batch.
+// accepts reports whether the channel's message for these queues and with this BatchInfo can join the batch.
 func (b *batch) accepts(queues []*queues.Queue, f queues.BatchInfo) bool {
 	g := &b.Info
-	return !b.single && f.Priority == g.Priority && f.Expires == g.Expires && f.TTL == g.TTL && f.Delay == g.Delay &&
+	return !b.single && b.mandatory == b.ch.content.mandatory &&
+		f.Priority == g.Priority && f.Expires == g.Expires && f.TTL == g.TTL && f.Delay == g.Delay &&
 		len(queues) == len(b.Targets) && (&queues[0] == &b.Targets[0] || slices.Equal(queues, b.Targets))
 }
 
@@ -101,7 +111,7 @@ func (ch *channel) enqueue(queues []*queues.Queue, f queues.BatchInfo, body []by
 			if len(p.open) >= maxOpenBatches || len(p.open) > 0 && len(queues) > maxPackedTargets {
 				ch.flushBatches()
 			}
-			p.latest = ch.newBatchFor(queues, f)
+			p.latest = ch.newWholeBatch(queues, f)
 			p.add(p.latest)
 			ch.touch()
 		}
@@ -263,9 +273,10 @@ func isBackPressure(err error) bool {
 // finish confirms the batch or fails the channel, according to the result.
 func (b *batch) finish() {
 	ch, err := b.ch, b.Err
+	returned := err != nil && b.whole && errors.Is(err, broker.ErrUnknownQueue) && b.unrouted()
 	if b.onResult != nil {
 		b.onResult(err)
-	} else {
+	} else if !returned {
 		ch.published(b.spans, err)
 	}
 	b.ch, b.Targets, b.onResult, b.Err = nil, nil, nil, nil
@@ -294,7 +305,7 @@ func (ch *channel) published(spans []uint64, err error) {
 	case errors.Is(err, broker.ErrRejected):
 		f = refused
 	case errors.Is(err, broker.ErrUnknownQueue):
-		// The queue was deleted meanwhile, so the message would be gone anyway.
+		// The queues were deleted meanwhile, and an unroutable message is confirmed.
 	default:
 		// Neither ack nor nack: the outcome of the publish is unknown.
 		ch.post(func() { ch.failUnknownOutcome(err) })

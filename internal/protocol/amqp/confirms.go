@@ -80,6 +80,25 @@ func (c *confirms) ackReturned(b []byte, channel uint16) []byte {
 	return c.ack.Append(b, channel)
 }
 
+// settleReturned marks the publishes of some spans as returned, and returns their numbers, which the caller must
+// ack as ackReturned does. open is false if the channel has closed.
+func (c *confirms) settleReturned(spans []uint64) (numbers []uint64, open bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, number := range spans {
+		i, previous := c.head+int(number-c.first), c.lastConfirmed
+		if i > c.head {
+			previous = c.spans[i-1].last
+		}
+		for n := previous + 1; n <= c.spans[i].last; n++ {
+			numbers = append(numbers, n)
+			c.counts.count(confirmed)
+		}
+		c.spans[i].outcome = returnedAcked
+	}
+	return numbers, !c.ended
+}
+
 // settle records the spans' outcome and reports whether the outbox must be notified.
 func (c *confirms) settle(numbers []uint64, f outcome) (notify bool) {
 	c.mu.Lock()

@@ -114,7 +114,12 @@ func (ch *channel) declarePassively(name string, noWait bool) error {
 		return err
 	}
 	queues[0].Use()
-	ch.catchUp(queues)
+	for _, q := range queues {
+		ch.await(func(done func()) { q.CatchUpLive(func(e error) { err = e; done() }) })
+		if errors.Is(err, broker.ErrUnknownQueue) { // after another error, queueDeclared decides
+			return noQueue(name, ch.tenant)
+		}
+	}
 	return ch.queueDeclared(name, noWait)
 }
 

@@ -58,7 +58,7 @@ func (t *transaction) publish(ch *channel, queues []*queues.Queue, f queues.Batc
 	// The message is routed now, even if bindings change before the commit.
 	n := len(t.batches)
 	if n == 0 || !t.batches[n-1].accepts(queues, f) || t.batches[n-1].builder.Size() >= maxBatchBytes {
-		t.batches = append(t.batches, ch.newBatchFor(queues, f))
+		t.batches = append(t.batches, ch.newWholeBatch(queues, f))
 		n++
 	}
 	if !t.batches[n-1].add(ch, body) {

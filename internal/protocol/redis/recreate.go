@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 )
 
 // This file repeats an XADD whose stream another client deleted before the entry was committed.
@@ -64,7 +65,10 @@ func (s *session) retryDeleted() {
 // retryBatch appends a batch to the stream that now has its key, and waits for the result.
 func (s *session) retryBatch(a *adding) {
 	mark, t := len(s.B), a.retry.trim
-	st := s.successor(&a.retry)
+	var st *stream
+	if !s.failed(s.awaitIfSealed(a.part)) {
+		st = s.successor(&a.retry)
+	}
 	if st != nil {
 		if err := s.prepare(st, &t, int64(a.builder.Count())); wasDeleted(err) {
 			return
@@ -78,6 +82,16 @@ func (s *session) retryBatch(a *adding) {
 		}
 	}
 	a.Err, a.retry.reply, s.B = nil, bytes.Clone(s.B[mark:]), s.B[:mark]
+}
+
+// awaitIfSealed waits for the deletion of a stream that is sealed, and so refuses entries while it still has its key.
+func (s *session) awaitIfSealed(p *shard.Partition) error {
+	if p.Deleted() {
+		return nil
+	}
+	return s.await(func(done func(error)) {
+		s.server.opts.Broker.AwaitIfSealed(p.Topic(), func(_ bool, err error) { done(err) })
+	})
 }
 
 // successor returns the stream to which a batch goes, and creates it if necessary. If there is

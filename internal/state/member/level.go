@@ -36,6 +36,8 @@ const (
 	UndecodableAccepted
 	// RedisLosses means that Redis groups count trimmed pending entries as missed, and not deleted entries.
 	RedisLosses
+	// Seals means that a conditional deletion is decided by the shard, which seals the partition.
+	Seals
 	capabilities
 )
 
@@ -49,6 +51,7 @@ var levels = [capabilities]uint32{
 	TransactionNames:     4,
 	UndecodableAccepted:  4,
 	RedisLosses:          4,
+	Seals:                4,
 }
 
 // Level returns the feature level that brings the capability.

@@ -25,6 +25,8 @@ func (c *Catalog) Check(cmd CatalogCommand) error {
 		return err
 	case *TrashTopic:
 		return c.checkTrash(cmd)
+	case *DeleteSealed:
+		return c.checkDeleteSealed(cmd)
 	case *RestoreTopic:
 		_, err := c.restored(cmd)
 		return err
@@ -79,6 +81,8 @@ func (c *Catalog) Apply(now record.LogTime, cmd CatalogCommand) (Result, error) 
 		res.Topic = c.delete(cmd)
 	case *TrashTopic:
 		res.Topic = c.moveToTrash(now, cmd)
+	case *DeleteSealed:
+		res.Topic = c.deleteSealed(now, cmd)
 	case *RestoreTopic:
 		res = c.restore(now, cmd)
 	case *EraseTopic:

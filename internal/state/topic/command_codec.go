@@ -37,6 +37,7 @@ const (
 	kindRestoreTopic                 = 51
 	kindEraseTopic                   = 52
 	kindSpread                       = 53 // a Spread, then a command that can add partitions
+	kindDeleteSealed                 = 54
 
 	kindDefineOld       = 1 // Define with TermIsEpoch
 	kindDeleteRecords   = 2
@@ -48,6 +49,7 @@ const (
 	kindRecover         = 40
 	kindDeleteCompacted = 23 // DeleteRecords with IgnorePolicy
 	kindDeleteWithGaps  = 61 // DeleteRecords with Gaps
+	kindSeal            = 62
 )
 
 // AppendTo implements CatalogCommand.
@@ -176,6 +178,8 @@ func DecodeCatalogCommand(b []byte) (CatalogCommand, error) {
 		cmd = &DeleteTopic{UUID: readUUID(&r)}
 	case kindTrashTopic:
 		cmd = new(readTrashTopic(&r))
+	case kindDeleteSealed:
+		cmd = new(ReadDeleteSealed(&r))
 	case kindRestoreTopic:
 		cmd = &RestoreTopic{readTrashEntry(&r), readText(&r), readTrashTopic(&r)}
 	case kindEraseTopic:
@@ -364,6 +368,8 @@ func DecodeShardCommand(b []byte) (ShardCommand, error) {
 		cmd = &StartAccounting{}
 	case kindExclude:
 		cmd = readExclude(&r)
+	case kindSeal:
+		cmd = readSeal(&r)
 	default:
 		r.Fail("command kind %d", kind)
 	}

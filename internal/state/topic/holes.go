@@ -304,7 +304,7 @@ func (s *Partitions) touchMarks(p *Partition) {
 func (s *Partitions) setID(cmd *SetID) error {
 	p := s.partitions[cmd.Partition]
 	switch {
-	case p == nil || p.Trashed():
+	case p == nil || p.Deleted():
 		return ErrUnknownPartition
 	case p.Refusal() != nil:
 		return p.Refusal()

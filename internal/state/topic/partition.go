@@ -37,6 +37,7 @@ type Partition struct {
 	copy       *copyState      // nil unless the partition is or was a mirror
 	ledger     *removal.Ledger // nil if it is empty
 	trailing   *trailingGaps   // nil until a transaction writes after StartAccounting
+	deletion   *DeleteSealed   // nil unless the partition is sealed
 
 	deadline.Place // in Partitions.due while it has a deadline
 

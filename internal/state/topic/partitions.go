@@ -37,6 +37,7 @@ type Partitions struct {
 	restoringHoles   map[shardPage]*holeChunk
 	restoringMarks   map[record.PartitionID]Marks
 	restoringLedgers map[record.PartitionID]*removal.Ledger
+	restoringSeals   map[shardPage]*DeleteSealed
 
 	restoringCopies     map[record.PartitionID]*copyState
 	restoringGaps       map[record.PartitionID]*Gaps
@@ -65,6 +66,7 @@ func NewPartitions() *Partitions {
 		restoringHoles:   map[shardPage]*holeChunk{},
 		restoringMarks:   map[record.PartitionID]Marks{},
 		restoringLedgers: map[record.PartitionID]*removal.Ledger{},
+		restoringSeals:   map[shardPage]*DeleteSealed{},
 		cut:              1,
 
 		restoringCopies:     map[record.PartitionID]*copyState{},
@@ -86,7 +88,7 @@ type LogStart struct {
 // Effects collects the changes that the caller must act on after commands and ticks. The caller
 // reuses it.
 type Effects struct {
-	Defined   []*Partition         // new, or under new settings
+	Defined   []*Partition         // new, under new settings, or sealed
 	Dropped   []record.PartitionID // gone with their data
 	LogStarts []LogStart           // raised log starts
 	// Compactions are the partitions that may be compacted further.
@@ -133,6 +135,8 @@ func (s *Partitions) Apply(now record.LogTime, term record.Term, cmd ShardComman
 		return s.setID(cmd)
 	case *Exclude:
 		return s.exclude(cmd, fx)
+	case *Seal:
+		return s.seal(cmd, fx)
 	}
 	return nil
 }
@@ -183,6 +187,9 @@ func (s *Partitions) defineTopic(now record.LogTime, base record.Epoch, d *Defin
 			s.touch(p)
 			p.epochBase = first
 		}
+		if p.Sealed() && p.deletion.Count != t.settings.TrashCount { // it is in the trash, or back from there
+			s.setDeletion(p, nil)
+		}
 		s.advance(p, pd.Generation)
 		s.noteOpened(now, p)
 		s.schedule(now, p)
@@ -218,6 +225,9 @@ func (s *Partitions) drop(d *Definition, fx *Effects) {
 		if p.ledger != nil {
 			s.changeLedger(p)
 		}
+		if p.Sealed() {
+			s.setDeletion(p, nil)
+		}
 		s.unschedule(p)
 		delete(s.partitions, p.id)
 		p.dropped = true
@@ -231,7 +241,7 @@ func (s *Partitions) drop(d *Definition, fx *Effects) {
 
 func (s *Partitions) deleteRecords(now record.LogTime, cmd *DeleteRecords, fx *Effects) error {
 	p := s.partitions[cmd.Partition]
-	if p == nil || p.Trashed() {
+	if p == nil || p.Deleted() {
 		return fmt.Errorf("%w: %d", ErrUnknownPartition, cmd.Partition)
 	}
 	if err := p.Refusal(); err != nil {

@@ -41,6 +41,7 @@ const (
 	pageAccounting    = 'A' // exists after StartAccounting; its id is 0
 	pageLedger        = 'R' // the removals of a partition
 	pageTrailingGaps  = 'T' // the gaps at the ends of a partition's segments
+	pageSeal          = 'S' // the deletion that a sealed partition waits for
 )
 
 func (k shardPage) appendKey(dst []byte) []byte {
@@ -118,6 +119,11 @@ func (s *Partitions) encodePage(dst []byte, k shardPage) ([]byte, bool) {
 		return p.trailing.encode(dst)
 	case pageMarks:
 		return p.encodeMarks(dst)
+	case pageSeal:
+		if !p.Sealed() {
+			return dst, false
+		}
+		return p.deletion.AppendFields(dst), true
 	}
 	return p.encodeSegments(dst, k.chunk)
 }
@@ -196,6 +202,8 @@ func (s *Partitions) RestorePage(key, value []byte) error {
 		s.restoringLedgers[record.PartitionID(k.id)] = removal.ReadLedger(&r)
 	case pageTrailingGaps:
 		s.restoringTrailing[record.PartitionID(k.id)] = readTrailingGaps(&r)
+	case pageSeal:
+		s.restoringSeals[k] = new(ReadDeleteSealed(&r))
 	case pageRecoveredEnds:
 		s.recoveredEnds = readRecoveredEnds(&r)
 	case pageShardTopic:
@@ -235,7 +243,7 @@ func parseShardPage(key []byte) (k shardPage, err error) {
 	length := map[byte]int{
 		pageShard: 1, pageShardTopic: 9, pagePartition: 9, pageSegments: 17, pageFencing: 9, pageOpen: 9, pageAborted: 17,
 		pageHoles: 17, pageMarks: 9, pageGaps: 9, pageGapOffsets: 17, pageCopy: 9, pageRecoveredEnds: 9,
-		pageAccounting: 9, pageLedger: 9, pageTrailingGaps: 9,
+		pageAccounting: 9, pageLedger: 9, pageTrailingGaps: 9, pageSeal: 9,
 	}
 	if len(key) == 0 || len(key) != length[key[0]] {
 		return k, fmt.Errorf("%w: %q is not a page of a shard's partitions", codec.ErrMalformed, key)
@@ -313,7 +321,7 @@ func (s *Partitions) Restored() error {
 	if err := s.adoptFencing(); err != nil {
 		return fmt.Errorf("restoring partitions: %w", err)
 	}
-	if err := cmp.Or(s.restoredTransactions(), s.adoptCopies(), s.adoptLedgers()); err != nil {
+	if err := cmp.Or(s.restoredTransactions(), s.adoptCopies(), s.adoptLedgers(), s.adoptSeals()); err != nil {
 		return fmt.Errorf("restoring partitions: %w", err)
 	}
 	s.adoptHoles()

@@ -49,8 +49,8 @@ func (s *Settings) withTrashCount(n TrashCount) *Settings {
 // none. It still takes transaction markers, or its readers would be blocked after a restore.
 func (p *Partition) Trashed() bool { return p.topic.settings.TrashCount.Trashed() }
 
-// Deleted reports whether clients must take the partition for deleted: it is dropped or in the trash.
-func (p *Partition) Deleted() bool { return p.dropped || p.Trashed() }
+// Deleted reports whether clients must take the partition for deleted: it is dropped, sealed or in the trash.
+func (p *Partition) Deleted() bool { return p.dropped || p.Sealed() || p.Trashed() }
 
 // SaveBindingsWith sets the function that supplies Trash.Bindings. It must give the same result on all replicas.
 func (c *Catalog) SaveBindingsWith(save func(ID) []byte) { c.saveBindings = save }

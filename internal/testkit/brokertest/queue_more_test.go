@@ -105,7 +105,7 @@ func TestQueueExclusiveConsumer(t *testing.T) {
 	if !errors.Is(b.ended, broker.ErrUnknownQueue) {
 		t.Errorf("the consumer of a deleted queue was told %v", b.ended)
 	}
-	if err := publish(t, n, queues.BatchInfo{}, Batch("x"), q); err != nil {
+	if err := publish(t, n, queues.BatchInfo{}, Batch("x"), q); !errors.Is(err, broker.ErrUnknownQueue) {
 		t.Errorf("publishing to a deleted queue: %v", err)
 	}
 	if c := work(t, n, q, nil); !errors.Is(c.err, broker.ErrUnknownQueue) {
