@@ -38,6 +38,8 @@ const (
 	RedisLosses
 	// Intents means that a transaction over several shards can store its intent.
 	Intents
+	// Seals means that a conditional deletion is decided by the shard, which seals the partition.
+	Seals
 	capabilities
 )
 
@@ -52,6 +54,7 @@ var levels = [capabilities]uint32{
 	UndecodableAccepted:  4,
 	RedisLosses:          4,
 	Intents:              4,
+	Seals:                4,
 }
 
 // Level returns the feature level that brings the capability.
