@@ -1,6 +1,10 @@
 package broker
 
-import "context"
+import (
+	"context"
+
+	"github.com/polylog-mq/polylog/internal/lib/clock"
+)
 
 // The broker's operations take a callback, so that a connection can have many in flight
 // without a goroutine for each. The functions here block until that callback is called. They
@@ -8,10 +12,13 @@ import "context"
 
 // Await calls start(done), waits for done to be called, and returns the error passed to it.
 // done must be called exactly once.
-func Await(start func(done func(error))) error {
+func Await(start func(done func(error))) error { return AwaitOn(nil, start) }
+
+// AwaitOn is Await for code that also runs in the simulator; see clock.Parker.
+func AwaitOn(c clock.Clock, start func(done func(error))) error {
 	answered := make(chan error, 1)
 	start(func(err error) { answered <- err })
-	return <-answered
+	return clock.Receive(c, answered)
 }
 
 // AwaitValue is Await for an operation that has a result.

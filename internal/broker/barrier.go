@@ -72,7 +72,7 @@ func (b *Broker) AdmitChange(id record.ShardID, gone func() bool) (err error) {
 	if id == record.MetadataShard {
 		err = b.Metadata.AwaitDefinitions()
 	} else {
-		err = Await(func(done func(error)) { b.ReadBarrier(id, done) })
+		err = AwaitOn(b.node.Clock, func(done func(error)) { b.ReadBarrier(id, done) })
 	}
 	if b.node.Clock.Mono()-began >= shard.AbandonDelay && gone() {
 		return ErrAbandoned

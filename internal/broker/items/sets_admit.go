@@ -3,6 +3,7 @@ package items
 import (
 	"errors"
 
+	"github.com/polylog-mq/polylog/internal/lib/clock"
 	"github.com/polylog-mq/polylog/internal/state/item"
 )
 
@@ -37,6 +38,6 @@ func (x *Items) admitToSet(k item.Key, operations []item.Operation) (growth int6
 		growth = bytes
 		decided <- err
 	})
-	err = <-decided
+	err = clock.Receive(x.node.Clock, decided)
 	return growth, err
 }

@@ -3,6 +3,7 @@ package keylocks
 import (
 	"slices"
 
+	"github.com/polylog-mq/polylog/internal/lib/clock"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
@@ -50,7 +51,7 @@ func (l *Locks) Lock(exclusive, shared []Key) *Hold {
 	h.local.granted = h.resume
 	l.table.enqueue(&h.local)
 	l.mu.Unlock()
-	<-h.proceed
+	clock.Receive(l.o.Clock, h.proceed)
 	for _, node := range others[self:] {
 		h.lockAt(node)
 	}
@@ -77,7 +78,7 @@ func (h *Hold) lockAt(node record.NodeID) {
 		h.resume()
 	}
 	l.unlock()
-	<-h.proceed
+	clock.Receive(l.o.Clock, h.proceed)
 }
 
 func (h *Hold) resume() {

@@ -88,7 +88,7 @@ func (l *Locks) Share(keys ...Key) {
 	l.noteUse(len(keys))
 	l.table.enqueue(r)
 	l.mu.Unlock()
-	<-granted
+	clock.Receive(l.o.Clock, granted)
 }
 
 // Unshare releases shared locks, which may have been taken by several calls. It does not block.

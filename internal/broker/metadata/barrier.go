@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/lib/clock"
 	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/replica"
 )
@@ -104,6 +105,9 @@ func (x *Metadata) AwaitDefinitionsContext(ctx context.Context) error {
 		}
 		answer <- err
 	})
+	if ctx.Done() == nil {
+		return clock.Receive(x.node.Clock, answer)
+	}
 	select {
 	case err := <-answer:
 		return err

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 
+	"github.com/polylog-mq/polylog/internal/lib/clock"
 	"github.com/polylog-mq/polylog/internal/lib/codec"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
@@ -148,7 +149,7 @@ func (s *Shard) answer(g *replica.Group, q Query, fresh bool, done func(error)) 
 func (n *Node) AwaitQuery(id record.ShardID, q Query, f Freshness) error {
 	answered := make(chan error, 1)
 	n.Query(id, q, f, func(err error) { answered <- err })
-	return <-answered
+	return clock.Receive(n.Clock, answered)
 }
 
 // QueryAll asks every data shard a query from create, and passes done the queries in the order of

@@ -26,6 +26,9 @@ const (
 // HungUp reports whether the client has closed a TCP connection, even if bytes that have arrived
 // are unread. It does not block. It is false for nil and where the system cannot tell.
 func HungUp(nc net.Conn) bool {
+	if simulated, ok := nc.(interface{ HungUp() bool }); ok {
+		return simulated.HungUp()
+	}
 	closed, err := inspectSocket(nc, peerClosed)
 	return closed || err != nil
 }

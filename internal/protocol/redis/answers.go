@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 
 	"github.com/polylog-mq/polylog/internal/lib/budget"
+	"github.com/polylog-mq/polylog/internal/lib/clock"
 	"github.com/polylog-mq/polylog/internal/protocol/redis/resp"
 )
 
@@ -80,7 +81,7 @@ func (a *answers) ended() {
 
 // wait returns when no operation is in flight. A session that may block first calls the given
 // function, which may complete some operations.
-func (a *answers) wait(help func()) {
+func (a *answers) wait(c clock.Clock, help func()) {
 	if a.under.Load() == 1 {
 		return
 	}
@@ -89,7 +90,7 @@ func (a *answers) wait(help func()) {
 	}
 	if a.under.Add(-1) > 0 {
 		a.suspend(needsBroker)
-		<-a.all
+		clock.Receive(c, a.all)
 	}
 	a.under.Store(1)
 }

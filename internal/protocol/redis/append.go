@@ -155,7 +155,7 @@ func (s *session) settle() {
 	if len(s.flying) > 0 {
 		s.beginWrite()
 	}
-	s.wait(s.help)
+	s.wait(s.server.opts.Clock, s.help)
 	s.endWrite()
 	s.retryDeleted()
 	if s.server.keyLocks.Unshare(keys...); cap(keys) <= maxOpen {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/lib/budget"
+	"github.com/polylog-mq/polylog/internal/lib/clock"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
 	"github.com/polylog-mq/polylog/internal/protocol/redis/fields"
 	"github.com/polylog-mq/polylog/internal/protocol/redis/resp"
@@ -264,7 +265,7 @@ func (c *conn) pause() error {
 		return nil
 	}
 	c.session.leavePoller()
-	if <-c.room; c.drained.Load() {
+	if clock.Receive(c.session.server.opts.Clock, c.room); c.drained.Load() {
 		return errDraining
 	}
 	return nil

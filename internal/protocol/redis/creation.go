@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/lib/clock"
 	"github.com/polylog-mq/polylog/internal/lib/immutable"
 	"github.com/polylog-mq/polylog/internal/state/item"
 )
@@ -36,7 +37,7 @@ func (s *session) createStream(key []byte) (created bool, err error) {
 		return created, err
 	}
 	lock := s.creationLock(key)
-	lock.Lock()
+	clock.Lock(s.server.opts.Clock, lock)
 	defer lock.Unlock()
 	if i, err := s.value(key); i != nil || err != nil {
 		return false, cmp.Or(err, item.ErrWrongType)
@@ -53,7 +54,7 @@ func (s *session) awaitValue(key []byte, mayCreate bool, do func(done func(error
 	}
 	if !s.server.inCluster() {
 		lock := s.creationLock(key)
-		lock.RLock()
+		clock.RLock(s.server.opts.Clock, lock)
 		defer lock.RUnlock()
 	}
 	if _, is := s.server.find(s.tenant, key); is != nothing {

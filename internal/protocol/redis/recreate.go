@@ -72,7 +72,7 @@ func (s *session) retryBatch(a *adding) {
 			a.part, a.Conditions.Trim = st.part, t.Trim
 			s.proposeBatch(a)
 			s.beginWrite()
-			s.wait(s.help)
+			s.wait(s.server.opts.Clock, s.help)
 			s.endWrite()
 			return
 		}

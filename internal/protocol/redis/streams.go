@@ -204,7 +204,7 @@ func (s *session) create(key []byte) (st *stream, ok bool) {
 func (s *session) await(do func(done func(error))) error {
 	s.leavePoller()
 	s.beginWrite()
-	err := broker.Await(func(done func(error)) {
+	err := broker.AwaitOn(s.server.opts.Clock, func(done func(error)) {
 		do(done)
 		if len(s.flying) > 0 {
 			s.help() // appends submitted without a wake-up keep the loop asleep even if it gets more work

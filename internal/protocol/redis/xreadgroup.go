@@ -197,7 +197,7 @@ func (s *session) deliver(g *redisgroups.Group, x *groupRead, most, full int) (i
 			g.Deliver(s.client(), &d.Delivery)
 		}
 		s.beginWrite()
-		s.wait(func() {}) // no help is needed: a proposal wakes the loop
+		s.wait(s.server.opts.Clock, func() {}) // no help is needed: a proposal wakes the loop
 		s.endWrite()
 		s.noteOutcome(d.err)
 		s.B = append(s.B[:mark], s.B[d.bounds[d.got.Skipped]:d.bounds[d.got.Skipped+d.got.N]]...)
