@@ -23,7 +23,7 @@ func (o Options) OnlyAccounting() Options {
 	o.Accounting, o.Pace = true, time.Second
 	o.Producers, o.Plain, o.Readers, o.Members = 1, 0, 1, 1
 	o.MixedMembers, o.Admins, o.Fuzzers, o.Putters, o.TxnProducers, o.Keyed, o.Queues = 0, 0, 0, 0, 0, 0, 0
-	o.SortedSets, o.Schemas, o.Jobs, o.Connectors = false, false, false, false
+	o.SortedSets, o.Schemas, o.Jobs, o.Connectors, o.Multi = false, false, false, false, false
 	o.Streams = o.Seed%8 == 1
 	if o.ShareConsumers = 0; o.Seed%4 == 2 {
 		o.ShareConsumers = 1

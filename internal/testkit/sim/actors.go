@@ -17,6 +17,9 @@ func (w *world) makeActors() {
 		w.makeConnectClient().begin()
 	case w.o.Accounting:
 		w.makeAccountingActors()
+	case w.o.MultiOnly:
+		w.makeQueueActors()
+		w.makeMultiClients().begin()
 	default:
 		w.makeUsualActors()
 	}
@@ -87,6 +90,9 @@ func (w *world) makeUsualActors() {
 	}
 	if w.o.SortedSets {
 		w.actors = append(w.actors, &delayQueue{w: w})
+	}
+	if w.o.Multi {
+		w.makeMultiClients()
 	}
 	if w.o.Trash {
 		w.actors = append(w.actors, &trashClient{w: w})

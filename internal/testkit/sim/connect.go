@@ -56,7 +56,7 @@ func (o Options) withConnectors() Options {
 
 // OnlyConnectors returns the options with connectors in place of all other clients.
 func (o Options) OnlyConnectors() Options {
-	o.Connect, o.Queues, o.Putters = true, 0, 0
+	o.Connect, o.Queues, o.Putters, o.Multi = true, 0, 0, false
 	return o.withConnectors()
 }
 

@@ -1,6 +1,8 @@
 package sim
 
 import (
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
@@ -29,10 +31,12 @@ const proxyTimeout = 5 * time.Second
 // silent reports whether, since the given time, some node was disconnected from n for long
 // enough to revoke n's leases.
 func (n *node) silent(since time.Duration) bool {
-	now := n.w.clock.Mono()
+	lapsed := func(from, to *node) bool {
+		x := n.w.connections[[2]record.NodeID{from.id, to.id}]
+		return x != nil && (x.forgotten > since || x.session == 0 && n.w.clock.Mono()-x.lost >= proxyTimeout)
+	}
 	for _, o := range n.w.nodes {
-		x := n.w.connections[[2]record.NodeID{o.id, n.id}]
-		if x != nil && (x.forgotten > since || x.session == 0 && now-x.lost >= proxyTimeout) {
+		if lapsed(o, n) || n.w.o.Multi && lapsed(n, o) {
 			return true
 		}
 	}
@@ -53,7 +57,9 @@ func (p *process) connect(to record.NodeID) *connection {
 		w.after(upTo(w.net, w.o.NetDelay), x.dial)
 	}
 	if x.dialer = p.n; x.session != 0 && x.ends[0] != p { // the session of a previous process
-		x.session = 0
+		if x.session = 0; w.o.Multi {
+			x.ends[1].tellLinked(x.from, 0)
+		}
 		w.after(upTo(w.net, w.o.NetDelay), x.dial)
 	}
 	return x
@@ -126,11 +132,35 @@ func (x *connection) broken() bool {
 }
 
 // tell notifies the sending node of a new session. A session of 0 means that the previous
-// session has ended.
+// session has ended. Key locks rely on more of the real transport, so with Options.Multi both nodes are
+// notified, and see a link only while both of its connections exist.
 func (x *connection) tell(session uint64) {
 	x.w.disturb(0)
-	if p := x.ends[0]; p != nil {
-		p.run(func() { p.peers.o.Worker.Linked(x.to, session) })
+	if x.w.o.Multi {
+		back := x.w.connections[[2]record.NodeID{x.to, x.from}]
+		if session == 0 || back == nil || back.session == 0 || back.ends != [2]*process{x.ends[1], x.ends[0]} {
+			x.ends[1].tellLinked(x.from, 0)
+			session = 0
+		} else {
+			x.ends[1].tellLinked(x.from, back.session)
+		}
+	}
+	x.ends[0].tellLinked(x.to, session)
+}
+
+func (p *process) tellLinked(node record.NodeID, session uint64) {
+	if p != nil {
+		p.run(func() { p.peers.o.Worker.Linked(node, session) })
+	}
+}
+
+// resetBroken stands for the transport's heartbeats. Without it an idle connection to a dead node would last, and with it
+// that node's key locks.
+func (w *world) resetBroken() {
+	for _, ends := range slices.SortedFunc(maps.Keys(w.connections), func(a, b [2]record.NodeID) int { return slices.Compare(a[:], b[:]) }) {
+		if x := w.connections[ends]; x.session != 0 && x.broken() {
+			x.reset(time.Second)
+		}
 	}
 }
 

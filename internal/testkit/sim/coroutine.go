@@ -6,6 +6,8 @@ import (
 	"runtime/debug"
 	"slices"
 	"time"
+
+	"github.com/polylog-mq/polylog/internal/cluster/membership"
 )
 
 // coroutine is background work of a process that may block. It runs only while the
@@ -16,6 +18,8 @@ type coroutine struct {
 	yield func(time.Duration) bool
 	// wakes is set while the coroutine waits for an event, and reports whether that has happened.
 	wakes func() bool
+	// parks is set once the coroutine has waited through parkingClock, and unwinding once it is being stopped there.
+	parks, unwinding bool
 }
 
 // spawn starts work as a coroutine, in an event of its own.
@@ -24,7 +28,7 @@ func (p *process) spawn(work func()) {
 		c := &coroutine{}
 		c.next, c.stop = iter.Pull(func(yield func(time.Duration) bool) {
 			defer func() { // iter.Pull would pass the panic on without its stack
-				if v := recover(); v != nil && v != (processEnded{}) {
+				if v := recover(); v != nil && v != (processEnded{}) && !c.unwinding {
 					p.n.w.fail("panic: %v\n%s", v, debug.Stack())
 				}
 			}()
@@ -66,13 +70,38 @@ func (p *process) wake() bool {
 // Outside a coroutine no time can pass, so it returns at once.
 func (p *process) sleep(d time.Duration) bool { return p.running == nil || p.running.yield(d) }
 
-// stopCoroutines runs the sleeping coroutines to their end.
-func (p *process) stopCoroutines() {
+// stopCoroutines runs the sleeping coroutines to their end: those that park, or the others.
+func (p *process) stopCoroutines(parking bool) {
 	for _, c := range p.coroutines {
-		p.running = c
-		c.stop()
+		if c.parks == parking {
+			p.running, c.unwinding = c, parking
+			c.stop()
+		}
 	}
-	p.running, p.coroutines = nil, nil
+	p.running = nil
+	p.coroutines = slices.DeleteFunc(p.coroutines, func(c *coroutine) bool { return c.parks == parking })
+}
+
+// parkingClock is the clock of a process for code that blocks through clock.Parker.
+type parkingClock struct {
+	*membership.Clock
+	p *process
+}
+
+func (p *process) parkingClock() parkingClock { return parkingClock{p.clock(), p} }
+
+// Park implements clock.Parker.
+func (k parkingClock) Park(try func() bool) {
+	if try() {
+		return
+	}
+	c := k.p.running
+	if c == nil {
+		panic("a call outside a coroutine would block the simulator")
+	}
+	if c.wakes, c.parks = try, true; !c.yield(0) {
+		panic(processEnded{})
+	}
 }
 
 // tasks implements clock.Scheduler with the coroutines of a process.

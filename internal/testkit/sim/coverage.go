@@ -27,6 +27,8 @@ type Coverage struct {
 	SnapshotsResumed, SlotsAhead     int // of the PostgreSQL source
 	Evicted, FencedWrites            int // sessions of its earlier tasks; transactions of the PostgreSQL sink
 	Jobs, Reclaimed                  int // stream entries acknowledged, and redelivered
+	Multis, MultisInDoubt            int // Redis transactions that were checked: acknowledged, and not
+	Overwrites                       int // of a key of a Redis transaction that had begun and was in doubt
 	Fuzzed                           int // invalid commands from fuzzers
 	Faults, Crashes                  int
 	Elections                        int // terms with a leader or a candidate
@@ -127,6 +129,9 @@ func (c *Coverage) counters() []counter {
 		{"mirrored batches", &c.MirroredBatches, 0, 0},
 		{"mirrored offsets", &c.MirroredOffsets, 0, 0},
 		{"reclaimed", &c.Reclaimed, 2, 2},
+		{"Redis transactions", &c.Multis, 0, 0},
+		{"in doubt", &c.MultisInDoubt, 0, 0},
+		{"overwritten in doubt", &c.Overwrites, 0, 0},
 		{"invalid requests", &c.Fuzzed, 10, 10},
 		{"faults", &c.Faults, 4, 6},
 		{"crashes", &c.Crashes, 2, 6},
@@ -224,7 +229,9 @@ func (c Coverage) Short(o Options) string {
 		return "no batch or no offset of the mirror was checked"
 	case o.Connect && c.Captured == 0:
 		return "no record of a connector was checked"
-	case !o.SQL && !o.Mirror && !o.Connect && c.Acked < int(o.Safety.Minutes()*minAckedPerMinute):
+	case o.MultiOnly && c.Multis == 0:
+		return "no Redis transaction was checked"
+	case !o.SQL && !o.Mirror && !o.Connect && !o.MultiOnly && c.Acked < int(o.Safety.Minutes()*minAckedPerMinute):
 		return fmt.Sprintf("only %d records were acknowledged", c.Acked)
 	case o.Accounting && c.Removals == 0:
 		return "no removal was checked"

@@ -31,7 +31,7 @@ var mirrorBugs = map[fault.Bug]string{
 // OnlyMirror returns the options with a mirror in place of all other clients. It is promoted in even seeds, and
 // fails over in odd ones.
 func (o Options) OnlyMirror() Options {
-	o.Mirror, o.Jobs, o.Queues, o.Putters = true, true, 0, 0
+	o.Mirror, o.Jobs, o.Queues, o.Putters, o.Multi = true, true, 0, 0, false
 	return o
 }
 

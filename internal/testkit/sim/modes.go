@@ -27,6 +27,7 @@ var Focuses = []Focus{
 		"accounting", "run only light clients whose messages are removed for every reason",
 		Options.OnlyAccounting, func(o Options) bool { return o.Accounting },
 	},
+	{"multi", "run only clients of Redis transactions, under frequent faults", Options.OnlyMulti, func(o Options) bool { return o.MultiOnly }},
 }
 
 // focusFlag returns the flag that selects the run's focus, with a leading space, or "".

@@ -18,6 +18,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/cluster/membership"
 	"github.com/polylog-mq/polylog/internal/lib/clock"
 	"github.com/polylog-mq/polylog/internal/lib/osfs"
+	"github.com/polylog-mq/polylog/internal/protocol/redis"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
 	sqlstore "github.com/polylog-mq/polylog/internal/sql/store"
@@ -111,6 +112,7 @@ type process struct {
 	jobs          *job.Runtime
 	workerStalled time.Duration
 	connectors    *connect.Service // nil unless the run has connectors
+	redis         *redis.Server    // nil unless the run has Redis transactions, and until the node serves
 	// backup is nil unless the run has object storage. Of the coroutines, only running is not asleep.
 	backup     *backup.Backup
 	coroutines []*coroutine
@@ -299,12 +301,13 @@ func (p *process) end() error {
 		return nil
 	}
 	p.ended = true
-	if p.stopCoroutines(); p.backup != nil {
+	if p.stopCoroutines(false); p.backup != nil {
 		p.backup.Close()
 	}
 	if p.host != nil {
 		p.host.Close()
 	}
+	p.stopCoroutines(true) // only now, because an unwound Redis session cannot take the host's last answers
 	return p.store.Close()
 }
 

@@ -58,6 +58,8 @@ type Options struct {
 	Queues          int           // number of queues besides "jobs"; 0 disables all queues
 	Streams         bool          // clients of Redis' streams
 	SortedSets      bool          // clients of a sorted set
+	Multi           bool          // clients of Redis transactions
+	MultiOnly       bool          // see OnlyMulti
 	Trash           bool          // a client of the trash
 	Schemas         bool          // a client of the schema registry
 	Jobs            bool          // jobs and their clients
@@ -128,6 +130,7 @@ func Derive(seed uint64, nodes int) Options {
 		TxnProducers: rng.IntN(3), Keyed: rng.IntN(3), Queues: rng.IntN(3),
 		Grows:          nodes == 1 && rng.IntN(3) == 0,
 		Putters:        []int{0, 0, 0, 3}[seed%4],
+		Multi:          seed%5 == 0 || seed%5 == 3,
 		ShareConsumers: []int{0, 0, 3}[seed%3],
 		MixedMembers:   []int{0, 2, 3}[rng.IntN(3)],
 		GroupBytes:     []int64{0, 0, 8 << 10}[rng.IntN(3)],
@@ -169,6 +172,9 @@ func (o Options) String() string {
 		o.SyncTime, o.Survival, o.FaultEvery, o.Grows, o.Level, o.Pinned)
 	if o.scales() {
 		text += fmt.Sprintf(" start=%d racks=%d repair=%v manual=%v load=%v", o.Start, o.Racks, o.RepairAfter, o.Manual, o.load.Window)
+	}
+	if o.Multi {
+		text += " multi=true"
 	}
 	if o.UnequalDisks {
 		text += " disks=unequal"

@@ -53,6 +53,8 @@ var scenarios = []scenario{
 	{"restored-rewind", tiered(60*time.Second, oneNode), (*world).restoreRewound},
 	{"trash", func(o *Options) { o.Queues, o.Shards, o.KeepLog = 0, 2, 1 }, (*world).useTrash},
 	{"trash-on-full-disk", func(o *Options) { o.Queues, o.Safety = 0, 20*time.Second }, (*world).fillDiskWithTrash},
+	{"redis-transactions", busyTransactions(3), (*world).interruptTransactions},
+	{"single-redis-transactions", busyTransactions(1), (*world).interruptTransactions},
 	{"schema-ids", withoutQueues, (*world).registerSchemas},
 	{"sns", func(o *Options) { o.Queues, o.Shards, o.Safety = 0, 3, 40*time.Second }, (*world).notifyOverPowerCuts},
 	{"legacy-query", func(o *Options) { o.Queues, o.Jobs, o.Safety = 0, true, 25*time.Second }, (*world).continueLegacyQuery},

@@ -114,6 +114,21 @@ func TestConnectorSeeds(t *testing.T) {
 	}
 }
 
+// TestMultiSeeds runs Redis transactions under random faults, on one node and on three. Each run must be repeatable.
+func TestMultiSeeds(t *testing.T) {
+	for _, nodes := range Sizes(0) {
+		o := Derive(*from, nodes).OnlyMulti()
+		o.Safety = 40 * time.Second
+		r := Run(o)
+		if r.compare(o, Run(o)); r.Failure != nil {
+			t.Fatal(r.Failure)
+		}
+		if r.Coverage.Multis == 0 {
+			t.Errorf("the run has checked no transaction: %v", r.Coverage)
+		}
+	}
+}
+
 // TestTierSeeds runs the usual clients with object storage, and restores some of the cuts.
 func TestTierSeeds(t *testing.T) {
 	for _, nodes := range Sizes(0) {

@@ -18,7 +18,7 @@ import (
 
 // OnlySQL returns the options with persistent SQL queries in place of all other clients.
 func (o Options) OnlySQL() Options {
-	o.SQL, o.Jobs, o.Queues, o.Putters = true, true, 0, 0
+	o.SQL, o.Jobs, o.Queues, o.Putters, o.Multi = true, true, 0, 0, false
 	return o
 }
 

@@ -142,7 +142,7 @@ func (p *process) open() error {
 		KeepLog: o.KeepLog, KeepLogForSlow: 4 * o.KeepLog, EntryBytes: 8 << 10, GroupBytes: o.GroupBytes, Fatal: p.members.HostFailed,
 	})
 	bo := broker.Options{
-		Node: n.id, Store: p.store, Host: p.host, Clock: p.clock(), Rand: n.w.seeded(), Logger: p.logger,
+		Node: n.id, Store: p.store, Host: p.host, Clock: p.parkingClock(), Rand: n.w.seeded(), Logger: p.logger,
 		Shards: o.Shards, Level: p.level, Joins: p.folder.Shards, Gateway: p.folder.Gateway, Sparse: p.folder.Sparse,
 		Background: func(f func()) { f() }, Observer: dispatches{&n.w.queues},
 	}
@@ -205,6 +205,9 @@ func (p *process) serve() {
 		}
 	}
 	p.members.Ready()
+	if p.n.w.o.Multi {
+		p.startRedis()
+	}
 	p.n.listened = true
 }
 

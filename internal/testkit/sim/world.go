@@ -43,6 +43,7 @@ type world struct {
 	reshards  *resharding   // nil without putters
 	mirror    *mirrorClient // nil without a mirror
 	tiering   *tiering      // nil without object storage
+	multi     *multiClients // nil without Redis transactions
 	// connect is nil without connectors.
 	connect *connectClient
 	// guests are other clusters that share this world's clock and bucket.
