@@ -186,6 +186,10 @@ stops: build ## three nodes get SIGTERM together, STOPS=300 times
 sql-crash: build ## kill -9 while SQL queries run, ROUNDS times on one node and on three
 	$(E2E) -timeout 90m -v ./cluster -run TestSQLSurvivesKills -sql-kills $(ROUNDS)
 
+redis-crash: build ## kill -9 during Redis transactions, ROUNDS times on one node and on three
+	$(E2E) -timeout 90m -v ./crash -run TestRedisTransactionsSurviveKills -rounds $(ROUNDS)
+	$(E2E) -timeout 90m -v ./cluster -run TestRedisTransactionsSurviveKills -redis-kills $(ROUNDS)
+
 sql-state: build ## a query with STATE_MIB=1024 of state: a failover on three nodes, and a tenth of that as sql.memory
 	$(E2E) -timeout 90m -v ./cluster -run TestSQLState -sql-state $(or $(STATE_MIB),1024)
 
