@@ -42,7 +42,8 @@ func (o loads) comparison() *runner.Comparison {
 		Name: "redis", Title: "Polylog and Redis, side by side",
 		About: "Polylog and Redis with appendfsync always sync before they answer; with everysec a crash loses about a second, " +
 			"without AOF everything. Redis never rewrites its file here. Entries have one field of 100 B, and 50 clients work on one stream: " +
-			"those of redis-benchmark where the line says so, else of go-redis. Memory is compared while the large stream is there.",
+			"those of redis-benchmark where the line says so, else of go-redis. In the lines with MULTI, each client has keys of its own. " +
+			"Memory is compared while the large stream is there.",
 		Peers: []runner.Peer{redis(always, "always"), redis(everysec, "everysec"), redis(volatile, "")},
 		Lines: []runner.Line{
 			line("XADD, redis-benchmark, pipeline 1", o.tool(1, 80_000)),
@@ -51,6 +52,10 @@ func (o loads) comparison() *runner.Comparison {
 			line("XADD, pipeline 1", o.adds(1, 0)),
 			line("XADD, pipeline 16", o.adds(16, 0)),
 			line("XADD MAXLEN ~, pipeline 64", o.adds(64, 100_000)),
+			line("MULTI, XADD to three streams, 1 client", o.transactions(1, threeStreams)),
+			line("MULTI, XADD to three streams, 50 clients", o.transactions(clients, threeStreams)),
+			line("MULTI, XADD and INCR, 1 client", o.transactions(1, streamAndCounter)),
+			line("MULTI, XADD and INCR, 50 clients", o.transactions(clients, streamAndCounter)),
 			line("XREADGROUP and XACK, 1 at a time", o.group(1, 40_000)),
 			line("XREADGROUP and XACK, 100 at a time", o.group(100, 500_000)),
 			line("XREAD, 100 blocked readers", o.fanOut),
