@@ -30,7 +30,7 @@ func (a *App) healthCommand() *cobra.Command {
 		Use: "health", Short: "Show whether the server is healthy and its consumers keep up", Args: arguments(0, 0),
 		Long: "Run all health checks. The exit code is 1 if any is critical; warnings do not affect it.\n" +
 			"The worst findings follow the table, each with its cause, evidence and next step. -o wide and -o json list\n" +
-			"all findings and notes. 'polylog check' runs one check, with thresholds of your own.",
+			"all findings and notes. 'polylog check' runs one check, with thresholds of your own, and shows all its findings.",
 		Example: "  polylog health --watch\n  polylog health --exit-when-healthy     in a script, after a restart",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if watch || untilHealthy {
@@ -74,7 +74,7 @@ func (a *App) showHealth(h apitypes.Health, heading string) error {
 	})
 }
 
-// shownFindings is how many findings 'health' explains without -o wide.
+// shownFindings is how many findings 'health' explains without -o wide. A report of one check has them all.
 const shownFindings = 5
 
 func showFindings(w io.Writer, h *apitypes.Health, wide bool) {
@@ -85,15 +85,22 @@ func showFindings(w io.Writer, h *apitypes.Health, wide bool) {
 	critical := func(f *apitypes.Finding) int { return strings.Count(f.Severity, apitypes.StatusCritical) }
 	slices.SortStableFunc(found, func(x, y apitypes.Finding) int { return cmp.Or(critical(&y)-critical(&x), y.Harm.Compare(x.Harm)) })
 	all := slices.Concat(found, h.Muted, h.Notes)
+	problems := len(found) + len(h.Muted)
 	shown := all
-	if !wide {
-		shown = all[:min(len(found)+len(h.Muted), shownFindings)]
+	if !wide && len(h.Checks) == 1 {
+		shown = all[:problems]
+	} else if !wide {
+		shown = all[:min(problems, shownFindings)]
 	}
 	for i := range shown {
 		showFinding(w, &shown[i])
 	}
-	if len(shown) < len(all) {
-		fmt.Fprintf(w, "\n%d more (notes: %d); -o wide lists all\n", len(all)-len(shown), len(h.Notes))
+	switch {
+	case len(shown) < problems:
+		fmt.Fprintf(w, "\nThese are the worst %d of %d findings. Add -o wide to see all, or run 'polylog check %s' for those of one check.\n",
+			len(shown), problems, cmp.Or(all[len(shown)].Check, "NAME"))
+	case len(shown) < len(all):
+		fmt.Fprintf(w, "\nAdd -o wide to see %s.\n", plural(len(h.Notes), "note"))
 	}
 }
 

@@ -133,14 +133,29 @@ func AMQPConnections(ctx context.Context, n Node) []amqp.ConnectionInfo {
 
 // DescribeHolder names a session's connection and channel, or only its node unless the connection is visible.
 func DescribeHolder(connections []amqp.ConnectionInfo, id queues.SessionID, visible func(*amqp.ConnectionInfo) bool) string {
+	if c, ch := findSession(connections, id); c != nil && visible(c) {
+		return fmt.Sprintf("%s at %s, channel %d", cmp.Or(c.User, "the server"), c.Client, ch.Number)
+	}
+	return fmt.Sprintf("a consumer at node %d", id.Node)
+}
+
+// HolderName returns the name that a session's client has given its connection, or "".
+func HolderName(connections []amqp.ConnectionInfo, id queues.SessionID) string {
+	if c, _ := findSession(connections, id); c != nil {
+		return DescribeAMQPConnection(c).GivenName
+	}
+	return ""
+}
+
+func findSession(connections []amqp.ConnectionInfo, id queues.SessionID) (*amqp.ConnectionInfo, *amqp.ChannelInfo) {
 	for i := range connections {
 		c := &connections[i]
-		if c.Node != amqp.NameOfNode(id.Node) || !visible(c) {
+		if c.Node != amqp.NameOfNode(id.Node) {
 			continue
 		}
 		if at := slices.IndexFunc(c.Channels, func(ch amqp.ChannelInfo) bool { return ch.Session == id.Number }); at >= 0 {
-			return fmt.Sprintf("%s at %s, channel %d", cmp.Or(c.User, "the server"), c.Client, c.Channels[at].Number)
+			return c, &c.Channels[at]
 		}
 	}
-	return fmt.Sprintf("a consumer at node %d", id.Node)
+	return nil, nil
 }

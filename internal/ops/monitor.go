@@ -60,12 +60,16 @@ func (o *Operator) VisibleFindings(j *health.Judgement) (visible []health.Findin
 		if !monitors && (f.Code == health.QueryHeldBack || !o.mayDescribeObject(f.Object)) {
 			continue
 		}
+		facts := len(f.Evidence)
 		f.Evidence = slices.DeleteFunc(slices.Clone(f.Evidence), func(x health.Fact) bool {
 			if x.Content && !administers && (f.Object.Vhost != o.Tenant || !o.MayReadContent(f.Object)) {
 				return true
 			}
 			return !monitors && (x.Connection || x.Topic != "" && o.Authorize(access.Describe, access.Topic, x.Topic) != nil)
 		})
+		if len(f.Evidence) < facts {
+			f.Message = cmp.Or(f.Redacted, f.Message)
+		}
 		visible = append(visible, f)
 	}
 	return visible

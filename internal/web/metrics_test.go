@@ -245,7 +245,7 @@ func TestHealthChecks(t *testing.T) {
 		want   string
 	}{
 		{"/healthz", 200, `"warning"`}, // a warning fails only a check that the request names
-		{"/healthz?checks=disk,dead-letters", 503, `"\"failed\" holds 1"`},
+		{"/healthz?checks=disk,dead-letters", 503, `"\"failed\" holds 1 dead letter`},
 		{"/v1/health?checks=dead-letters", 200, `"healthy": false`},
 		{"/healthz?checks=dead-letters&max-messages=1", 200, "1 waiting"},
 		{"/healthz?checks=dead-letters&name=work", 503, "there is no dead-letter queue"},

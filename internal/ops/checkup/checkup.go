@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/lib/fault/envfault"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
@@ -60,6 +61,7 @@ type round struct {
 	queries func() []sql.TenantQuery
 	queues  func() (*queueSurvey, error)
 	targets func() ([]target, error)
+	sources func() map[*queues.Queue][]*queues.Queue // of dead letters, by their target
 
 	transactions func() map[int64]string
 }
@@ -71,6 +73,7 @@ func newRound(ctx context.Context, n ops.Node, asked *Request) *round {
 	c.queries = sync.OnceValue(func() []sql.TenantQuery { return n.SQL().PersistentQueries(ctx) })
 	c.queues = sync.OnceValues(func() (*queueSurvey, error) { return c.surveyQueues(ctx) })
 	c.targets = sync.OnceValues(func() ([]target, error) { return c.surveyTargets(ctx) })
+	c.sources = sync.OnceValue(func() map[*queues.Queue][]*queues.Queue { return ops.DeadLetterQueues(ctx, c.broker) })
 	c.transactions = sync.OnceValue(func() map[int64]string { return c.nameTransactions(ctx) })
 	c.links = sync.OnceValues(func() ([]ops.LinkStatus, error) {
 		ctx, cancel := context.WithTimeout(ctx, ops.RefreshTimeout)

@@ -1,6 +1,7 @@
 package checkup
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -8,10 +9,12 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/deadletter"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/broker/sharegroups"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/health"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/record/removal"
 )
 
 func observeDeadLetters(ctx context.Context, c *round) (string, error) {
@@ -98,13 +101,37 @@ type target struct {
 	chained bool
 }
 
+func isChained(target *queues.Queue, sources []*queues.Queue) bool {
+	s := target.Settings()
+	return s != nil && s.DeadLetter && !slices.Contains(sources, target)
+}
+
+// retries reports whether a target's message TTL passes its dead letters on. A dead letter loses its own TTL.
+func retries(target *queues.Queue, sources []*queues.Queue) bool {
+	s := target.Settings()
+	return s != nil && s.MessageTTL >= 0 && isChained(target, sources)
+}
+
+// retrying returns how many messages wait in the retry queues of each source.
+func (c *round) retrying() map[*queues.Queue]int64 {
+	waiting := map[*queues.Queue]int64{}
+	for target, sources := range c.sources() {
+		if retries(target, sources) {
+			for _, q := range sources {
+				waiting[q] += target.Stats().Ready
+			}
+		}
+	}
+	return waiting
+}
+
 // surveyTargets returns the targets that the request selects.
 func (c *round) surveyTargets(ctx context.Context) (all []target, _ error) {
 	s, err := c.queues()
 	if err != nil {
 		return nil, err
 	}
-	sourcesOf := ops.DeadLetterQueues(ctx, c.broker)
+	sourcesOf := c.sources()
 	if len(sourcesOf) == 0 {
 		return nil, nil
 	}
@@ -114,12 +141,12 @@ func (c *round) surveyTargets(ctx context.Context) (all []target, _ error) {
 	}
 	var unsurveyed []*queues.Queue
 	for q, sources := range sourcesOf {
-		t, settings := q.Topic(), q.Settings()
+		t := q.Topic()
 		if t == nil || !c.selects(t.Name) || c.silent().Hides(q.Partition()) {
 			continue
 		}
-		x := target{queue: q, chained: settings != nil && settings.DeadLetter && !slices.Contains(sources, q)}
-		x.Object, x.Retries = topicObject(t), x.chained && settings.MessageTTL >= 0 // a dead letter loses its own TTL
+		x := target{queue: q, chained: isChained(q, sources)}
+		x.Object, x.Retries = topicObject(t), retries(q, sources)
 		if all = append(all, x); surveyed[q] == nil {
 			unsurveyed = append(unsurveyed, q)
 		}
@@ -142,8 +169,39 @@ func (c *round) surveyTargets(ctx context.Context) (all []target, _ error) {
 		if err := c.countFailed(t, stats, sources); err != nil {
 			return nil, err
 		}
+		if err := c.findLatest(ctx, t, sources); err != nil {
+			return nil, err
+		}
 	}
 	return all, nil
+}
+
+// failureReasons has the values of health.Failure.Reason.
+var failureReasons = map[removal.Reason]string{
+	removal.Rejected: "was rejected", removal.DeliveryLimit: "reached the delivery limit", removal.Expired: "expired", removal.MaxLength: "exceeded the max length",
+}
+
+// findLatest sets Latest from the histories of the sources that countFailed has named.
+func (c *round) findLatest(ctx context.Context, t *target, sources []*consumed) error {
+	if t.Failed == 0 {
+		return nil
+	}
+	sources = slices.DeleteFunc(sources, func(q *consumed) bool { return !slices.Contains(t.Sources, q.object.Name) })
+	parts := make([]*shard.Partition, len(sources))
+	for i, q := range sources {
+		parts[i] = q.parts[0].queue.Partition()
+	}
+	accounts, err := c.accounts(ctx, parts, shard.WithHistory)
+	for i, a := range accounts {
+		for _, r := range cmp.Or(a.Queue, &noAccount).History.Ranges {
+			why, at := failureReasons[r.Reason], ops.TimeOf(r.Until)
+			delayed := r.Reason == removal.Expired && !sources[i].use.Consumed
+			if why != "" && !delayed && r.Outcome == removal.DeadLettered && r.Target == t.queue.ID() && !at.Before(t.Latest.At) {
+				t.Latest = health.Failure{Source: sources[i].object.Name, Reason: why, At: at}
+			}
+		}
+	}
+	return err
 }
 
 // countFailed sets Failed, Unread and Sources.

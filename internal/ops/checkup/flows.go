@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/health"
 	"github.com/polylog-mq/polylog/internal/record"
@@ -42,11 +43,25 @@ func (c *round) queueFlows(ctx context.Context) error {
 	for i := range targets {
 		parked[targets[i].queue] = targets[i].Failed + targets[i].Unread
 	}
+	if err := c.renewTopics(ctx, all); err != nil {
+		return err
+	}
+	retrying, leased := c.retrying(), findLeases(ctx, all)
 	c.Readers = slices.Grow(c.Readers, len(all))
 	for i := range all {
 		q := &all[i]
 		for j := range q.parts {
-			c.Readers = append(c.Readers, c.queueReader(ctx, q, &q.parts[j], parked[q.parts[j].queue]))
+			p := &q.parts[j]
+			r := c.queueReader(ctx, q, p, parked[p.queue])
+			r.Outcomes.Retrying = retrying[p.queue]
+			if r.InFlight > 0 {
+				offsets, known := leased[p.queue]
+				r.Leased, r.LeasesUnknown = offsets, !known
+			}
+			if q.object.Kind == health.Topic && r.Waiting == 0 {
+				c.addWithheld(&r, p.queue)
+			}
+			c.Readers = append(c.Readers, r)
 		}
 		if q.object.Kind == health.Queue {
 			c.queueLosses(ctx, q)
@@ -55,10 +70,37 @@ func (c *round) queueFlows(ctx context.Context) error {
 	return nil
 }
 
+// renewTopics renews the bounds of the topics that have workers.
+func (c *round) renewTopics(ctx context.Context, all []consumed) error {
+	var logs []*shard.Partition
+	for i := range all {
+		if q := &all[i]; q.object.Kind == health.Topic {
+			for j := range q.parts {
+				logs = append(logs, q.parts[j].queue.Partition())
+			}
+		}
+	}
+	return c.broker.RenewBounds(ctx, logs, shard.Recent)
+}
+
+// addWithheld adds the records that an open transaction keeps from a topic's workers. A queue's stats omit them.
+func (c *round) addWithheld(r *health.Reader, q *queues.Queue) {
+	bounds, _ := q.Partition().LastBounds()
+	if c.findTransaction(r, q.Partition(), int64(bounds.Stable)); r.Blocked {
+		r.Waiting = int64(bounds.High - bounds.Stable)
+		age, err := c.node.Meter().Age(q, bounds.Stable)
+		setAge(r, age, err)
+	}
+}
+
 func (c *round) queueReader(ctx context.Context, q *consumed, p *part, parked int64) health.Reader {
 	r := health.Reader{
 		Object: q.object, Use: q.use, Consumers: p.stats.Consumers, Deliveries: p.stats.Delivered, LastSeen: p.queue.Usage().Polled,
 		Passed: p.account.Received - p.account.Held + p.stats.Unacked, Progress: ops.Settled(p.account),
+		Outcomes: health.Outcomes{
+			Acknowledged: p.account.Acknowledged, Expired: p.account.Removed.Of(removal.Expired),
+			Rejected: p.account.Removed.Of(removal.Rejected) + p.account.Removed.Of(removal.DeliveryLimit),
+		},
 	}
 	if q.object.Kind == health.Topic {
 		r.Topic, r.Partition = q.object.Name, p.queue.Partition().Number()

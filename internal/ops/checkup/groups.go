@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/polylog-mq/polylog/internal/bridge/connect"
+	"github.com/polylog-mq/polylog/internal/bridge/connect/rest"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/ops"
@@ -49,8 +50,11 @@ func observeLag(ctx context.Context, c *round) (string, error) {
 		for j := range g.Positions {
 			r := c.groupReader(g, &g.Positions[j])
 			if p, isSink := written[g.Positions[j].Log]; isSink {
-				r.Consumers = 1
-				allowBatching(&r, p)
+				r.Sink = sinks[g.Name].Name()
+				if sinks[g.Name].State() == rest.Running {
+					r.Consumers = 1
+					allowBatching(&r, p)
+				}
 			}
 			c.Readers = append(c.Readers, r)
 		}

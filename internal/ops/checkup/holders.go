@@ -2,6 +2,7 @@ package checkup
 
 import (
 	"context"
+	"slices"
 	"sync"
 
 	"github.com/polylog-mq/polylog/internal/broker"
@@ -12,14 +13,81 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// A round looks for the holders of at most maxHolderSearches partitions, each among its oldest maxHolderOffsets messages.
 const (
+	// maxHolderSearches bounds the workers that a round names.
 	maxHolderSearches = 100
-	maxHolderOffsets  = 64
+	// leaseWindow is the number of partitions that findLeases asks concurrently.
+	leaseWindow = 256
+	// beyondAll is above every offset.
+	beyondAll = 1 << 62
 )
 
-// nameHolders adds the client that holds the oldest message to the findings of hung workers. It follows the judgement,
-// because it asks a majority of the shard and all nodes, which a healthy queue should not cost.
+// findLeases returns health.Reader.Leased for the partitions that have messages in flight. It omits those whose leader
+// does not answer in time.
+func findLeases(ctx context.Context, all []consumed) map[*queues.Queue][]health.Offsets {
+	var busy []*queues.Queue
+	for i := range all {
+		for j := range all[i].parts {
+			if p := &all[i].parts[j]; p.account.Held > 0 && p.stats.Unacked > 0 {
+				busy = append(busy, p.queue)
+			}
+		}
+	}
+	type answer struct {
+		queue  *queues.Queue
+		leased []health.Offsets
+		err    error
+	}
+	ctx, cancel := context.WithTimeout(ctx, ops.RefreshTimeout)
+	defer cancel()
+	found, answers := make(map[*queues.Queue][]health.Offsets, len(busy)), make(chan answer, leaseWindow)
+	for some := range slices.Chunk(busy, leaseWindow) {
+		for _, q := range some {
+			askLeases(q, func(leased []health.Offsets, err error) { answers <- answer{q, leased, err} })
+		}
+		for range some {
+			select {
+			case a := <-answers:
+				if a.err == nil {
+					found[a.queue] = a.leased
+				}
+			case <-ctx.Done():
+				return found
+			}
+		}
+	}
+	return found
+}
+
+// askLeases finds the messages that sessions hold. Only those are both waiting and in flight: the first list omits SQS
+// leases, and the second one ready messages.
+func askLeases(q *queues.Queue, done func([]health.Offsets, error)) {
+	q.Waiting(0, beyondAll, func(waiting []queues.Span, err error) {
+		if err != nil || len(waiting) == 0 {
+			done(nil, err)
+			return
+		}
+		q.InFlight(waiting[0].First, beyondAll, func(inFlight []queues.Span, err error) { done(intersect(waiting, inFlight), err) })
+	})
+}
+
+// intersect returns the offsets that two sorted lists have in common.
+func intersect(a, b []queues.Span) (both []health.Offsets) {
+	for len(a) > 0 && len(b) > 0 {
+		if first, last := max(a[0].First, b[0].First), min(a[0].Last, b[0].Last); first <= last {
+			both = append(both, health.Offsets{First: int64(first), Last: int64(last)})
+		}
+		if a[0].Last < b[0].Last {
+			a = a[1:]
+		} else {
+			b = b[1:]
+		}
+	}
+	return both
+}
+
+// nameHolders adds the client to the findings of hung workers. It follows the judgement, because it asks a majority of
+// the shard and all nodes, which a healthy queue should not cost.
 func (c *round) nameHolders(ctx context.Context, found []health.Finding) {
 	connections := sync.OnceValue(func() []amqp.ConnectionInfo { return ops.AMQPConnections(ctx, c.node) })
 	limited, cancel := context.WithTimeout(ctx, ops.RefreshTimeout)
@@ -27,45 +95,32 @@ func (c *round) nameHolders(ctx context.Context, found []health.Finding) {
 	left := maxHolderSearches
 	for i := range found {
 		f := &found[i]
-		if f.Cause != health.Hung || f.Object.Kind != health.Queue && f.Object.Kind != health.Topic {
+		if f.Lease == nil || left == 0 {
 			continue
 		}
-		for _, q := range c.broker.QueuesOf(f.Object.Vhost, f.Object.Name) {
-			if left == 0 || q.Stats().Unacked == 0 {
-				continue
-			}
-			left--
-			if id := oldestHolder(limited, q); id.Node != 0 {
-				client := ops.DescribeHolder(connections(), id, func(*amqp.ConnectionInfo) bool { return true })
-				f.Evidence = append(f.Evidence, health.Fact{Name: "client", Value: client, Connection: true})
-				break
-			}
+		left--
+		id := c.holderOf(limited, f.Object, f.Lease)
+		if id.Node == 0 {
+			continue
+		}
+		client := ops.DescribeHolder(connections(), id, func(*amqp.ConnectionInfo) bool { return true })
+		f.Evidence = append(f.Evidence, health.Fact{Name: "client", Value: client, Connection: true})
+		if name := ops.HolderName(connections(), id); name != "" {
+			f.Evidence = append(f.Evidence, health.Fact{Name: "connection name", Value: name, Connection: true})
 		}
 	}
 }
 
-// oldestHolder returns the session that holds a queue's oldest message in flight. It is zero if the leader does not
-// answer, and for the leases of SQS, which have no session.
-func oldestHolder(ctx context.Context, q *queues.Queue) (none queues.SessionID) {
-	bounds, _ := q.Partition().LastBounds()
-	spans, err := broker.AwaitValueContext(ctx, func(done func([]queues.Span, error)) { q.Waiting(bounds.Start, bounds.Stable, done) })
+// holderOf returns the session that holds a message. It is zero if the leader does not answer, or the lease has ended.
+func (c *round) holderOf(ctx context.Context, o health.Object, l *health.Lease) (none queues.SessionID) {
+	t := c.broker.Metadata.TopicOf(o.Vhost, o.Name)
+	if t == nil || int(l.Partition) >= len(t.Partitions) {
+		return none
+	}
+	q := c.broker.QueueOf(t.Partitions[l.Partition])
+	all, err := broker.AwaitValueContext(ctx, func(done func([]queues.Status, error)) { q.Statuses([]record.Offset{record.Offset(l.Offset)}, done) })
 	if err != nil {
 		return none
 	}
-	var offsets []record.Offset
-	for _, s := range spans {
-		for o := s.First; o <= s.Last && len(offsets) < maxHolderOffsets; o++ {
-			offsets = append(offsets, o)
-		}
-	}
-	all, err := broker.AwaitValueContext(ctx, func(done func([]queues.Status, error)) { q.Statuses(offsets, done) })
-	if err != nil {
-		return none
-	}
-	for i := range all {
-		if all[i].Holder.Node != 0 {
-			return all[i].Holder
-		}
-	}
-	return none
+	return all[0].Holder
 }

@@ -61,11 +61,11 @@ func allowBatching(r *health.Reader, p connect.SinkPosition) {
 	}
 }
 
-// sinksByGroup returns the running sinks by the groups to which they copy their positions.
+// sinksByGroup returns the running and the failed sinks by the groups to which they copy their positions.
 func (c *round) sinksByGroup() map[string]*connect.Connector {
 	sinks := map[string]*connect.Connector{}
 	for _, x := range c.node.Connectors().All() {
-		if name := x.Group(); name != "" && x.State() == rest.Running {
+		if name := x.Group(); name != "" && (x.State() == rest.Running || x.State() == rest.Failed) {
 			sinks[name] = x
 		}
 	}

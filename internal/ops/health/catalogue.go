@@ -141,7 +141,14 @@ var ReaderCauses = []CauseInfo{
 		"Make the producer commit or abort its transaction, or stop it and let the transaction time out.",
 	},
 	{NoConsumer, "There is no member, subscription or recent receive.", "Start the consumers, or delete what is no longer used. " + ifIntended},
-	{Hung, "Consumers hold or poll for messages, but commit or acknowledge none, or none of the oldest message group.", "Look at the consumer's log, and restart it. " + ifIntended},
+	{
+		Failing, "Workers have rejected at least five messages, or let them expire, and acknowledged none for the limit.",
+		"Look at the workers' log, and at the services that they call. More workers will not help. " + ifIntended,
+	},
+	{
+		Hung, "Consumers commit or acknowledge nothing, or nothing of the oldest message group, or one keeps a message for the limit.",
+		"Look at the consumer's log, and restart it. " + ifIntended,
+	},
 	{TooSlow, "The reader makes progress, but its messages do not get younger.", "Add consumers, or make them faster."},
 	{NotKnown, "This node has seen the backlog only once.", "Ask again in 15 seconds."},
 	{CatchingUp, "The age of the oldest message falls, or the backlog will be gone within an hour. This is a note.", "Wait until the reader has caught up."},

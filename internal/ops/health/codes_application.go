@@ -150,7 +150,7 @@ var applicationCodes = []Entry{
 	},
 	{
 		ReaderBehind, on(Group), "lag", Warning, lagging,
-		"A record has waited beyond the limit for a group, or for its acknowledgement in a Redis group.",
+		"A record has waited beyond the limit for a group, or a Redis group has left one unacknowledged or made no progress for that long.",
 		"The remedy depends on the cause.",
 	},
 	{
@@ -220,7 +220,7 @@ var applicationCodes = []Entry{
 	},
 	{
 		ReaderBehind, on(Queue, Topic, Query, Connector), "flows", Warning, lagging,
-		"A message has waited beyond the limit for a queue's or topic's workers, a query or a sink, or a backlog has had no progress for that long.",
+		"A message has waited beyond the limit for workers, a query or a sink, or none has succeeded for that long.",
 		"The remedy depends on the cause.",
 	},
 	{
@@ -231,6 +231,7 @@ var applicationCodes = []Entry{
 	{
 		KeyUnroutable, on(Exchange), "flows", Warning, loss,
 		"A default or direct exchange has kept dropping one routing key for the limit. Other drops are notes.",
-		"Correct the publisher's routing key, or create the queue or binding that it expects.",
+		"Correct the publisher's routing key, or create the queue or binding that it expects. " +
+			"The warning ends once the key has a destination, or has not been dropped for the limit.",
 	},
 }

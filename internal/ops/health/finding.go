@@ -43,6 +43,8 @@ type Finding struct {
 	Start time.Time
 	// Message says what is wrong, and names the object.
 	Message string
+	// Redacted, if not "", replaces Message for a user who may not see all of the evidence.
+	Redacted string
 	// Cause is "" if the code or the message says all that is known.
 	Cause    Cause
 	Evidence []Fact
@@ -53,6 +55,14 @@ type Finding struct {
 	Amount int64
 	// Mute is the rule that has muted the finding, or nil.
 	Mute *Rule
+	// Lease is set if a queue's or topic's hung worker holds a message, by which the worker can be found.
+	Lease *Lease
+}
+
+// Lease names a message in flight.
+type Lease struct {
+	Partition int32
+	Offset    int64
 }
 
 // Alerts reports whether the finding counts for the status of its check.
@@ -84,6 +94,7 @@ type Cause string
 const (
 	OpenTransaction Cause = "open-transaction"
 	NoConsumer      Cause = "no-consumer"
+	Failing         Cause = "failing"
 	Hung            Cause = "hung"
 	TooSlow         Cause = "too-slow"
 	NotKnown        Cause = "unknown"

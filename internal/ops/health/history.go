@@ -8,7 +8,8 @@ import (
 // History is what earlier observations have shown. The zero value is empty. It is not safe for concurrent use.
 //
 // It is never stored. Without it the judge still finds old messages and recent losses, whose times are durable. It needs
-// a second observation for a reader's cause, and one limit for a stall and for an unroutable key.
+// a second observation for a reader's cause, and one limit for a stall, a held message, failing workers and an
+// unroutable key.
 type History struct {
 	// watching is set if the latest complete observations have covered all readers and counters. A backlog or a loss
 	// that is not in the history has then begun since.
@@ -17,6 +18,7 @@ type History struct {
 	stalls     map[findingKey]*period
 	losses     map[findingKey]*counter
 	readers    map[readerKey]*track
+	streaks    map[Object]*streak
 	exchanges  map[Object]*droppedKeys
 }
 
@@ -59,11 +61,13 @@ func (h *History) begin(now time.Time) {
 	if h.readers == nil {
 		h.conditions, h.stalls = map[findingKey]*period{}, map[findingKey]*period{}
 		h.losses, h.readers, h.exchanges = map[findingKey]*counter{}, map[readerKey]*track{}, map[Object]*droppedKeys{}
+		h.streaks = map[Object]*streak{}
 	}
 	stale := func(seen time.Time) bool { return now.Sub(seen).Abs() > forgetTime }
 	before := len(h.losses) + len(h.readers)
 	maps.DeleteFunc(h.losses, func(_ findingKey, c *counter) bool { return stale(c.seen) })
 	maps.DeleteFunc(h.readers, func(_ readerKey, t *track) bool { return stale(t.seen) })
+	maps.DeleteFunc(h.streaks, func(_ Object, s *streak) bool { return stale(s.seen) })
 	maps.DeleteFunc(h.exchanges, func(_ Object, d *droppedKeys) bool { return stale(d.seen) })
 	for _, periods := range [...]map[findingKey]*period{h.conditions, h.stalls} {
 		maps.DeleteFunc(periods, func(_ findingKey, p *period) bool { return stale(p.seen) })

@@ -72,7 +72,7 @@ func (j *judge) add(c *Condition, start time.Time) *Finding {
 	e := entryOf(c.Code, c.Object.Kind)
 	f := Finding{
 		Code: c.Code, Object: c.Object, Check: cmp.Or(c.Check, e.Check), Scope: e.Scope(), Severity: e.Severity, Harm: e.Harm,
-		Start: start, Message: c.Message, Cause: c.Cause, Evidence: c.Evidence, Remedy: e.Remedy, Amount: c.Amount,
+		Start: start, Message: c.Message, Redacted: c.Redacted, Cause: c.Cause, Evidence: c.Evidence, Remedy: e.Remedy, Amount: c.Amount,
 	}
 	if f.Check == "" {
 		f.Check = c.Object.Name
@@ -151,6 +151,9 @@ func (j *judge) mute() {
 
 // span formats a duration for a message.
 func span(d time.Duration) string { return d.Round(time.Second).String() }
+
+// ago formats a past time, which another node's clock may have put slightly ahead.
+func (j *judge) ago(at time.Time) string { return span(max(j.now.Sub(at), 0)) + " ago" }
 
 // defaultLimit applies to an object without a rule.
 const defaultLimit = apitypes.DefaultMaxLag

@@ -18,6 +18,8 @@ const (
 	drainTime = time.Hour
 	// forgetTime is how long the history outlasts the observations of an object, as during an election.
 	forgetTime = 2 * time.Minute
+	// minFailures is how many messages must fail in a row to show that all do. Fewer happen by chance in a quiet queue.
+	minFailures = 5
 	// maxMarks bounds the marks of one backlog.
 	maxMarks = 64
 	// maxKeys bounds the unroutable keys that are followed in one exchange.

@@ -20,6 +20,10 @@ import (
 //	pending             the age of the pending entry of a Redis group
 //	nocommit, latest    the group has not committed; it skips the backlog
 //	txn                 arrivals wait for an open transaction
+//	fail, drop          the first messages of each step are rejected; or they are delivered, and expire
+//	retrying            messages that wait in a retry queue
+//	stuck               one worker keeps the first messages of the queue
+//	client, sink        the number of the partition's owner; the group copies a sink's position
 //	batching, paused
 type flow struct {
 	reader   Reader
@@ -54,7 +58,11 @@ func (f *flow) step(now time.Time) {
 	if every := max(s["every"], 15); now.Unix()%every == 0 && s["txn"] == 0 {
 		n := min(s["out"]*every/60, int64(len(f.waiting)))
 		remove(n)
-		r.Progress, r.Deliveries = r.Progress+n, r.Deliveries+n
+		rejected := min(s["fail"], n)
+		expired := min(s["drop"], n-rejected)
+		r.Progress, r.Deliveries = r.Progress+n-expired, r.Deliveries+n
+		o := &r.Outcomes
+		o.Acknowledged, o.Rejected, o.Expired = o.Acknowledged+n-rejected-expired, o.Rejected+rejected, o.Expired+expired
 	}
 	r.Deliveries += s["polls"]
 	for range s["in"] / steps {
@@ -69,6 +77,7 @@ func (f *flow) step(now time.Time) {
 			f.lost.Amount, f.lost.At, f.lost.Cause = f.lost.Amount+n, now, cause
 		}
 	}
+	r.Outcomes.Expired += older("ttl")
 	remove(older("ttl"))
 	lose(older("retention"), Retention)
 	lose(max(int64(len(f.waiting))-s["maxlen"], 0)*min(s["maxlen"], 1), Overflow)
@@ -83,6 +92,22 @@ func (f *flow) observe(o *Observations, h *History, now time.Time) {
 	r.Consumers, r.Batching, r.PendingFor = s["consumers"], f.seconds("batching"), f.seconds("pending")
 	r.InFlight = min(s["prefetch"]*r.Consumers, int64(len(f.waiting)))
 	r.Waiting, r.Passed = int64(len(f.waiting))-r.InFlight, r.Passed+r.InFlight
+	if r.Outcomes.Retrying = s["retrying"]; r.Object.Kind != Queue && r.Object.Kind != Topic {
+		r.Outcomes = Outcomes{}
+	}
+	if s["stuck"] > 0 {
+		r.Leased = []Offsets{{-s["stuck"], -1}}
+	}
+	if r.InFlight > 0 {
+		r.Leased = append(r.Leased, Offsets{r.Passed - r.InFlight, r.Passed - 1})
+	}
+	r.InFlight += s["stuck"]
+	if s["client"] > 0 {
+		r.Client = fmt.Sprint("member-", s["client"])
+	}
+	if s["sink"] > 0 {
+		r.Sink = "archive"
+	}
 	if r.Object.Stream != "" && s["out"] > 0 {
 		r.LastSeen = now
 	}

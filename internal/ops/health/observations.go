@@ -36,6 +36,7 @@ type Condition struct {
 	Code     Code
 	Object   Object
 	Message  string
+	Redacted string
 	Cause    Cause
 	Evidence []Fact
 	Amount   int64
@@ -90,6 +91,8 @@ type Reader struct {
 	// Progress rises with each commit or acknowledgement, but not with expiry or redelivery. It must outlast a change
 	// of leader.
 	Progress int64
+	// Outcomes is set for a queue's or topic's workers.
+	Outcomes Outcomes
 
 	// Age is that of the oldest waiting message, if Measured is set. Otherwise the judge derives it from Passed and
 	// Waiting; see History.NeedsAge. AgeError says why a measurement has failed.
@@ -98,10 +101,17 @@ type Reader struct {
 	AgeError string
 	// Grouped is set for a queue with message groups, in which one group can be blocked while the others flow.
 	Grouped bool
-	// PendingFor is how long a Redis group's oldest pending entry has waited for its acknowledgement.
+	// PendingFor is how long a Redis group's oldest pending entry has waited for its acknowledgement. For a queue the
+	// judge derives it from Leased.
 	PendingFor time.Duration
+	// Leased lists, in order, the oldest messages that connected workers hold. It omits SQS leases, whose clients have
+	// stated a deadline. LeasesUnknown is set if the leader has not answered.
+	Leased        []Offsets
+	LeasesUnknown bool
 	// Batching is how long a sink may hold records by its configuration. It extends the limit.
 	Batching time.Duration
+	// Sink names the connector whose position a group only copies. The connector has findings of its own.
+	Sink string
 
 	// Consumers counts the members or subscriptions. Readers that poll have none, and show in LastSeen or by a rise of
 	// Deliveries. That counter may start again at any time.
@@ -122,6 +132,17 @@ type Reader struct {
 	AgeAfterFound time.Duration
 }
 
+// Offsets is the range [First, Last] of a partition.
+type Offsets struct{ First, Last int64 }
+
+// Outcomes counts how a queue's messages have ended. The counters outlast a change of leader.
+type Outcomes struct {
+	// Rejected includes the messages that have reached the delivery limit.
+	Acknowledged, Rejected, Expired int64
+	// Retrying is no counter: that many messages wait in the retry queues to which the queue sends its dead letters.
+	Retrying int64
+}
+
 // DeadLetters describes a dead-letter target, or the archive of a share group.
 type DeadLetters struct {
 	Object Object
@@ -133,6 +154,16 @@ type DeadLetters struct {
 	Failed, Unread int64
 	// Sources names the queues whose messages have failed.
 	Sources []string
+	// Latest is zero if the sources no longer remember a failure that went to this target.
+	Latest Failure
+}
+
+// Failure says where, why and when a message was dead-lettered.
+type Failure struct {
+	Source string
+	// Reason completes "the message ...", as "was rejected" does.
+	Reason string
+	At     time.Time
 }
 
 // Parks reports whether dead letters stay until an operator acts. Otherwise they need not be counted.

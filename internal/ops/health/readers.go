@@ -32,8 +32,15 @@ func (j *judge) readers(all []Reader) {
 			n++
 		}
 		behind, sum := j.backlogs(all[:n])
-		if len(behind) > 0 && !stuck[o] {
-			j.readerBehind(worstOf(behind, j.limit(o), j.now), sum)
+		var worst *backlog
+		if len(behind) > 0 {
+			worst = worstOf(behind, j.limit(o), j.now)
+		}
+		switch s := j.failing(all[:n]); {
+		case s != nil && (worst == nil || rankOf(Failing) < rankOf(worst.cause)):
+			j.readerFails(o, s, sum)
+		case worst != nil && !stuck[o]:
+			j.readerBehind(worst, sum)
 		}
 		if sum.skipped > 0 {
 			text := fmt.Sprintf("%s has started at the end, so %d older records in its lag are not due", o.title(), sum.skipped)
@@ -63,6 +70,7 @@ func (j *judge) backlogs(parts []Reader) (behind []backlog, sum totals) {
 			continue
 		}
 		t, limit := j.history.follow(&r, min(j.rules.limit(o), defaultLimit), j.now), j.limit(o)+r.Batching
+		r.PendingFor = max(r.PendingFor, t.bypassedFor())
 		if waited, is := j.waited(&r, t, limit); is {
 			behind = append(behind, backlog{r, t, waited, j.causeOf(&r, t, limit)})
 		}
@@ -70,23 +78,26 @@ func (j *judge) backlogs(parts []Reader) (behind []backlog, sum totals) {
 	return behind, sum
 }
 
-// waited returns backlog.waited, and whether the reader is behind. Only retention can keep the records of a stalled
-// group young, and that is reported as a loss.
+// waited returns backlog.waited, and whether the reader is behind. A Kafka group's standstill does not count by itself,
+// because its consumers may read young records and rarely commit. A Redis group moves with each read.
 func (j *judge) waited(r *Reader, t *track, limit time.Duration) (time.Duration, bool) {
 	switch still := j.now.Sub(t.moved); {
 	case r.Waiting > 0 && t.age >= limit:
 		return max(t.age, r.PendingFor), true
-	case r.PendingFor > 0:
-		return r.PendingFor, r.PendingFor >= limit
+	case r.PendingFor > 0 && r.PendingFor >= limit:
+		return r.PendingFor, true
 	default:
-		return still, r.Object.Kind != Group && still >= limit
+		return still, (r.Object.Kind != Group || r.Object.Stream != "") && still >= limit
 	}
 }
 
 func (j *judge) causeOf(r *Reader, t *track, limit time.Duration) Cause {
 	holdsLease := r.InFlight > 0 && r.Object.Kind != Group // a Redis group's pending entries outlive their consumer
+	// The oldest message reaches the limit a little before the standstill does, since it arrived before the last commit.
+	still := j.now.Sub(t.moved)
+	stands := still > 0 && still >= min(limit, r.Batching+(t.age-r.Batching)*3/4)
 	switch {
-	case r.Blocked:
+	case r.Blocked && (t.age >= limit || r.InFlight == 0): // a young transaction does not explain an old lease
 		return OpenTransaction
 	case r.Consumers == 0 && !holdsLease && j.now.Sub(t.polled) >= max(limit, sampleGap):
 		return NoConsumer
@@ -94,7 +105,7 @@ func (j *judge) causeOf(r *Reader, t *track, limit time.Duration) Cause {
 		return Hung
 	case !t.seen.After(t.began) || t.seen.Sub(t.began) < min(sampleGap, limit):
 		return NotKnown
-	case !t.hasMoved() || j.now.Sub(t.moved) > 0 && j.now.Sub(t.moved) >= limit:
+	case !t.hasMoved() || stands:
 		return Hung
 	case t.falling() || t.draining():
 		return CatchingUp
@@ -125,7 +136,10 @@ func (j *judge) readerBehind(b *backlog, sum totals) {
 	o := b.reader.Object
 	c := Condition{Code: ReaderBehind, Object: o, Message: b.describe(sum), Cause: b.cause, Evidence: b.evidence(sum, j.now), Amount: int64(b.waited)}
 	f := j.add(&c, j.now.Add(-b.waited))
-	if awaited := o.Kind == Group && slices.Contains(j.Checks, f.Check); b.cause == CatchingUp && !awaited {
+	if b.cause == Hung && !b.track.leasedAt.IsZero() {
+		f.Lease = &Lease{b.reader.Partition, b.track.lease}
+	}
+	if awaited := o.Kind == Group && slices.Contains(j.Checks, f.Check); (b.cause == CatchingUp || b.reader.Sink != "") && !awaited {
 		j.lower(f)
 	}
 }
@@ -133,6 +147,8 @@ func (j *judge) readerBehind(b *backlog, sum totals) {
 func (b *backlog) describe(sum totals) string {
 	r, title := &b.reader, b.reader.Object.title()
 	switch {
+	case r.PendingFor > 0 && b.waited == r.PendingFor && r.Object.Kind != Group:
+		return fmt.Sprintf("%s has had a message in flight for %s, while others were finished", title, span(b.waited))
 	case r.PendingFor > 0 && b.waited == r.PendingFor:
 		return fmt.Sprintf("%s has left an entry unacknowledged for %s (pending %d)", title, span(b.waited), sum.inFlight)
 	case r.Waiting == 0 || b.waited != b.track.age:
@@ -164,7 +180,13 @@ func (b *backlog) evidence(sum totals, now time.Time) []Fact {
 	if r.Topic != "" {
 		add("partition", r.Topic+"/"+strconv.Itoa(int(r.Partition)), r.Topic)
 	}
-	add("client", r.Client, "")
+	if t.inheritedStall() {
+		add("stalled at client", t.former, "")
+		add("reassigned to", r.Client, "")
+	} else {
+		add("client", r.Client, "")
+	}
+	add("position of connector", r.Sink, "")
 	add("transactional id", r.Transaction, r.Topic)
 	add("read error", r.AgeError, r.Topic)
 	return facts

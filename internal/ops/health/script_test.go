@@ -67,6 +67,9 @@ func (w *world) do(c *script.Command) string {
 		w.fixed.DeadLetters = []DeadLetters{{
 			Object: objectOf(c, c.Args[0]), Failed: c.Int("failed", 0), Consumers: c.Int("consumers", 0), Retries: c.Int("retries", 0) > 0, Sources: c.Args[1:],
 		}}
+		if c.Int("rejected", 0) > 0 {
+			w.fixed.DeadLetters[0].Latest = Failure{Source: c.Args[1], Reason: "was rejected", At: w.now}
+		}
 	case "exchange":
 		o := objectOf(c, "exchange/"+c.Args[0])
 		if w.dropping[o] = c.Args[1:]; len(w.fixed.Unroutable) == 0 {

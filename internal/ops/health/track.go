@@ -26,6 +26,15 @@ type track struct {
 	// marks date the waiting messages, oldest first. Those below inherited were waiting before the track began.
 	marks     []mark
 	inherited int64
+	// lease is a message that workers have held at every observation from leasedAt to leaseSeen. leasedAt is zero if
+	// they hold none.
+	lease               int64
+	leasedAt, leaseSeen time.Time
+	// owner has had a consumer group's partition since ownedAt. Of its earlier owners since the latest progress, former
+	// had it longest, for formerFor.
+	owner, former string
+	ownedAt       time.Time
+	formerFor     time.Duration
 }
 
 type sample struct {
@@ -56,7 +65,7 @@ func (h *History) follow(r *Reader, window time.Duration, now time.Time) *track 
 		if !t.hasMoved() || now.Sub(t.moved) > window/2 { // the time of a standstill says nothing about the reader's speed
 			t.older, t.newer = t.sample(), t.sample()
 		}
-		t.moved = now
+		t.moved, t.former, t.formerFor = now, "", 0
 	}
 	if r.Deliveries > t.deliveries && r.Consumers+t.consumers == 0 {
 		t.polled = now
@@ -83,6 +92,8 @@ func (t *track) observe(r *Reader, now time.Time) {
 	t.seen, t.progress, t.deliveries, t.consumers, t.polled = now, r.Progress, r.Deliveries, r.Consumers, later(t.polled, r.LastSeen)
 	t.waiting = r.Waiting
 	t.mark(r.Passed, r.Passed+r.Waiting, now)
+	t.watchLease(r, now)
+	t.watchOwner(r, now)
 	switch {
 	case r.Waiting == 0:
 		t.age = 0
@@ -94,6 +105,44 @@ func (t *track) observe(r *Reader, now time.Time) {
 		t.age = now.Sub(m.first) - time.Duration(share*float64(m.last.Sub(m.first)))
 	}
 }
+
+// watchLease follows one message in flight until it is gone, and then the oldest one. A worker that is merely slow
+// finishes its oldest message within one job's time, however many it has prefetched.
+func (t *track) watchLease(r *Reader, now time.Time) {
+	switch {
+	case r.LeasesUnknown:
+	case len(r.Leased) == 0:
+		t.leasedAt = time.Time{}
+	case !t.leasedAt.IsZero() && slices.ContainsFunc(r.Leased, func(o Offsets) bool { return o.First <= t.lease && t.lease <= o.Last }):
+		t.leaseSeen = now
+	default:
+		t.lease, t.leasedAt, t.leaseSeen = r.Leased[0].First, now, now
+	}
+}
+
+// bypassedFor returns how long the watched message has been in flight, or 0 unless others were settled meanwhile.
+func (t *track) bypassedFor() time.Duration {
+	if t.leasedAt.IsZero() || !t.moved.After(t.leasedAt) {
+		return 0
+	}
+	return t.leaseSeen.Sub(t.leasedAt)
+}
+
+func (t *track) watchOwner(r *Reader, now time.Time) {
+	if r.Client == t.owner || r.Object.Stream != "" { // a Redis group's client holds an entry, and no partition
+		return
+	}
+	if had := t.ownedFor(); t.owner != "" && had > t.formerFor {
+		t.former, t.formerFor = t.owner, had
+	}
+	t.owner, t.ownedAt = r.Client, now
+}
+
+// ownedFor returns how long the owner has had the partition without progress.
+func (t *track) ownedFor() time.Duration { return t.seen.Sub(later(t.ownedAt, t.moved)) }
+
+// inheritedStall reports whether most of the standstill was under a former owner, such as a member that was evicted.
+func (t *track) inheritedStall() bool { return t.former != t.owner && t.formerFor > t.ownedFor() }
 
 // mark makes the marks cover the waiting messages [head, end).
 func (t *track) mark(head, end int64, now time.Time) {

@@ -57,12 +57,13 @@ func (j *judge) unroutable(u *Unroutable) {
 	if u.Direct {
 		for _, k := range j.history.droppedKeysOf(u, j.now) {
 			if lasted := k.last.Sub(k.first); lasted >= limit && recent(k.last) {
-				j.add(condition(k.key, fmt.Sprintf(" has kept dropping one routing key for %s (%d dropped in all)", span(lasted), u.Dropped)), k.first)
+				text := fmt.Sprintf(" has kept dropping one routing key for %s, most recently %s (%d dropped in all)", span(lasted), j.ago(k.last), u.Dropped)
+				j.add(condition(k.key, text), k.first)
 				return
 			}
 		}
 	}
-	f := j.add(condition(u.Key, fmt.Sprintf(" has dropped %d that matched no binding", u.Dropped)), u.At)
+	f := j.add(condition(u.Key, fmt.Sprintf(" has dropped %d that matched no binding, most recently %s", u.Dropped, j.ago(u.At))), u.At)
 	if !recent(u.At) || u.Routable || !j.expected(u.Object) {
 		f.Severity = Note
 	}

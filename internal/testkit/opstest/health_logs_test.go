@@ -27,7 +27,7 @@ func TestHealthOfLogs(t *testing.T) {
 		"compaction and retention": readShrinkingTopic, "windows and filters": healthyQueries, "hourly files": hourlyFiles,
 		"no commit": prefetchHistory, "forgotten transaction": forgetTransaction, "slow group": fallBehind,
 		"retention passes a group": passReader, "stalled sink": stallSink, "dropped rows": dropRows,
-		"unreadable record": waitAtMalformedBatch,
+		"unreadable record": waitAtMalformedBatch, "workers behind a transaction": blockWorkers,
 	})
 }
 
@@ -283,6 +283,18 @@ func forgetTransaction(n *node) {
 	n.warnsOf("blocked")
 }
 
+func blockWorkers(n *node) {
+	n.newTopicApp("withheld")
+	w := n.startWorker("withheld", 1)
+	producer := n.kafkaApp("withheld", kgo.TransactionalID("withholder"))
+	producer.must(producer.BeginTransaction())
+	producer.send(0, "b")
+	n.contains(n.warnsOf("withheld", "topic READER_BEHIND open-transaction"), "{transactional id withholder}")
+	producer.must(producer.EndTransaction(n.t.Context(), kgo.TryCommit))
+	w.acknowledge(1)
+	n.warnsOf("withheld")
+}
+
 func fallBehind(n *node) {
 	producer := n.newTopicApp("flooded")
 	consumer, backlog := n.groupApp("flooded"), 0
@@ -338,6 +350,10 @@ func stallSink(n *node) {
 		return slices.ContainsFunc(warnings, func(f apitypes.Finding) bool {
 			return f.Object.Kind == "connector" && f.Cause == "hung" && slices.Contains(f.Evidence, apitypes.Evidence{Name: "partition", Value: "stalling/1"})
 		})
+	})
+	n.eventually("the sink's group names the sink", func() bool {
+		warnings, _ := n.logFindings("connect-stalling", "0s")
+		return len(warnings) == 1 && slices.Contains(warnings[0].Evidence, apitypes.Evidence{Name: "position of connector", Value: "stalling"})
 	})
 	close(repaired)
 	n.warnsOf("stalling")

@@ -9,10 +9,13 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/ops/health"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/client"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 	"github.com/polylog-mq/polylog/internal/protocol/sqs"
+	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
 // These tests judge with a limit of 1 ms, so that whatever waits for an expected reader is a finding at once.
@@ -32,6 +35,8 @@ func TestFailingQueuesAndStreams(t *testing.T) {
 		"absent worker": findAbsentWorker, "dead worker and a TTL": findDeadWorker, "hung worker": findHungWorker,
 		"hung SQS poller": findHungPoller, "misspelt queue": findMisspeltQueue, "parked messages": findParkedMessages,
 		"SQS retention": findRetention, "burst": findOverflow, "trimmed pending entries": findTrimmedPending,
+		"failing retry loop": findFailingLoop, "dead Redis worker and MAXLEN": findDeadRedisWorker, "one hung worker of two": findOneHungWorker,
+		"many findings": listManyFindings,
 	})
 }
 
@@ -100,7 +105,11 @@ type amqpWorker struct {
 
 func (n *node) startWorker(queue string, prefetch uint16) amqpWorker {
 	n.t.Helper()
-	c := n.amqp()
+	return n.consumeOn(n.amqp(), queue, prefetch)
+}
+
+func (n *node) consumeOn(c *client.Conn, queue string, prefetch uint16) amqpWorker {
+	n.t.Helper()
 	n.must(c.Call(&wire.BasicQos{PrefetchCount: prefetch}, &wire.BasicQosOk{}))
 	n.must(c.Call(&wire.BasicConsume{Queue: []byte(queue)}, &wire.BasicConsumeOk{}))
 	return amqpWorker{n, c}
@@ -188,6 +197,7 @@ func healthyDelayQueues(n *node) {
 	peek := n.amqp() // an operator's look at a message is no consumer
 	n.must(peek.Call(&wire.BasicGet{Queue: []byte("later-hour")}, &wire.BasicGetOk{}))
 	peek.Abort()
+	n.awaitStats("later-hour", func(s queues.QueueStats) bool { return s.Unacked == 0 })
 	n.staysQuiet("later")
 }
 
@@ -350,11 +360,28 @@ func findParkedMessages(n *node) {
 	n.eventually("the finding names the source", func() bool { // which counts a dead letter after its target has it
 		return strings.Contains(n.raises("parked", "parked-failed DEAD_LETTERS"), "{Name:source Value:parked}")
 	})
+	n.contains(n.raises("parked", "parked-failed DEAD_LETTERS"), `holds 1 dead letter; the latest was rejected in "parked"`)
+	n.hidesSource("parked-failed", "parked")
 	if n.leads("parked-failed") && !n.countsAsDeadLetterQueue("parked-failed") {
 		n.t.Error("the target lacks the metric of dead letters")
 	}
 	n.cli("queue", "purge", "parked-failed")
 	n.raises("parked")
+}
+
+// hidesSource checks that a user who may see only a dead-letter queue learns the reason, but not the source.
+func (n *node) hidesSource(target, source string) {
+	n.t.Helper()
+	n.addUser("sorter", "management")
+	n.cli("permission", "set", "sorter")
+	n.cli("permission", "deny", "sorter", "all", "--topic", source)
+	n.api("GET", "/v1/health", "")
+	op, err := ops.NewOperator(n.Server, access.Principal{Name: "sorter"}, "")
+	n.must(err)
+	found := slices.DeleteFunc(op.VisibleFindings(n.Monitor().Latest()), func(f health.Finding) bool { return f.Object.Name != target })
+	if len(found) != 1 || !strings.HasSuffix(found[0].Message, "the latest was rejected") || len(found[0].Evidence) > 0 {
+		n.t.Errorf("the user sees %+v", found)
+	}
 }
 
 // SQS allows no retention below a minute, so the queue is declared directly.
@@ -388,4 +415,68 @@ func findTrimmedPending(n *node) {
 	n.contains(n.raises("trimmed", "trimmed MESSAGES_LOST retention"), "has missed 2")
 	script("XGROUP DESTROY NAME NAME")
 	n.raises("trimmed")
+}
+
+func findFailingLoop(n *node) {
+	n.cli("queue", "create", "circle-work", "--argument", "x-dead-letter-exchange=", "--argument", "x-dead-letter-routing-key=circle-retry")
+	n.cli("queue", "create", "circle-retry", "--dead-letter-queue", "circle-work", "--set", "message-ttl=1ms")
+	w := n.startWorker("circle-work", 1)
+	n.publishJobs("circle-work", 1)
+	n.eventually("the workers fail", func() bool {
+		w.reject()
+		_, lines := n.alarms("circle")
+		return slices.Equal(lines, texts("circle-work READER_BEHIND failing"))
+	})
+	w.acknowledge(1)
+	n.staysQuiet("circle")
+}
+
+// The limit is long enough for the stream's only entry to stay younger.
+func findDeadRedisWorker(n *node) {
+	script := n.startGroup("deserted")
+	script("XGROUP DELCONSUMER NAME NAME w") // saves waiting until its last request is old
+	n.eventually("the group has no consumer", func() bool {
+		script("XADD NAME MAXLEN 1 * f v")
+		warnings, _ := n.logFindings("deserted", "1s")
+		return slices.ContainsFunc(warnings, func(f apitypes.Finding) bool {
+			return f.Cause == "no-consumer" && strings.Contains(f.Message, "has made no progress")
+		})
+	})
+	script("XREADGROUP GROUP NAME w NOACK STREAMS NAME >")
+	n.raises("deserted", "deserted MESSAGES_LOST retention")
+}
+
+// The queue has made progress at every observation, so only the held message can raise the finding.
+func findOneHungWorker(n *node) {
+	n.cli("queue", "create", "pair")
+	c, err := n.AMQP().ConnectFor(n.t.Context(), "", &client.Login{Vhost: "/", Mechanisms: []string{client.Inside}, Name: "sleeper"})
+	n.must(err)
+	n.t.Cleanup(c.Abort)
+	hung := n.consumeOn(c, "pair", 1)
+	n.publishJobs("pair", 1)
+	tag, healthy := hung.next(), n.startWorker("pair", 1)
+	n.eventually("the finding names the hung worker", func() bool {
+		n.publishJobs("pair", 1)
+		healthy.acknowledge(1)
+		found, lines := n.alarms("pair")
+		return slices.Equal(lines, texts("pair READER_BEHIND hung")) && strings.Contains(found[0].Message, "while others were finished") &&
+			slices.Contains(found[0].Evidence, apitypes.Evidence{Name: "connection name", Value: "sleeper"})
+	})
+	n.cli("health", "expect", "queue/pair", "--max-lag", "1h")
+	n.cli("check", "flows", "pair")
+	hung.Send(client.Channel, &wire.BasicAck{DeliveryTag: tag})
+	n.raises("pair")
+}
+
+func listManyFindings(n *node) {
+	n.cli("health", "expect", "queue/many-*", "--max-lag", "1ms")
+	for i := range 6 {
+		n.cli("queue", "create", fmt.Sprint("many-", i))
+		n.publishJobs(fmt.Sprint("many-", i), 1)
+	}
+	n.eventually("the check shows all its findings", func() bool {
+		out, _, _ := n.tryCLI("", "check", "flows")
+		return strings.Count(out, "READER_BEHIND queue/many-") == 6
+	})
+	n.contains(n.cli("health"), "These are the worst 5 of ", "Add -o wide to see all")
 }
