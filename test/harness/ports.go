@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
+	"syscall"
 	"testing"
 )
 
@@ -21,10 +22,19 @@ func Reserve(t testing.TB) string {
 			continue
 		}
 		t.Cleanup(func() { _ = lock.Close() })
-		if probe, err := net.Listen("tcp", address); err == nil && probe.Close() == nil {
+		if isFree(address) {
 			return address
 		}
 	}
 	t.Fatalf("no free port in %d tries", tries)
 	return ""
+}
+
+// isFree reports whether a listener can take an address at once. A process that another test starts has copies of all
+// sockets between its fork and its exec, so none may start while the probe is open.
+func isFree(address string) bool {
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
+	probe, err := net.Listen("tcp", address)
+	return err == nil && probe.Close() == nil
 }

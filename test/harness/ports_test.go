@@ -1,0 +1,58 @@
+package harness
+
+import (
+	"net"
+	"os"
+	"os/exec"
+	"sync"
+	"testing"
+)
+
+func TestAReservedPortIsFreeWhileProcessesStart(t *testing.T) {
+	var starters sync.WaitGroup
+	for range 4 {
+		starters.Go(func() {
+			for range 25 {
+				_ = exec.CommandContext(t.Context(), os.Args[0], "-test.list=^$").Run()
+			}
+		})
+	}
+	started := make(chan struct{})
+	go func() {
+		starters.Wait()
+		close(started)
+	}()
+	defer func() { <-started }()
+	for {
+		select {
+		case <-started:
+			return
+		default:
+		}
+		if !listensOnReserved(t) {
+			return
+		}
+	}
+}
+
+// cleanups lets a test release each port before it reserves the next.
+type cleanups struct {
+	testing.TB
+	all []func()
+}
+
+func (c *cleanups) Cleanup(fn func()) { c.all = append(c.all, fn) }
+
+func listensOnReserved(t *testing.T) bool {
+	c := &cleanups{TB: t}
+	l, err := net.Listen("tcp", Reserve(c))
+	if err != nil {
+		t.Error(err)
+		return false
+	}
+	_ = l.Close()
+	for _, fn := range c.all {
+		fn()
+	}
+	return true
+}
