@@ -24,6 +24,9 @@ type network struct {
 	starts   uint64
 	overlaps []string
 	absences []string
+	// orphans has the functions that release the locks of lost nodes, if keepsOrphans is set.
+	keepsOrphans bool
+	orphans      []func()
 }
 
 type route struct{ from, to record.NodeID }
@@ -59,6 +62,12 @@ func (n *network) start(id record.NodeID) {
 	n.nodes[id] = New(Options{
 		Node: id, Clock: clock.System(), Others: func() []record.NodeID { return others },
 		Overlap: func(node record.NodeID) { n.overlaps = append(n.overlaps, fmt.Sprintf("%d over %d", node, id)) },
+		Orphaned: func(_ record.NodeID, release func()) bool {
+			if n.keepsOrphans {
+				n.orphans = append(n.orphans, release)
+			}
+			return n.keepsOrphans
+		},
 		Absent: func(node record.NodeID, a Absence, done func()) {
 			defer done()
 			n.mu.Lock()
@@ -169,6 +178,29 @@ func TestALostNodeBlocksNoKey(t *testing.T) {
 		n.settle()
 		third.Load().Close()
 		n.locked(2)
+	})
+}
+
+func TestALostNodesKeysWaitForItsTransactions(t *testing.T) {
+	bubble(t, func(t *testing.T, n *network) {
+		n.keepsOrphans = true
+		first := n.lock(3, 1)
+		n.settle()
+		second := n.lock(2, 1)
+		n.settle()
+		n.link(1, 3, false)
+		n.link(2, 3, false)
+		if n.settle(); second.Load() != nil || n.nodes[1].TryShare(1) {
+			t.Fatal("the key is free before the lost node's transaction is finished")
+		}
+		for _, release := range n.orphans {
+			release()
+		}
+		if n.settle(); second.Load() == nil {
+			t.Fatal("the key stays locked")
+		}
+		second.Load().Close()
+		first.Load().Close()
 	})
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/kinesis"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/record/removal"
+	"github.com/polylog-mq/polylog/internal/state/intent"
 	"github.com/polylog-mq/polylog/internal/state/unroutable"
 )
 
@@ -191,5 +192,25 @@ func (c *round) multiLosses(ctx context.Context) error {
 			"(if their clients share keys, writes may be lost or repeated: check those keys and the network)"
 		c.addLoss(health.MultiNotIsolated, theCluster, 0, text, strings.Join(slices.Compact(pairs), ", "), ops.TimeOf(latest).UTC().Format("15:04")).Ongoing = true
 	}
-	return cmp.Or(keysErr, splitsErr, err)
+	return cmp.Or(keysErr, splitsErr, err, c.unfinishedMultis(ctx))
+}
+
+// longestMulti is the age from which an intent is taken to be delayed. Finishing one after a failure takes seconds.
+const longestMulti = time.Minute
+
+// unfinishedMultis adds the interrupted Redis transactions whose remaining writes wait, or were left out.
+func (c *round) unfinishedMultis(ctx context.Context) error {
+	skipped, skippedErr := broker.AwaitValueContext(ctx, c.broker.Items.SkippedSteps)
+	for _, s := range skipped {
+		const text = "an interrupted Redis MULTI was finished without its write to the key %q at %s (its user's rights or the key had changed)"
+		c.addLoss(health.MultiInterrupted, theCluster, 1, text, s.Key, ops.TimeOf(s.At).UTC().Format(time.RFC3339)).Ongoing = true
+	}
+	now := c.node.Meter().Now()
+	open, err := broker.AwaitValueContext(ctx, c.broker.Intents.List)
+	if open = slices.DeleteFunc(open, func(o intent.Open) bool { return now.Sub(ops.TimeOf(o.Since)) < longestMulti }); len(open) > 0 {
+		oldest := slices.MinFunc(open, func(a, b intent.Open) int { return cmp.Compare(a.Since, b.Since) })
+		const text = "unfinished Redis transactions: %d, the oldest begun by node %d at %s"
+		c.addLoss(health.MultiDelayed, theCluster, int64(len(open)), text, len(open), uint64(oldest.Node), ops.TimeOf(oldest.Since).UTC().Format(time.RFC3339)).Ongoing = true
+	}
+	return cmp.Or(skippedErr, err)
 }

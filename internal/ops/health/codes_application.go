@@ -29,6 +29,7 @@ const (
 	DeadLettersDropped      Code = "DEAD_LETTERS_DROPPED"
 	OrderBroken             Code = "ORDER_BROKEN"
 	MultiInterrupted        Code = "MULTI_INTERRUPTED"
+	MultiDelayed            Code = "MULTI_DELAYED"
 	MultiNotIsolated        Code = "MULTI_NOT_ISOLATED"
 	OffsetsReused           Code = "OFFSETS_REUSED"
 	DeadLettersParked       Code = "DEAD_LETTERS"
@@ -192,6 +193,11 @@ var applicationCodes = []Entry{
 		MultiInterrupted, on(Cluster), "losses", Warning, loss,
 		"A Redis `MULTI` may have run only in part.",
 		"Check the keys that it wrote.",
+	},
+	{
+		MultiDelayed, on(Cluster), "losses", Warning, risk,
+		"A Redis `MULTI` has been unfinished for a minute.",
+		"Free the disk, memory, stream or shard that the log names.",
 	},
 	{
 		MultiNotIsolated, on(Cluster), "losses", Warning, loss,

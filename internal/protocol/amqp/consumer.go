@@ -85,7 +85,7 @@ func (c *consumer) freeLocked(unacked int) int {
 // requestCreditLocked queues the consumer for more credit if it is running low.
 func (c *consumer) requestCreditLocked() {
 	c = c.primary()
-	if c.requested || c.ended || c.topic == nil && c.credit > c.window()/2 {
+	if c.requested || c.ended || c.topic == nil && c.credit > c.window()/2 || c.topic != nil && !c.topic.started {
 		return
 	}
 	c.requested = true

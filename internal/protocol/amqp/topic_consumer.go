@@ -18,6 +18,8 @@ type topicConsumer struct {
 	parts     []*consumer // by partition
 	exclusive bool
 	priority  int32
+	// started is set once consume-ok is sent. No part may get credit before.
+	started bool
 
 	unacked int // unacknowledged deliveries of all parts
 	holding int // how many of the unacknowledged deliveries are held back
@@ -145,6 +147,7 @@ func (ch *channel) consumeTopic(queues []*queues.Queue, m *wire.BasicConsume, ta
 		ch.reply(&wire.BasicConsumeOk{ConsumerTag: w.parts[0].tag})
 	}
 	ch.mu.Lock()
+	w.started = true
 	w.parts[0].requestCreditLocked()
 	ch.mu.Unlock()
 	return nil

@@ -2,6 +2,9 @@ package amqp
 
 import (
 	"fmt"
+	"runtime"
+	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
@@ -87,6 +90,26 @@ func TestTopicOfSeveralPartitions(t *testing.T) {
 			p.get(1, "events", "")
 		})
 	}
+}
+
+// The connection's writer grants credit at any time, also while the reader attaches to the partitions.
+func TestNoDeliveryOfATopicPrecedesConsumeOk(t *testing.T) {
+	p := open(t, server(t, openBroker(t), nil))
+	p.channel(1)
+	p.topic("events", 64)
+	p.spread(0, 100)
+	var writer sync.WaitGroup
+	var stop atomic.Bool
+	writer.Go(func() {
+		for !stop.Load() {
+			p.s.grantCredit()
+			runtime.Gosched()
+		}
+	})
+	defer writer.Wait()
+	defer stop.Store(true)
+	p.consume(1, "events", nil)
+	p.take(1)
 }
 
 // Two consumers with little credit both get messages, and one receives the messages that the

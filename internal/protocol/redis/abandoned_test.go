@@ -31,7 +31,7 @@ type scriptedClock struct {
 
 func (c scriptedClock) Mono() time.Duration { return c.mono() }
 
-// In a cluster, EXEC stops if it is held up halfway and its client has disconnected. Neither the
+// In a cluster without intents, EXEC stops if it is held up halfway and its client has disconnected. Neither the
 // remaining commands nor the appends that wait for the transaction's commit take effect.
 func TestAnAbandonedExecStops(t *testing.T) {
 	const stopped, completed = ":1 :1 :0", ":1 :2 :1"
@@ -61,6 +61,7 @@ func TestAnAbandonedExecStops(t *testing.T) {
 				}
 				return now
 			}}})
+			withoutIntents(server)
 			server.inCluster = func() bool { return c.cluster }
 			s = newSession(server, fakePeer{closed: c.closed}, access.Principal{})
 			memory := server.opts.Budget.Open("client", nil, func() {})

@@ -149,6 +149,6 @@ func TestRefusedAppendKeepsTheAck(t *testing.T) {
 	} {
 		c.do(strings.Fields(line)...)
 	}
-	c.expect("*2"+strings.Repeat(" -ERR Elements are too large to be stored", 2), "EXEC")
+	c.expect("-EXECABORT Transaction discarded because of: Elements are too large to be stored", "EXEC")
 	c.expect(":1", "XACK", "in", "g", "1")
 }

@@ -19,6 +19,8 @@ type transaction struct {
 	begun, running bool
 	// started is the monotonic time at which EXEC started its latest command.
 	started time.Duration
+	// authorizedAt is the session's at MULTI.
+	authorizedAt uint64
 	// spoiled is set if a queued command was refused, so that EXEC fails.
 	spoiled bool
 	// removed is set once the reply holds members that may no longer be in their sorted set.
@@ -139,7 +141,7 @@ func multi(s *session, _ [][]byte) {
 		s.Error("ERR MULTI calls can not be nested")
 		return
 	}
-	s.multi.begun = true
+	s.multi.begun, s.multi.authorizedAt = true, s.authorizedAt
 	s.ok()
 }
 
@@ -204,7 +206,7 @@ func execCommand(s *session, _ [][]byte) {
 	if s.server.hasIntents() {
 		s.multi.steps = s.numberSteps(t.queue)
 	}
-	release, refused := s.admitExec(t.queue, locks)
+	release, refused := s.admitExec(&t, locks)
 	if refused != "" {
 		s.abortTransaction(refused)
 		return

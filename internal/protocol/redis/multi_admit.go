@@ -11,10 +11,13 @@ import (
 // one of its writes would be, for a right, a schema or a limit.
 
 // admitExec returns why a transaction is refused, or "". In that case the caller calls release after its last command.
-func (s *session) admitExec(queue []queued, locks *transactionLocks) (release func(), refused string) {
+func (s *session) admitExec(t *transaction, locks *transactionLocks) (release func(), refused string) {
+	queue := t.queue
 	switch {
 	case s.multi.steps.enabled && s.takesSeveralCommits(queue):
-		refused = s.stepsRefusal(queue, locks.waited)
+		if refused = s.revokedRight(t); refused == "" {
+			refused = s.stepsRefusal(queue, locks.waited)
+		}
 	case !s.multi.steps.enabled && spansCommits(queue):
 		refused = s.moveRefusal(queue)
 	default:
@@ -55,6 +58,19 @@ func (s *session) takesSeveralCommits(queue []queued) bool {
 	return false
 }
 
+// revokedRight returns the denial of a command that was allowed when it was queued, or "".
+func (s *session) revokedRight(t *transaction) string {
+	if t.authorizedAt == s.server.opts.Broker.Metadata.AccessVersion() {
+		return ""
+	}
+	for _, q := range t.queue {
+		if text := s.commandDenial(q.command, q.args); text != "" {
+			return text
+		}
+	}
+	return ""
+}
+
 // stepsRefusal returns why the server would refuse one of a transaction's steps, or "". If the transaction has waited
 // for its locks, their holder may have deleted a stream through another node.
 func (s *session) stepsRefusal(queue []queued, waited bool) string {
@@ -65,9 +81,8 @@ func (s *session) stepsRefusal(queue []queued, waited bool) string {
 		if q.stepCount() == 0 {
 			continue
 		}
-		text := s.commandDenial(q.command, q.args)
+		text := ""
 		switch c := q.command; {
-		case text != "":
 		case c.deletesKeys():
 			for _, key := range q.args[1:] {
 				deleted[string(key)] = true

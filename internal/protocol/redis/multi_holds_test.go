@@ -70,6 +70,9 @@ func restart(t *testing.T, fs vfs.FS) *client {
 	return c
 }
 
+// withoutIntents makes a server run transactions as in a cluster whose upgrade is not final.
+func withoutIntents(s *Server) { s.hasIntents = func() bool { return false } }
+
 func restartBroker(t *testing.T, fs vfs.FS) (*client, *broker.Broker) {
 	b, end := openBroker(t, fs, func(o *broker.Options) { o.Clock = laterClock{clock.System()} })
 	t.Cleanup(end)
@@ -113,7 +116,7 @@ func TestACrashNeverLosesAMessageThatIsBeingMoved(t *testing.T) {
 			disk := &crashingDisk{MemFS: vfs.NewCrashableMem()}
 			b, end := openBroker(t, disk)
 			t.Cleanup(end)
-			address, _ := serveOver(t, b, b)
+			address, _ := serveOver(t, b, b, withoutIntents)
 			c := dial(t, address)
 			c.doAll("INCR n", "ZADD due 1 job", "XADD in 1-1 a job", "XGROUP CREATE in g 0", "XREADGROUP GROUP g c STREAMS in >")
 			out := strings.NewReplacer("OUT", streamInAnotherShard(b, c))
@@ -153,7 +156,7 @@ func TestAnInterruptedMoveIsReported(t *testing.T) {
 			disk := &crashingDisk{MemFS: vfs.NewCrashableMem()}
 			b, end := openBroker(t, disk)
 			t.Cleanup(end)
-			address, _ := serveOver(t, b, b)
+			address, _ := serveOver(t, b, b, withoutIntents)
 			c := dial(t, address)
 			c.doAll("SET value job", "XADD in 1-1 a job", "XADD out 1-1 a other")
 			disk.record(true)
@@ -190,7 +193,9 @@ func TestAMemberThatIsPutBackDuringItsMoveStays(t *testing.T) {
 }
 
 func TestAFailedAdditionUndoesTheRemovalBeforeIt(t *testing.T) {
-	address, _ := serve(t)
+	b, end := openBroker(t, vfs.NewMem())
+	t.Cleanup(end)
+	address, _ := serveOver(t, b, b, withoutIntents)
 	c, refused := dial(t, address), "SET kept "+strings.Repeat("x", 1<<20)
 	c.doAll("ZADD due 1 job", "XADD in 1-1 a job")
 	c.transact("*2 :1 -ERR string exceeds", "ZREM due job", refused)

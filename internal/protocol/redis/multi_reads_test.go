@@ -29,7 +29,7 @@ func TestATransactionRemovesOnlyWhatItHasRead(t *testing.T) {
 		{"own entries", "", "XLEN s", "PING", add + ";XADD s 4-1 a b;XTRIM s MAXLEN 1;XLEN s;DEL s", ":2 :0 $3 3-1 $3 4-1 :3 :1 :1", "EXISTS s", ":0"},
 		{"own entries after another's", "", "XLEN s", add, "XADD s 4-1 a b;XTRIM s MAXLEN 0", ":2 :0 $3 4-1 :2", "XRANGE s - +", "*2 3-1 4-1"},
 		{"the same by id", "", "XLEN s", add, "XADD s 4-1 a b;XTRIM s MINID 4", ":2 :0 $3 4-1 :2", "XRANGE s - +", "*2 3-1 4-1"},
-		{"a stream is deleted", "", "XLEN s", add, "DEL s", ":2 :0 -" + errorText(errUnreadEntries), "XLEN s", ":3"},
+		{"a stream is deleted", "", "XLEN s", add, "DEL s", ":2 :0 :1", "XRANGE s - +", "*1 3-1"},
 		{"a string is taken", "", "GET k", "SET k new", "DEL k", "$3 old :0 " + changed, "GET k", "$3 new"},
 		{"a string is taken twice", "", "GET k", "DEL k", "DEL k", "$3 old :0 " + changed, "GET k", "$-1"},
 		{"a new counter is reset", "", "MGET n", "INCR n", "SET n 0", "*1 $-1 :0 " + changed, "GET n", "$1 1"},
@@ -56,10 +56,19 @@ func TestADrainKeepsWhatAnOpenKafkaTransactionHides(t *testing.T) {
 	c, x := newTransactionalStream(t)
 	x.write("open")
 	c.doAll("XADD s * value hidden")
-	c.transact("*2 *0 -"+errorText(errUnreadEntries), "XRANGE s - +", "DEL s")
+	c.transact("*2 *0 :1", "XRANGE s - +", "DEL s")
 	c.transact("*2 *0 :0", "XRANGE s - +", "XTRIM s MAXLEN 0")
 	x.end(true)
 	c.expectEntries("open hidden")
+}
+
+func TestWithoutIntentsADrainRefusesToDeleteUnreadEntries(t *testing.T) {
+	b, end := openBroker(t, vfs.NewMem())
+	t.Cleanup(end)
+	_, x := transactionalStream(t, b)
+	x.write("open")
+	address, _ := serveOver(t, b, b, withoutIntents)
+	dial(t, address).transact("*2 *0 -"+errorText(errUnreadEntries), "XRANGE s - +", "DEL s")
 }
 
 func TestAKafkaTransactionEndsJustBeforeATrim(t *testing.T) {

@@ -78,7 +78,7 @@ func (s *session) moveRefusal(queue []queued) string {
 			}
 			refreshed[string(key)] = true
 		}
-		if text := s.addRefusal(q, map[*shard.Partition]bool{}); text != "" {
+		if text := cmp.Or(s.commandDenial(q.command, q.args), s.addRefusal(q, map[*shard.Partition]bool{})); text != "" {
 			return text
 		}
 	}
@@ -94,7 +94,7 @@ func (s *session) addRefusal(q queued, checked map[*shard.Partition]bool) string
 	if malformed != "" || len(fields) < 2 || len(fields)%2 != 0 {
 		return ""
 	}
-	if text := cmp.Or(s.commandDenial(q.command, q.args), s.trimDenial(&a.trim, key)); text != "" {
+	if text := s.trimDenial(&a.trim, key); text != "" {
 		return text
 	}
 	st, is, err := s.find(key)

@@ -40,7 +40,7 @@ func TestACrashThatSplitsATransactionIsReported(t *testing.T) {
 			disk := &crashingDisk{MemFS: vfs.NewCrashableMem()}
 			b, end := openBroker(t, disk)
 			t.Cleanup(end)
-			address, server := serveOver(t, b, b)
+			address, server := serveOver(t, b, b, withoutIntents)
 			c := dial(t, address)
 			c.doAll("SET value old", "ZADD due 1 old", "XADD in 1-1 a old")
 			out := streamInAnotherShard(b, c)
@@ -76,7 +76,9 @@ func TestACrashThatSplitsATransactionIsReported(t *testing.T) {
 }
 
 func TestTransactionsShareAMarkThatGoesByItself(t *testing.T) {
-	address, server := serve(t)
+	b, end := openBroker(t, vfs.NewMem())
+	t.Cleanup(end)
+	address, server := serveOver(t, b, b, withoutIntents)
 	c, items := dial(t, address), server.opts.Broker.Items
 	marks := func() int {
 		n, err := items.CountItems("", "redis splits")

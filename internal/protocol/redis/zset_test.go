@@ -171,7 +171,7 @@ func TestNoRemovalFollowsARefusedAddition(t *testing.T) {
 	c, large := dial(t, restricted), strings.Repeat("x", maxBulk*3/4)
 	dial(t, owner).transact("*3", "XADD from 1-1 job a", "XADD to 1-1 job b", "ZADD due 1 job")
 	for _, addition := range []string{"XADD new * job a", "SET value " + large, "XADD to * a " + large + " b " + large} {
-		c.transact("*4 -", addition, "XLEN from", "XDEL from 1-1", "DEL due")
+		c.transact("-EXECABORT", addition, "XLEN from", "XDEL from 1-1", "DEL due")
 		c.transact("*2 :1 :1", "XLEN from", "ZCARD due")
 	}
 }

@@ -237,6 +237,8 @@ func Plant(b fault.Bug, seeds uint64) (c Caught) {
 		focus = Options.OnlyChains
 	} else if slices.Contains(accountingBugs, b) {
 		focus = Options.OnlyAccounting
+	} else if slices.Contains(multiBugs, b) {
+		focus = Options.OnlyMulti
 	}
 	for seed := uint64(1); seed <= seeds; seed++ {
 		for _, nodes := range Sizes(0) {

@@ -4,11 +4,16 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/polylog-mq/polylog/internal/lib/fault"
 )
 
 // atomicLevel is the feature level from which a Redis transaction is all or nothing. A transaction that is sent to a
 // node below it is not checked.
 const atomicLevel = 4
+
+// multiBugs are the planted bugs that the clients of Redis transactions catch.
+var multiBugs = []fault.Bug{fault.StepAppliedTwice, fault.StepAfterFence, fault.IntentClearedEarly, fault.LateRemovalUnbounded}
 
 // multiRestTime is how long the cluster has to finish interrupted transactions, once it is healed and no connection is left.
 const multiRestTime = 15 * time.Second

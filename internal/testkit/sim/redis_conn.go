@@ -19,7 +19,7 @@ import (
 
 // startRedis creates the process's Redis server, at the moment at which package server does.
 func (p *process) startRedis() {
-	p.redis = redis.New(redis.Options{Broker: p.broker, Access: p.broker, Clock: p.parkingClock(), Logger: p.logger})
+	p.redis = redis.New(redis.Options{Broker: p.broker, Access: p.broker, Clock: p.parkingClock(), Tasks: tasks{p}, Logger: p.logger})
 }
 
 // redisConn is the server's end of a connection.
