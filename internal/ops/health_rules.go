@@ -24,9 +24,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
-// healthRuleComponent is the component of the parameters that hold health rules (docs/format/parameter.md). No list of
+// HealthRuleComponent is the component of the parameters that hold health rules (docs/format/parameter.md). No list of
 // parameters shows them.
-const healthRuleComponent = "health-rules"
+const HealthRuleComponent = "health-rules"
 
 // storedHealthRule is the value of such a parameter. Its times are in ms.
 type storedHealthRule struct {
@@ -40,13 +40,14 @@ type storedHealthRule struct {
 	Until  int64       `json:"until,omitempty"`
 }
 
-func healthRuleKey(r *health.Rule) metadata.ParameterKey {
+// HealthRuleKey returns the key of the parameter that holds a rule.
+func HealthRuleKey(r *health.Rule) metadata.ParameterKey {
 	var identity []byte
 	for _, part := range []string{string(r.Object.Kind), r.Object.Name, r.Object.Stream, string(r.Mute)} {
 		identity = codec.AppendBytes(identity, part)
 	}
 	sum := sha256.Sum256(identity)
-	return metadata.ParameterKey{Component: healthRuleComponent, Tenant: cmp.Or(r.Object.Vhost, metadata.DefaultTenant), Name: hex.EncodeToString(sum[:])}
+	return metadata.ParameterKey{Component: HealthRuleComponent, Tenant: cmp.Or(r.Object.Vhost, metadata.DefaultTenant), Name: hex.EncodeToString(sum[:])}
 }
 
 // HealthRules returns the rules of all vhosts, sorted, and with the expired mutes that are still stored. It checks no
@@ -54,7 +55,7 @@ func healthRuleKey(r *health.Rule) metadata.ParameterKey {
 func HealthRules(b *broker.Broker) (all []health.Rule) {
 	for _, p := range b.Metadata.Parameters() {
 		var s storedHealthRule
-		if p.Component != healthRuleComponent || json.Unmarshal(p.Value, &s) != nil {
+		if p.Component != HealthRuleComponent || json.Unmarshal(p.Value, &s) != nil {
 			continue
 		}
 		r := health.Rule{
@@ -111,7 +112,7 @@ func (d *Definer) PutHealthRule(ctx context.Context, r *health.Rule) error {
 	if !d.broker.Has(member.HealthRules) {
 		return fmt.Errorf("storing a health rule: %w", broker.ErrUpgradeUnfinished)
 	}
-	key := healthRuleKey(r)
+	key := HealthRuleKey(r)
 	if err := d.makeRoomForRule(ctx, key); err != nil {
 		return err
 	}
@@ -129,11 +130,11 @@ func (d *Definer) makeRoomForRule(ctx context.Context, key metadata.ParameterKey
 	others := 0
 	for _, old := range HealthRules(d.broker) {
 		switch {
-		case cmp.Or(old.Object.Vhost, metadata.DefaultTenant) != key.Tenant || healthRuleKey(&old) == key:
+		case cmp.Or(old.Object.Vhost, metadata.DefaultTenant) != key.Tenant || HealthRuleKey(&old) == key:
 		case !old.Expired(d.broker.Now()):
 			others++
 		case d.draft == nil:
-			if err := d.deleteValue(ctx, healthRuleKey(&old)); err != nil && !errors.Is(err, broker.ErrUnknownParameter) {
+			if err := d.deleteValue(ctx, HealthRuleKey(&old)); err != nil && !errors.Is(err, broker.ErrUnknownParameter) {
 				return err
 			}
 		}
@@ -220,7 +221,7 @@ func (o *Operator) DeleteHealthRule(ctx context.Context, asked *apitypes.HealthR
 		return err
 	}
 	if o.broker.Has(member.HealthRules) {
-		if err := NewDefiner(o.broker, shard.ClientOf(ctx)).deleteValue(ctx, healthRuleKey(&r)); !errors.Is(err, broker.ErrUnknownParameter) {
+		if err := NewDefiner(o.broker, shard.ClientOf(ctx)).deleteValue(ctx, HealthRuleKey(&r)); !errors.Is(err, broker.ErrUnknownParameter) {
 			return err
 		}
 	}

@@ -73,7 +73,7 @@ func AllParameters(b *broker.Broker, vhosts []string) []Parameter {
 		vhost := route.TenantName(p.Tenant)
 		switch p.Component {
 		case parameter.Global, parameter.UserLimits, parameter.TenantLimits, parameter.TenantMetadata, mirror.OwnedComponent, inactiveJobComponent, federation.LedgerComponent,
-			healthRuleComponent:
+			HealthRuleComponent:
 		default:
 			if slices.Contains(vhosts, vhost) {
 				all = append(all, Parameter{vhost, p.Component, p.Name, p.Value, p.Author})
@@ -157,7 +157,7 @@ func (d *Definer) DeleteParameter(ctx context.Context, component, vhost, name st
 	if component == parameter.TenantLimits {
 		return d.SetLimits(ctx, component, vhost, nil)
 	}
-	if component == healthRuleComponent { // a rule needs the rights of its object
+	if component == HealthRuleComponent { // a rule needs the rights of its object
 		return broker.ErrUnknownParameter
 	}
 	return d.deleteValue(ctx, metadata.ParameterKey{Component: component, Tenant: vhost, Name: name})

@@ -46,7 +46,9 @@ func (c *round) queueFlows(ctx context.Context) error {
 	for i := range all {
 		q := &all[i]
 		for j := range q.parts {
-			c.Readers = append(c.Readers, c.queueReader(ctx, q, &q.parts[j], parked[q.parts[j].queue]))
+			if p := &q.parts[j]; !p.queue.IsMirror() { // nobody can read a closed copy, whatever its source's rules expect
+				c.Readers = append(c.Readers, c.queueReader(ctx, q, p, parked[p.queue]))
+			}
 		}
 		if q.object.Kind == health.Queue {
 			c.queueLosses(ctx, q)

@@ -8,9 +8,14 @@ import (
 	"strings"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/bridge/mirror"
+	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/ops/health"
+	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // healthRuleInfo is an expectation or a permanent mute in definitions.
@@ -28,16 +33,46 @@ type healthRuleInfo struct {
 func (e *exporting) healthRules() (list []healthRuleInfo) {
 	for _, r := range ops.HealthRules(e.broker) {
 		if !r.Temporary() && (e.whole || slices.Contains(e.vhosts, r.Object.Vhost)) {
-			d := r.Describe()
-			list = append(list, healthRuleInfo{e.named(cmp.Or(r.Object.Vhost, metadata.DefaultTenant)), d.Kind, d.Name, d.Stream, d.Mute, d.MaxLag, d.Reason})
+			list = append(list, describeHealthRule(e.named(cmp.Or(r.Object.Vhost, metadata.DefaultTenant)), &r))
 		}
 	}
 	return list
 }
 
+func describeHealthRule(vhost string, r *health.Rule) healthRuleInfo {
+	d := r.Describe()
+	return healthRuleInfo{vhost, d.Kind, d.Name, d.Stream, d.Mute, d.MaxLag, d.Reason}
+}
+
+func (x *healthRuleInfo) asked() apitypes.HealthRule {
+	return apitypes.HealthRule{Kind: x.Kind, Name: x.Name, Stream: x.Stream, Mute: x.Mute, MaxLag: x.MaxLag, Reason: x.Reason}
+}
+
+func (x *healthRuleInfo) describe() string {
+	return fmt.Sprintf("%s in vhost '%s'", x.asked(), x.Vhost)
+}
+
+func (x *healthRuleInfo) remove(b *broker.Broker, done func(error)) {
+	r, err := ops.ReadHealthRule(x.Vhost, new(x.asked()), time.Time{})
+	if err != nil {
+		done(err)
+		return
+	}
+	b.Metadata.DeleteParameter(shard.NoClient, ops.HealthRuleKey(&r), done)
+}
+
+// settleHealthRules drops the source's rules if this cluster cannot store them yet, and then reports that.
+func (d *sharedDocument) settleHealthRules(b *broker.Broker) []mirror.Skipped {
+	isRule := func(x sharedDefinition) bool { _, is := x.value.(*healthRuleInfo); return is }
+	if b.Has(member.HealthRules) || !slices.ContainsFunc(d.entries, isRule) {
+		return nil
+	}
+	d.entries = slices.DeleteFunc(d.entries, isRule)
+	return []mirror.Skipped{{Topic: "health rules", Reason: "this cluster's upgrade is not final: run 'polylog cluster finish-upgrade'"}}
+}
+
 func (x *healthRuleInfo) definition(im *importing) definition {
-	vhost := im.home(x.Vhost)
-	asked := apitypes.HealthRule{Kind: x.Kind, Name: x.Name, Stream: x.Stream, Mute: x.Mute, MaxLag: x.MaxLag, Reason: x.Reason}
+	vhost, asked := im.home(x.Vhost), x.asked()
 	return definition{fmt.Sprintf("%s in vhost '%s'", strings.TrimPrefix(asked.String(), "the "), vhost), func(ctx context.Context) error {
 		r, err := ops.ReadHealthRule(vhost, &asked, time.Time{})
 		if err != nil {

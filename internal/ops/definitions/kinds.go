@@ -252,6 +252,8 @@ var kinds = []kind{
 	&kindOf[healthRuleInfo]{
 		traits: traits{part: "health_rules", noun: "health rule", strict: true, inOrder: true, fields: "vhost kind name stream mute max_lag reason"},
 		list:   (*exporting).healthRules, put: (*healthRuleInfo).definition,
+		key:      func(x *healthRuleInfo) any { return []string{x.Vhost, x.Kind, x.Name, x.Stream, x.Mute} },
+		describe: (*healthRuleInfo).describe, remove: (*healthRuleInfo).remove,
 	},
 	&kindOf[parameterInfo]{
 		traits: traits{part: "parameters", noun: "parameter", inOrder: true, always: true, fields: "vhost component name value polylog_author"},

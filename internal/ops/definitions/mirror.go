@@ -19,6 +19,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/textfile"
 	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/ops/health"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
@@ -54,21 +55,31 @@ type sharedDocument struct {
 
 	// entries holds the entries of all lists, in the order in which they can be created.
 	entries []sharedDefinition
-	// skipped describes the jobs that were removed from entries.
+	// skipped describes the jobs and health rules that were removed from entries.
 	skipped []mirror.Skipped
 }
 
-// localShared returns the definitions that a mirror would copy from this cluster. Federation is left out,
-// because a second link would take messages away from the first.
+// localShared returns the definitions that a mirror would copy from this cluster.
 func localShared(e *exporting) (all []sharedDefinition) {
 	for _, k := range sharedKinds {
 		for _, entry := range k.entries(e) {
-			if p, ok := entry.(*parameterInfo); !ok || p.Component != federation.Upstream && p.Component != federation.UpstreamSet {
+			if !staysLocal(entry) {
 				all = append(all, share(k, entry))
 			}
 		}
 	}
 	return all
+}
+
+// staysLocal reports whether mirrors omit an entry of a kind that they copy.
+func staysLocal(entry any) bool {
+	switch x := entry.(type) {
+	case *parameterInfo: // a second link would take messages away from the first
+		return x.Component == federation.Upstream || x.Component == federation.UpstreamSet
+	case *healthRuleInfo: // a standby has its own nodes and mirrors
+		return !health.Kind(x.Kind).InVhost()
+	}
+	return false
 }
 
 func (d *sharedDocument) shared() []sharedDefinition { return d.entries }
@@ -186,7 +197,7 @@ func loadBothSides(n ops.Node, document []byte) (source *sharedDocument, local [
 	}
 	owned, local = mirror.LoadOwned(b, source.Cluster), localShared(newExport(n, ""))
 	disownReplacedUsers(local, n.Mirrors().Following(source.Cluster), owned)
-	source.skipped = source.settleJobs(local, owned)
+	source.skipped = append(source.settleJobs(local, owned), source.settleHealthRules(b)...)
 	return source, local, owned, nil
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/bridge/mirror"
 	"github.com/polylog-mq/polylog/internal/bridge/mirror/polylog"
+	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/state/access"
@@ -17,7 +18,7 @@ import (
 // CopyGuard returns the guard that refuses the changes that a node's mirrors would undo.
 func CopyGuard(k *mirror.Kind) metadata.CopyGuard {
 	return func(cmd metadata.Command) error {
-		g := copyGuard{k.Owners(), k.Broker.Metadata.AccessSnapshot()}
+		g := copyGuard{k.Broker, k.Owners(), k.Broker.Metadata.AccessSnapshot()}
 		if g.owners == nil {
 			return nil
 		}
@@ -58,6 +59,7 @@ func shareRefusal(k *mirror.Kind, c metadata.ShareChange) error {
 
 // copyGuard checks one command.
 type copyGuard struct {
+	broker *broker.Broker
 	owners *mirror.Owners
 	rights *access.Snapshot
 }
@@ -217,8 +219,20 @@ func (g copyGuard) parameter(k metadata.ParameterKey) error {
 		return g.user(k.Tenant)
 	case parameter.TenantMetadata:
 		return g.vhost(k.Tenant)
+	case ops.HealthRuleComponent:
+		return g.healthRule(k)
 	case parameter.TenantLimits:
 		k.Name = ops.LimitsName
 	}
 	return g.check(&parameterInfo{Vhost: route.TenantName(k.Tenant), Component: k.Component, Name: k.Name})
+}
+
+// healthRule checks the rule that a parameter holds. The parameter's name is a hash, so the stored rules are searched.
+func (g copyGuard) healthRule(k metadata.ParameterKey) error {
+	for _, r := range ops.HealthRules(g.broker) {
+		if r.Object.Vhost == route.TenantName(k.Tenant) && ops.HealthRuleKey(&r).Name == k.Name {
+			return g.check(new(describeHealthRule(r.Object.Vhost, &r)))
+		}
+	}
+	return nil
 }

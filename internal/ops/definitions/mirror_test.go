@@ -60,6 +60,7 @@ func TestIdentitiesAreAsReleased(t *testing.T) {
 		"policies":[{"vhost":"v","name":"p"}],"exchanges":[{"vhost":"v","name":"x"}],
 		"bindings":[{"vhost":"v","source":"x","destination":"q","destination_type":"queue","routing_key":"<k>","arguments":{"a":1,"x-sns-FilterPolicy":"{}"}}],
 		"parameters":[{"vhost":"v","component":"shovel","name":"s"}],"access_keys":[{"id":"k"}],"tokens":[{"id":"t"}],
+		"health_rules":[{"vhost":"v","kind":"group","name":"g","stream":"s","mute":"READER_BEHIND","reason":"r"}],
 		"quotas":[{"for":[["user","u"]]}],"group_configs":[{"group":"g"}]}`))
 	if err != nil {
 		t.Fatal(err)
@@ -78,6 +79,7 @@ access_rules {"principal":"u","permission":"deny","operation":"read","resource":
 policies ["v","p"]
 exchanges ["v","x"]
 bindings {"source":"x","vhost":"v","destination":"q","destination_type":"queue","routing_key":"\u003ck\u003e","arguments":{"a":1}}
+health_rules ["v","group","g","s","READER_BEHIND"]
 parameters ["v","shovel","s"]
 access_keys "k"
 tokens "t"

@@ -93,4 +93,52 @@ func TestRulesNeverRaiseTheLevel(t *testing.T) {
 		t.Errorf("the exit code is %d, and the level %d", code, n.Broker().FeatureLevel())
 	}
 	n.cli("check", "flows")
+
+	source := single(t)
+	source.cli("health", "expect", "queue/mails")
+	n.cli("mirror", "create", "main", "--from", "http://"+source.Address("http", false))
+	n.reports("mirrors", apitypes.HarmStopped, `"health rules" is not copied`, "finish-upgrade")
+	if level := n.Broker().FeatureLevel(); level != member.OldestLevel {
+		t.Errorf("a mirror has raised the level to %d", level)
+	}
+}
+
+func TestAStandbyCopiesRules(t *testing.T) {
+	t.Parallel()
+	source, standby := single(t), single(t)
+	source.cli("queue", "create", "mails")
+	source.enqueue("mails", "a")
+	source.cli("health", "expect", "queue/mails", "--max-lag", "1ms")
+	source.cli("health", "expect", "group/nightly", "--max-lag", "26h")
+	source.cli("health", "mute", "READER_BEHIND", "group/audit")
+	source.cli("health", "mute", "READER_BEHIND", "group/migrating", "--for", "1h")
+	source.cli("health", "mute", "DISK_LOW", "node/1")
+	standby.cli("health", "expect", "group/own")
+	standby.cli("mirror", "create", "main", "--interval", "1s", "--from", "http://"+source.Address("http", false))
+	standby.awaitRules("group/audit ", "group/nightly 26h0m0s", "group/own ", "queue/mails 1ms")
+	standby.eventually("the message is copied", func() bool {
+		q := standby.Broker().Queue("/", "mails")
+		return q != nil && q.Stats().Ready == 1
+	})
+	standby.staysQuiet("mails")
+
+	standby.contains(standby.fails(5, "health", "expect", "group/nightly", "--remove"), "change it at the source")
+	standby.cli("health", "expect", "group/own", "--remove")
+	source.cli("health", "expect", "group/nightly", "--max-lag", "50h")
+	source.cli("health", "unmute", "READER_BEHIND", "group/audit")
+	standby.awaitRules("group/nightly 50h0m0s", "queue/mails 1ms")
+
+	standby.cli("mirror", "failover", "main")
+	standby.reports("flows&name=mails", apitypes.HarmLag)
+	standby.cli("health", "expect", "group/nightly", "--remove")
+}
+
+// awaitRules waits for the rules, each given as its object and its max lag.
+func (n *node) awaitRules(want ...string) {
+	n.t.Helper()
+	n.eventually("the rules are "+strings.Join(want, ", "), func() bool {
+		return slices.EqualFunc(decoded[[]apitypes.HealthRule](n, n.api("GET", "/v1/health/rules", "")), want, func(r apitypes.HealthRule, text string) bool {
+			return r.Object()+" "+r.MaxLag == text
+		})
+	})
 }
