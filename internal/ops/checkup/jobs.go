@@ -155,6 +155,14 @@ func (c *round) jobReader(o health.Object, p connect.SinkPosition, paused bool) 
 	c.Readers = append(c.Readers, r)
 }
 
+// otherProblems returns the problems after the first, which is the finding's message.
+func otherProblems(all []string) (facts []health.Fact) {
+	for _, text := range all[1:] {
+		facts = append(facts, health.Fact{Name: "also", Value: text})
+	}
+	return facts
+}
+
 // observeConnectors adds every connector that has a problem, also a paused or deleted one.
 func observeConnectors(ctx context.Context, c *round) (string, error) {
 	service := c.node.Connectors()
@@ -172,14 +180,14 @@ func observeConnectors(ctx context.Context, c *round) (string, error) {
 		o, in := jobObject(health.Connector, connectors[i].Tenant(), st.Name)
 		text := fmt.Sprintf("%q%s (%s): %s", st.Name, in, state, st.Problems[0])
 		retries := slices.ContainsFunc(st.Tasks, func(t rest.TaskStatus) bool { return t.Trace != "" })
-		switch {
+		switch others := otherProblems(st.Problems); {
 		case st.Lost > 0:
 			l := c.addLoss(health.MessagesLost, o, st.Lost, "%s", text)
-			l.Cause, l.Ongoing = health.Retention, true
+			l.Cause, l.Ongoing, l.Evidence = health.Retention, true, others
 		case st.Connector.State == rest.Failed || retries:
-			c.add(health.ConnectorFailed, o, "%s", text)
+			c.add(health.ConnectorFailed, o, "%s", text).Evidence = others
 		default:
-			c.add(health.ConnectorAtRisk, o, "%s", text)
+			c.add(health.ConnectorAtRisk, o, "%s", text).Evidence = others
 		}
 	}
 	return fmt.Sprintf("%d running, %d starting, %d paused or stopped", states["running"], states["starting"], states["paused"]+states["stopped"]), nil

@@ -104,7 +104,8 @@ func (c *round) mirror(m *apitypes.Mirror) {
 		c.Delays = append(c.Delays, d)
 	}
 	if len(m.Problems) > 0 {
-		c.add(health.MirrorStopped, o, "%s: %s", m.Name, m.Problems[0]).Amount = math.MaxInt64
+		x := c.add(health.MirrorStopped, o, "%s: %s", m.Name, m.Problems[0])
+		x.Amount, x.Evidence = math.MaxInt64, otherProblems(m.Problems)
 	}
 	if len(m.Jobs) > 0 && m.Switched {
 		c.add(health.MirrorStopped, o, "%s: %s", m.Name, ops.UnstartedJobs(m.Name, m.Jobs)).Amount = math.MaxInt64 - 1

@@ -61,6 +61,19 @@ type connectorRow struct {
 	Snapshots bool
 }
 
+// LastError returns why the connector has failed, or else the first error of a task, or "".
+func (r *connectorRow) LastError() string {
+	if r.Connector.State == rest.Failed {
+		return r.Connector.Trace
+	}
+	for _, t := range r.Tasks {
+		if t.Trace != "" {
+			return t.Trace
+		}
+	}
+	return ""
+}
+
 func connectorRows(q *request, c *ops.Connectors, of ...*connect.Connector) (rows []*connectorRow) {
 	for _, status := range c.Statuses(q.Context(), of...) {
 		row := &connectorRow{Status: status, connectorState: newConnectorState(status.Summary()), Kind: status.Class}

@@ -33,7 +33,7 @@ func (w *world) health() (report apitypes.Health) {
 	return report
 }
 
-var findingRow = regexp.MustCompile(`(?s)<li data-code="(\w+)">.*?</li>`)
+var findingRow = regexp.MustCompile(`(?s)<li data-code="(\w+)".*?</li>`)
 
 // agree checks that the overview lists the given codes in their order, and that /v1/health has the same findings.
 func (w *world) agree(codes ...string) {

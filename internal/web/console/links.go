@@ -1,7 +1,6 @@
 package console
 
 import (
-	"cmp"
 	"encoding/json"
 	"maps"
 	"slices"
@@ -68,7 +67,7 @@ func (k *linkKind) view(q *request) (*view, error) {
 	for _, s := range running {
 		if s.Component == k.component {
 			mark := map[amqplink.State]string{amqplink.Starting: "off", amqplink.Blocked: "warn", amqplink.Terminated: "bad"}[s.State]
-			states[s.Name] = append(states[s.Name], linkState{s, mark, string(s.State), cmp.Or(s.Reason, s.Warning)})
+			states[s.Name] = append(states[s.Name], linkState{s, mark, string(s.State), s.Reason})
 		}
 	}
 	var all []*linkRow

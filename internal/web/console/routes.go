@@ -125,7 +125,7 @@ var routes = []pageRoute{
 
 	{pattern: "GET /sql", need: user, handle: sqlEditor},
 	{pattern: "POST /sql", need: user, handle: runSQL, stream: streamSQL},
-	{pattern: "GET /sql-relation", need: user, handle: sqlRelationView, live: true},
+	{pattern: "GET /sql-relation", need: user, handle: sqlRelationView, live: true, judged: true},
 	{pattern: "GET /sql-queries", need: user, handle: sqlQueriesView, live: true, judged: true},
 	{pattern: "GET /sql-query", need: user, handle: sqlQueryView, live: true, judged: true},
 	{pattern: "POST /control-sql-query", need: user, handle: controlSQLQuery},

@@ -106,28 +106,13 @@ func (q *request) newSQLQueries(queries []*sql.Query) (all []*sqlQuery) {
 	return all
 }
 
-// sqlQueriesPage is the list of queries, with the numbers of those that do not run.
-type sqlQueriesPage struct {
-	table[*sqlQuery]
-	Failed, Paused int
-}
-
 func sqlQueriesView(q *request) (*view, error) {
 	list, err := sqlAnswer[*sql.QueryList](q, "SHOW QUERIES EXTENDED")
 	if err != nil {
 		return nil, err
 	}
-	p, rank := &sqlQueriesPage{}, map[sql.State]int{sql.Failed: 0, sql.Paused: 1, sql.Running: 2}
-	for _, query := range list.Queries {
-		switch query.State {
-		case sql.Failed:
-			p.Failed++
-		case sql.Paused:
-			p.Paused++
-		case sql.Running:
-		}
-	}
-	p.table = arrange(q, q.newSQLQueries(list.Queries), columns[*sqlQuery]{
+	rank := map[sql.State]int{sql.Failed: 0, sql.Paused: 1, sql.Running: 2}
+	p := arrange(q, q.newSQLQueries(list.Queries), columns[*sqlQuery]{
 		"query":   func(a, b *sqlQuery) int { return cmp.Compare(a.ID, b.ID) },
 		"state":   func(a, b *sqlQuery) int { return rank[a.State] - rank[b.State] },
 		"lag":     func(a, b *sqlQuery) int { return cmp.Compare(a.Lag, b.Lag) },

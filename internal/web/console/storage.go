@@ -13,7 +13,8 @@ import (
 type storagePage struct {
 	Tier     apitypes.Tier
 	Backup   apitypes.Backup
-	Warnings []string
+	Headline string
+	Findings findingList
 }
 
 func storageView(q *request) (*view, error) {
@@ -25,7 +26,12 @@ func storageView(q *request) (*view, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &view{page: "storage", Title: "Object storage", Data: &storagePage{tier, backup, slices.Concat(tier.Warnings, backup.Warnings)}}, nil
+	found := q.findingsWhere(func(f *finding) bool { return f.Check == "tier" || f.Check == "backup" })
+	p := &storagePage{tier, backup, "This cluster has no object storage.", findingList{Rows: found}}
+	if tier.Enabled || len(found) > 0 {
+		p.Headline = q.headline(found, "Tiering and the backup work.")
+	}
+	return &view{page: "storage", Title: "Object storage", Data: p}, nil
 }
 
 // verified returns to the page with the result of a verification.
