@@ -24,11 +24,35 @@ func TestHealthOfLogs(t *testing.T) {
 	t.Parallel()
 	everywhere(t, map[string]func(*node){
 		"steady group that redeploys": steadyGroup, "start at the end": startAtTheEnd, "transactions": readTransactions,
-		"compaction and retention": readShrinkingTopic, "windows and filters": healthyQueries, "hourly files": hourlyFiles,
+		"windows and filters": healthyQueries, "hourly files": hourlyFiles,
 		"no commit": prefetchHistory, "forgotten transaction": forgetTransaction, "slow group": fallBehind,
 		"retention passes a group": passReader, "stalled sink": stallSink, "dropped rows": dropRows,
-		"unreadable record": waitAtMalformedBatch,
+		"unreadable record": waitAtMalformedBatch, "backfill": backfill, "nightly batch": nightlyBatch, "abandoned group": abandonGroup,
 	})
+}
+
+func (n *node) containing(text string) pattern {
+	return pattern{node: n, owns: func(name string) bool { return strings.Contains(strings.ToLower(name), text) }}
+}
+
+// These patterns wait for the server's timers, so they run beside the others.
+func TestHealthOfShrinkingLogs(t *testing.T) {
+	t.Parallel()
+	everywhere(t, map[string]func(*node){"compaction": readCompactedTopic, "short retention": readExpiringTopic})
+}
+
+func TestHealthWithAStoppedNode(t *testing.T) {
+	t.Parallel()
+	first := single(t)
+	last := followerOf(first)
+	cluster := pattern{node: first, owns: func(name string) bool { return name == "" }}
+	cluster.displays()
+	last.Stop()
+	object := apitypes.HealthObject{Kind: "cluster"}
+	cluster.displays(
+		apitypes.Finding{Code: "CLUSTER_DEGRADED", Object: object, Severity: apitypes.StatusCritical},
+		apitypes.Finding{Code: "SHARDS_UNDER_REPLICATED", Object: object, Severity: apitypes.StatusWarning},
+	)
 }
 
 // logFindings returns the warnings, and then the notes, about the objects whose names contain a text.
@@ -39,25 +63,26 @@ func (n *node) logFindings(name, maxLag string) (warnings, notes []apitypes.Find
 		warnings = append(warnings, c.Findings...)
 	}
 	other := func(f apitypes.Finding) bool {
-		return f.Object.Kind != "check" && !strings.Contains(strings.ToLower(f.Object.Name), name)
+		return f.Object.Kind != "check" && !n.containing(name).owns(f.Object.Name)
 	}
 	return slices.DeleteFunc(warnings, other), slices.DeleteFunc(report.Notes, other)
 }
 
 // awaitWarnings repeats a step until the objects have exactly the given warnings, each as "kind CODE cause", and returns
-// their evidence.
+// their evidence. It compares them in all displays.
 func (n *node) awaitWarnings(name string, step func(), want ...string) string {
 	n.t.Helper()
 	var evidence strings.Builder
 	var last []string
+	var warnings, notes []apitypes.Finding
 	n.eventually(fmt.Sprintf("%s has the warnings %q", name, want), func() bool {
 		step()
 		var got []string
 		evidence.Reset()
-		warnings, _ := n.logFindings(name, "0s")
+		warnings, notes = n.logFindings(name, "0s")
 		for _, f := range warnings {
 			got = append(got, strings.TrimSpace(f.Object.Kind+" "+f.Code+" "+f.Cause))
-			fmt.Fprintln(&evidence, f.Check, f.Message, f.Evidence)
+			fmt.Fprintln(&evidence, f.Check, f.Message, f.Evidence, f.Remedy)
 		}
 		if slices.Sort(got); !slices.Equal(got, last) {
 			n.t.Logf("%q %s", got, &evidence)
@@ -65,6 +90,13 @@ func (n *node) awaitWarnings(name string, step func(), want ...string) string {
 		last = got
 		return slices.Equal(got, want)
 	})
+	for _, note := range notes { // the rule that pattern.displays sets makes it a warning
+		if slices.ContainsFunc(warnings, func(f apitypes.Finding) bool { return waitsForLimit(f) && f.Object == note.Object }) {
+			note.Severity = apitypes.StatusWarning
+			warnings = append(warnings, note)
+		}
+	}
+	n.containing(name).displays(warnings...)
 	return evidence.String()
 }
 
@@ -139,6 +171,16 @@ func (a kafkaApp) process(count int) {
 	a.must(a.CommitUncommittedOffsets(ctx))
 }
 
+// drain receives and commits the records that arrive at once, and returns their number.
+func (a kafkaApp) drain() int {
+	a.n.t.Helper()
+	ctx, cancel := context.WithTimeout(a.n.t.Context(), 50*time.Millisecond)
+	defer cancel()
+	count := a.PollFetches(ctx).NumRecords()
+	a.process(0)
+	return count
+}
+
 func steadyGroup(n *node) {
 	producer := n.newTopicApp("steady")
 	consumer := n.groupApp("steady")
@@ -164,15 +206,8 @@ func startAtTheEnd(n *node) {
 	producer.send(0, "old")
 	producer.send(1, "old", "old")
 	consumer := n.groupApp("latest", kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd()), kgo.DisableAutoCommit())
-	drain := func() int {
-		ctx, cancel := context.WithTimeout(n.t.Context(), 50*time.Millisecond)
-		defer cancel()
-		count := consumer.PollFetches(ctx).NumRecords()
-		consumer.process(0)
-		return count
-	}
-	n.eventually("the consumer has found the end", func() bool { producer.send(0, "new"); return drain() > 0 })
-	n.awaitWarnings("latest", func() { drain() })
+	n.eventually("the consumer has found the end", func() bool { producer.send(0, "new"); return consumer.drain() > 0 })
+	n.awaitWarnings("latest", func() { consumer.drain() })
 	if _, notes := n.logFindings("latest", "0s"); len(notes) != 1 || notes[0].Code != "RECORDS_SKIPPED" {
 		n.t.Errorf("the notes are %+v", notes)
 	}
@@ -198,13 +233,75 @@ func readTransactions(n *node) {
 	}
 }
 
-func readShrinkingTopic(n *node) {
-	producer := n.newTopicApp("shrinking", "-c", "cleanup.policy=compact,delete")
-	consumer := n.groupApp("shrinking")
-	producer.send(0, "1", "2", "3")
+// offsetsOf returns the offsets of the records that a topic still has, one in each line.
+func (n *node) offsetsOf(topic string) string {
+	return n.cli("consume", topic, "-o", ":end", "-f", `%o\n`)
+}
+
+// Compaction removes records that the group has not read, which is no loss.
+func readCompactedTopic(n *node) {
+	producer := n.newTopicApp("compacted", "-c", "cleanup.policy=compact", "-c", "segment.ms=1", "-c", "min.cleanable.dirty.ratio=0")
+	producer.send(0, "first")
+	n.cli("group", "seek", "compacted", "--topic", "compacted", "--to", "0")
+	n.eventually("the first record is compacted", func() bool {
+		producer.send(0, "next")
+		return !strings.HasPrefix(n.offsetsOf("compacted"), "0\n")
+	})
+	n.staysCalm("compacted")
+	consumer := n.groupApp("compacted")
+	n.awaitWarnings("compacted", func() { consumer.drain() })
+}
+
+func readExpiringTopic(n *node) {
+	n.newTopicApp("expiring", "-c", "retention.ms=-1")
+	consumer := n.groupApp("expiring")
+	n.produceLines("1000 a\n1000 b\n1000 c\n", "expiring", "-p", "0", "-f", `%d %v\n`)
 	consumer.process(3)
-	n.cli("topic", "trim", "shrinking", "--before", "end")
-	n.warnsOf("shrinking")
+	n.cli("topic", "alter", "expiring", "-c", "retention.ms=60000")
+	n.eventually("the records have expired", func() bool { return n.offsetsOf("expiring") == "" })
+	n.warnsOf("expiring")
+}
+
+// A group that catches up fails the check lag only if a request names that check.
+func backfill(n *node) {
+	const records = 1000
+	n.newTopicApp("backfill")
+	n.produceLines(strings.Repeat("x\n", records), "backfill", "-p", "0")
+	consumer, left := n.groupApp("backfill", kgo.DisableAutoCommit()), records
+	n.eventually("the backlog is a note", func() bool {
+		consumer.process(1)
+		left--
+		return slices.ContainsFunc(decoded[apitypes.Health](n, n.api("GET", "/v1/health?max-lag=0s", "")).Notes, func(f apitypes.Finding) bool {
+			return f.Object.Name == "backfill" && f.Cause == "catching-up"
+		})
+	})
+	n.containing("backfill").displays()
+	consumer.process(left)
+	n.warnsOf("backfill")
+}
+
+// leaveBacklog runs a group once, and then writes a record. That looks like an outage, so the finding names the rule.
+func (n *node) leaveBacklog(name string) {
+	producer := n.newTopicApp(name)
+	consumer := n.groupApp(name)
+	producer.send(0, "a")
+	consumer.process(1)
+	consumer.Close()
+	producer.send(0, "b")
+	n.contains(n.warnsOf(name, "group READER_BEHIND no-consumer"), "polylog health expect group/"+name+" --max-lag")
+}
+
+func nightlyBatch(n *node) {
+	n.leaveBacklog("nightly")
+	n.cli("health", "expect", "group/nightly", "--max-lag", "26h")
+	n.containing("nightly").displays()
+}
+
+func abandonGroup(n *node) {
+	n.leaveBacklog("debugging")
+	n.cli("health", "mute", "READER_BEHIND", "group/debugging")
+	n.containing("debugging").displays()
+	n.contains(n.cli("health"), "READER_BEHIND group/debugging (muted permanently)")
 }
 
 func healthyQueries(n *node) {
@@ -254,7 +351,7 @@ func prefetchHistory(n *node) {
 	n.newTopicApp("history").send(0, "a", "b")
 	consumer := n.groupApp("history")
 	n.eventually("the client has prefetched", func() bool { return consumer.BufferedFetchRecords() == 2 })
-	n.contains(n.warnsOf("history", "group READER_BEHIND hung"), "{client history-app}")
+	n.contains(n.warnsOf("history", "group READER_BEHIND hung"), "{client history-app}", "polylog health expect group/history")
 	consumer.process(2)
 	n.warnsOf("history")
 }
@@ -332,13 +429,15 @@ func stallSink(n *node) {
 	producer := n.newTopicApp("stalling")
 	n.createSink("stalling", map[string]string{"connector.class": "io.confluent.connect.http.HttpSinkConnector", "http.api.url": endpoint.URL, "tasks.max": "2"})
 	producer.send(1, "poison")
+	var warnings []apitypes.Finding
 	n.eventually("the sink is hung in one partition, while it moves in the other", func() bool {
 		producer.send(0, "good")
-		warnings, _ := n.logFindings("stalling", "0s")
+		warnings, _ = n.logFindings("stalling", "0s")
 		return slices.ContainsFunc(warnings, func(f apitypes.Finding) bool {
 			return f.Object.Kind == "connector" && f.Cause == "hung" && slices.Contains(f.Evidence, apitypes.Evidence{Name: "partition", Value: "stalling/1"})
 		})
 	})
+	n.containing("stalling").displays(slices.DeleteFunc(warnings, func(f apitypes.Finding) bool { return f.Object.Kind != "connector" })...)
 	close(repaired)
 	n.warnsOf("stalling")
 }

@@ -15,7 +15,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/sqs"
 )
 
-// These tests judge with a limit of 1 ms, so that whatever waits for an expected reader is a finding at once.
+// These tests judge with a limit of 1 ms, so that whatever waits for an expected reader is a finding at once. Each
+// verdict is then compared in all displays.
 
 func TestHealthyQueuesAndStreams(t *testing.T) {
 	t.Parallel()
@@ -70,15 +71,21 @@ func (n *node) alarms(prefix string) (found []apitypes.Finding, lines []string) 
 func (n *node) raises(prefix string, want ...string) (text string) {
 	n.t.Helper()
 	var before []string
+	var last []apitypes.Finding
 	n.eventually(fmt.Sprintf("the alarms are %q", want), func() bool {
 		found, lines := n.alarms(prefix)
 		if text = fmt.Sprintf("%+v", found); !slices.Equal(lines, before) {
 			n.t.Logf("the alarms of %s: %q", prefix, lines)
 		}
-		before = lines
+		before, last = lines, found
 		return slices.Equal(lines, want)
 	})
+	n.withPrefix(prefix).displays(last...)
 	return text
+}
+
+func (n *node) withPrefix(prefix string) pattern {
+	return pattern{node: n, owns: func(name string) bool { return strings.HasPrefix(name, prefix) }}
 }
 
 // staysQuiet is raises without alarms. It looks several times, because a stall needs two observations.
@@ -291,11 +298,19 @@ func findDeadWorker(n *node) {
 	n.awaitStats("young", func(s queues.QueueStats) bool { return s.Consumers == 1 })
 	w.Abort()
 	n.awaitStats("young", func(s queues.QueueStats) bool { return s.Consumers == 0 })
-	n.eventually("the queue has no consumer", func() bool {
+	young := n.withPrefix("young")
+	young.step = func() {
 		n.publishJobs("young", 1)
-		_, lines := n.alarms("young")
+		n.alarms("young") // a new backlog ages from its first observation
+	}
+	var found []apitypes.Finding
+	n.eventually("the queue has no consumer", func() bool {
+		var lines []string
+		young.step()
+		found, lines = n.alarms("young")
 		return slices.Equal(lines, texts("young READER_BEHIND no-consumer"))
 	})
+	young.displays(found...)
 	n.raises("young") // the publisher has stopped
 }
 
