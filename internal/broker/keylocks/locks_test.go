@@ -382,7 +382,7 @@ func FuzzReceived(f *testing.F) {
 		f.Add(body)
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
-		l := New(Options{Clock: clock.System(), Overlap: func(record.NodeID) {}})
+		l := New(Options{Clock: clock.System(), Overlap: func(record.NodeID) {}, Orphaned: func(record.NodeID, func()) bool { return false }})
 		_ = l.Received(2, lockMessage(7, []Key{2, 3}))
 		_ = l.Received(2, body)
 		l.Linked(2, false)

@@ -52,6 +52,9 @@ func (c *round) queueFlows(ctx context.Context) error {
 		q := &all[i]
 		for j := range q.parts {
 			p := &q.parts[j]
+			if p.queue.IsMirror() { // nobody can read a closed copy, whatever its source's rules expect
+				continue
+			}
 			r := c.queueReader(ctx, q, p, parked[p.queue])
 			r.Outcomes.Retrying = retrying[p.queue]
 			if r.InFlight > 0 {
