@@ -88,7 +88,6 @@ func reviewBucket(_ context.Context, r *review) (found []apitypes.ReviewFinding)
 	return found
 }
 
-// reviewUpgrade matters most for a single node, which can stay at an earlier release's level indefinitely.
 func reviewUpgrade(_ context.Context, r *review) []apitypes.ReviewFinding {
 	level := r.operator.broker.FeatureLevel()
 	if level >= member.HighestLevel {

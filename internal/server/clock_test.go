@@ -14,7 +14,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/clock"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/state/access"
-	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 const year = 365 * 24 * time.Hour
@@ -92,31 +91,4 @@ func TestACorrectedStepIsNoLongerReported(t *testing.T) {
 	c.await(t, s, "by 365 days")
 	c.shift.Add(int64(-year))
 	c.await(t, s, "by 2h")
-}
-
-func TestOnlyANewFolderStartsAtTheHighestLevel(t *testing.T) {
-	t.Parallel()
-	c, old := &wrongClock{Clock: clock.System()}, vfs.NewMem()
-	want := func(s *Server, level uint32) {
-		t.Helper()
-		if s.Broker().FeatureLevel() != level || s.Store().Format() != level {
-			t.Errorf("level %d and format %d, want %d", s.Broker().FeatureLevel(), s.Store().Format(), level)
-		}
-		s.Stop()
-	}
-	want(c.start(t, vfs.NewMem(), 0), member.HighestLevel)
-	want(c.start(t, old, member.OldestLevel), member.OldestLevel)
-	want(c.start(t, old, 0), member.OldestLevel)
-
-	s := c.start(t, old, 0)
-	if err := s.Store().RaiseFormat(member.HighestLevel); err != nil { // as after an interrupted raise
-		t.Fatal(err)
-	}
-	s.Stop()
-	s = c.start(t, old, 0) // it can serve at the lower level, so the raise may follow its start
-	for members, changed := s.Broker().Metadata.WatchMembers(); members.FeatureLevel() < member.HighestLevel; {
-		<-changed
-		members, changed = s.Broker().Metadata.WatchMembers()
-	}
-	want(s, member.HighestLevel)
 }

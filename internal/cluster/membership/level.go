@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/record"
@@ -42,11 +43,15 @@ var ErrNotUpgraded = errors.New("the upgrade cannot be finished")
 // data format, and the call can be repeated.
 func (m *Manager) FinishUpgrade(ctx context.Context) error {
 	s := m.members()
-	if !s.Founded() {
-		return m.env.await(ctx, func(done func(error)) { m.broker.RequireLevel(m.env.Level, done) })
-	}
 	if s.FeatureLevel() >= m.env.Level {
 		return nil
+	}
+	if !s.Founded() {
+		err := m.env.await(ctx, func(done func(error)) { m.broker.RequireLevel(m.env.Level, done) })
+		if err == nil {
+			m.logFinal()
+		}
+		return err
 	}
 	if err := m.allUpgraded(s); err != nil {
 		return err
@@ -56,8 +61,12 @@ func (m *Manager) FinishUpgrade(ctx context.Context) error {
 	if err := m.raise(ctx, m.env.Level, &m.finishing); err != nil {
 		return err
 	}
-	m.o.Logger.Info("the upgrade is final: older versions are refused from now on", "feature_level", m.env.Level)
+	m.logFinal()
 	return m.awaitAll(ctx, "applied the new feature level", func(u upgrade) bool { return u.Logged >= m.env.Level })
+}
+
+func (m *Manager) logFinal() {
+	m.o.Logger.Info("the upgrade is final: older versions are refused from now on", "feature_level", m.env.Level)
 }
 
 // raise takes the two steps to the next level. underWay counts the calls for that level, so that the reports name it.
@@ -128,21 +137,38 @@ func (m *Manager) awaitAll(ctx context.Context, what string, met func(upgrade) b
 }
 
 // finishUpgradeWhenDue finishes the upgrade once all nodes have run a newer program for
-// Options.UpgradeAfter. Until then each node can be downgraded.
-func (m *Manager) finishUpgradeWhenDue(ctx context.Context, s *member.Snapshot) {
-	if s.FeatureLevel() >= m.env.Level || m.finishing.Load() > 0 {
-		return
+// Options.UpgradeAfter. Until then each node can be downgraded. It returns how long a standalone
+// node, which takes no periodic steps, may wait before the next call.
+func (m *Manager) finishUpgradeWhenDue(ctx context.Context, s *member.Snapshot) (next time.Duration) {
+	if s.FeatureLevel() >= m.env.Level || s.BelowOldestLevel() || m.finishing.Load() > 0 {
+		return upgradeRetry
 	}
-	for _, n := range m.upgrading(s) {
-		if r := m.reports.get(n.ID); r == nil || r.Level < m.env.Level || r.Uptime < m.o.UpgradeAfter.Milliseconds() {
-			return
-		}
+	switch uptime, upgraded := m.shortestUptime(s); {
+	case !upgraded:
+		return upgradeRetry
+	case uptime < m.o.UpgradeAfter:
+		return m.o.UpgradeAfter - uptime
 	}
 	m.goServing(func() {
 		if err := m.FinishUpgrade(ctx); err != nil && ctx.Err() == nil {
 			m.o.Logger.Warn("the upgrade is not final yet", "error", err)
 		}
 	})
+	return upgradeRetry
+}
+
+// shortestUptime returns how long all nodes have run this program, or false if one is absent or runs an older
+// program. Outside a cluster, only this node counts.
+func (m *Manager) shortestUptime(s *member.Snapshot) (uptime time.Duration, upgraded bool) {
+	uptime = m.env.since(m.began)
+	for _, n := range m.upgrading(s) {
+		r := m.reports.get(n.ID)
+		if r == nil || r.Level < m.env.Level {
+			return 0, false
+		}
+		uptime = min(uptime, time.Duration(r.Uptime)*time.Millisecond)
+	}
+	return uptime, true
 }
 
 // followUpgrade raises this node's data format if the cluster's feature level is higher, or if

@@ -71,6 +71,8 @@ const (
 	// seed.
 	seedDelay = 300 * time.Millisecond
 	seedTime  = 2 * time.Second
+	// upgradeRetry is how long a standalone node waits before it tries again to finish its upgrade.
+	upgradeRetry = 30 * time.Second
 	// remindEvery is how often a node logs that it is still waiting for a seed. The first
 	// message is not a warning, since nodes never start at the same moment; the reminders are.
 	remindEvery = 30 * time.Second

@@ -94,8 +94,8 @@ type Options struct {
 	Secret []byte
 	// Calls is connected to the other nodes.
 	Calls *Calls
-	// UpgradeAfter is how long all nodes must have run a newer version before the cluster's
-	// feature level is raised to that version's.
+	// UpgradeAfter is how long all nodes must have run a newer version before the feature
+	// level is raised to that version's, in a cluster or on a standalone node.
 	UpgradeAfter time.Duration
 	// RepairAfter is how long a node may be silent before its replicas are replaced.
 	// Manual turns balancing off, and allows Move. The metadata leader's values apply.
@@ -324,20 +324,23 @@ func (m *Manager) goServing(task func()) {
 	})
 }
 
-// Run performs a member's periodic tasks until ctx is done. A standalone node waits for
-// an invitation.
+// Run performs a member's periodic tasks until ctx is done. A standalone node only finishes
+// its upgrade, and waits for an invitation.
 func (m *Manager) Run(ctx context.Context) {
 	m.goServing(func() { m.keepTime(ctx) })
 	for ctx.Err() == nil {
 		members, changed := m.metadata.WatchMembers()
-		if m.isMember() {
+		switch {
+		case m.isMember():
 			m.step(ctx, members)
 			rest := m.rest()
 			if rest > 0 {
 				m.env.sleep(ctx, rest)
 			}
 			m.env.sleep(ctx, stepEvery-rest, changed, m.wake)
-		} else {
+		case members.FeatureLevel() < m.env.Level:
+			m.env.sleep(ctx, m.finishUpgradeWhenDue(ctx, members), changed, m.wake)
+		default:
 			m.env.Wait(ctx, changed, m.wake)
 		}
 	}

@@ -84,7 +84,7 @@ var nodeSettings = []setting{
 		func(c *Config) any { return &c.Cluster.MoveRate }, sizeBetween(1<<20, 64<<30),
 	},
 	{
-		"cluster.upgrade-after", "how long all nodes must have run a newer version before the upgrade is final; until then each can go back",
+		"cluster.upgrade-after", "how long a single node, or all nodes of a cluster, must run a newer version before the upgrade is final and none can go back",
 		func(c *Config) any { return &c.Cluster.UpgradeAfter }, atMost(365 * 24 * time.Hour),
 	},
 

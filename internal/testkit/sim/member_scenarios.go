@@ -20,7 +20,7 @@ var memberBugs = map[fault.Bug]string{
 	fault.WelcomeRetired: "replaced-node", fault.FlappingLeader: "reattach",
 	fault.EarlyVote: "lagging-newcomer", fault.StalePlacement: "stale-placement", fault.TrustOldFolder: "old-folder",
 	fault.DropBeforePlaced: "lost-target", fault.DropOnReplay: "away-and-back", fault.SameRack: "repair", fault.ReuseRaftID: "away-and-back",
-	fault.LevelWithoutAbsent: "slow-upgrade", fault.LevelBeforeFormat: "slow-upgrade",
+	fault.LevelWithoutAbsent: "slow-upgrade", fault.LevelBeforeFormat: "slow-upgrade", fault.IgnoreLevel: "slow-upgrade",
 	fault.RecoverKeepsNumbers: "recover-shard",
 }
 
@@ -133,15 +133,18 @@ func (w *world) interruptFounding() {
 }
 
 func oldPrograms(o *Options) {
-	o.Queues, o.Safety, o.Level = 0, 50*time.Second, memberstate.OldestLevel
+	o.Queues, o.Streams, o.Safety, o.Level = 0, true, 50*time.Second, memberstate.OldestLevel
 }
 
-// upgradeSlowly upgrades two nodes while the third is down with the old program, and a client
-// registers schemas. The third node follows much later.
+// upgradeSlowly upgrades two nodes while the third is down with the old program. The third node follows much
+// later. Meanwhile clients register schemas, and read in a Redis group, for which the new level has a new command.
 func (w *world) upgradeSlowly() {
 	r := newRegistrar(w)
 	w.actors = append(w.actors, r)
-	r.begin()
+	w.makeStreamActors()
+	for _, a := range w.actors {
+		a.begin()
+	}
 	first, second, last := w.nodes[0], w.nodes[1], w.nodes[2]
 	w.after(2*time.Second, func() { w.upgrade(first) })
 	w.after(10*time.Second, func() { w.upgrade(second) })
