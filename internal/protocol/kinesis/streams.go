@@ -136,13 +136,29 @@ type deleteStreamInput struct {
 }
 
 func (r *request) deleteStream(in *deleteStreamInput) (*nothing, error) {
-	if len(r.stream.attributes.Consumers) > 0 && !in.Enforce {
-		return nil, errInUse.Say("Stream %s has registered consumers: deregister them, or set EnforceConsumerDeletion.", r.under(r.stream.Name))
+	for {
+		err := r.tryDeleting(in.Enforce)
+		if !errors.Is(err, broker.ErrChanged) {
+			return &nothing{}, err
+		}
+		if err := r.retry(err); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// tryDeleting fails with broker.ErrChanged if a consumer may have been registered since the stream was looked up.
+func (r *request) tryDeleting(withConsumers bool) error {
+	if len(r.stream.attributes.Consumers) > 0 && !withConsumers {
+		return errInUse.Say("Stream %s has registered consumers: deregister them, or set EnforceConsumerDeletion.", r.under(r.stream.Name))
 	}
 	if err := r.stream.Mirror.Phase.Refusal(); err != nil {
-		return nil, err
+		return err
 	}
-	return &nothing{}, awaitTopic(func(done func([]metadata.TopicResult)) {
+	if !withConsumers {
+		return broker.Await(func(done func(error)) { r.Broker.Metadata.DeleteUnchanged(r.Call, r.stream.Topic, done) })
+	}
+	return awaitTopic(func(done func([]metadata.TopicResult)) {
 		r.Broker.Metadata.DeleteTopics(r.Call, []metadata.TopicRef{{UUID: r.stream.UUID}}, done)
 	})
 }

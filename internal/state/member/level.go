@@ -36,6 +36,8 @@ const (
 	UndecodableAccepted
 	// RedisLosses means that Redis groups count trimmed pending entries as missed, and not deleted entries.
 	RedisLosses
+	// UnchangedDeletion means that a topic can be deleted on the condition that it has not changed.
+	UnchangedDeletion
 	capabilities
 )
 
@@ -49,6 +51,7 @@ var levels = [capabilities]uint32{
 	TransactionNames:     4,
 	UndecodableAccepted:  4,
 	RedisLosses:          4,
+	UnchangedDeletion:    4,
 }
 
 // Level returns the feature level that brings the capability.

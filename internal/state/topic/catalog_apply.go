@@ -25,6 +25,8 @@ func (c *Catalog) Check(cmd CatalogCommand) error {
 		return err
 	case *TrashTopic:
 		return c.checkTrash(cmd)
+	case *DeleteUnchanged:
+		return c.checkDeleteUnchanged(cmd)
 	case *RestoreTopic:
 		_, err := c.restored(cmd)
 		return err
@@ -79,6 +81,8 @@ func (c *Catalog) Apply(now record.LogTime, cmd CatalogCommand) (Result, error) 
 		res.Topic = c.delete(cmd)
 	case *TrashTopic:
 		res.Topic = c.moveToTrash(now, cmd)
+	case *DeleteUnchanged:
+		return c.Apply(now, cmd.unconditional())
 	case *RestoreTopic:
 		res = c.restore(now, cmd)
 	case *EraseTopic:
@@ -276,12 +280,10 @@ func checkProtocolAttributes(protocolAttributes []byte) error {
 }
 
 func (c *Catalog) checkAnnotate(cmd *Annotate) error {
-	t, err := c.existing(cmd.UUID)
+	t, err := c.unchanged(cmd.UUID, cmd.After)
 	switch {
 	case err != nil:
 		return err
-	case t.Revision != cmd.After:
-		return fmt.Errorf("%w: %q has changed since revision %d", ErrStale, t.Name, cmd.After)
 	case t.Lease == nil && cmd.Lease != nil || t.Attributes == nil && cmd.Attributes != nil:
 		return fmt.Errorf("%w: %q is not a queue", ErrInvalidConfig, t.Name)
 	case len(cmd.Lease) > MaxLeaseLen || len(cmd.Attributes) > MaxAttributesLen:

@@ -5,7 +5,7 @@ import "github.com/polylog-mq/polylog/internal/record"
 // CatalogCommand is a command of the metadata group: *Bootstrap, *CreateTopic,
 // *DeleteTopic, *AlterConfigs, *AlterQueue, *Annotate, *CreatePartitions, *Reshard,
 // *AllocateProducerIDs, *Confirm, *ChangeMirror, *CopyDeclaration, *MarkTiered, *UnmarkTiered,
-// *TrashTopic, *RestoreTopic or *EraseTopic.
+// *TrashTopic, *DeleteUnchanged, *RestoreTopic or *EraseTopic.
 type CatalogCommand interface {
 	// AppendTo appends the logged form, to be read by DecodeCatalogCommand.
 	AppendTo(dst []byte) []byte

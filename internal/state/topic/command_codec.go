@@ -37,6 +37,7 @@ const (
 	kindRestoreTopic                 = 51
 	kindEraseTopic                   = 52
 	kindSpread                       = 53 // a Spread, then a command that can add partitions
+	kindDeleteUnchanged              = 55
 
 	kindDefineOld       = 1 // Define with TermIsEpoch
 	kindDeleteRecords   = 2
@@ -176,6 +177,8 @@ func DecodeCatalogCommand(b []byte) (CatalogCommand, error) {
 		cmd = &DeleteTopic{UUID: readUUID(&r)}
 	case kindTrashTopic:
 		cmd = new(readTrashTopic(&r))
+	case kindDeleteUnchanged:
+		cmd = readDeleteUnchanged(&r)
 	case kindRestoreTopic:
 		cmd = &RestoreTopic{readTrashEntry(&r), readText(&r), readTrashTopic(&r)}
 	case kindEraseTopic:

@@ -23,6 +23,7 @@ func FuzzCatalogCommand(f *testing.F) {
 		&AlterConfigs{UUID: uuid("t", 1), Replace: true, Changes: []ConfigChange{{Op: ConfigAppend, Name: "cleanup.policy", Value: "delete"}}},
 		&CreatePartitions{UUID: uuid("t", 1), Count: 5},
 		&TrashTopic{UUID: uuid("t", 1), KeepMs: 5},
+		&DeleteUnchanged{UUID: uuid("t", 1), After: 2, KeepMs: 5},
 		&RestoreTopic{TrashEntry: TrashEntry{uuid("t", 1), 1}, Name: "u", Replace: TrashTopic{UUID: uuid("t", 2), KeepMs: 5}},
 		&EraseTopic{TrashEntry: TrashEntry{uuid("t", 1), 1}, Reason: EraseForSpace},
 		&AllocateProducerIDs{Count: 1000},

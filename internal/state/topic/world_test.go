@@ -196,8 +196,13 @@ func (w *world) uuidOf(c *script.Command) UUID {
 	return uuid(c.Args[0], 99)
 }
 
+// delete is conditional with after=REVISION, and then goes to the trash with keep=MS.
 func (w *world) delete(c *script.Command) string {
-	_, out := w.apply(&DeleteTopic{UUID: w.uuidOf(c)})
+	var cmd CatalogCommand = &DeleteTopic{UUID: w.uuidOf(c)}
+	if after, keep := c.Int("after", 0), int64(c.Int("keep", 0)); after > 0 {
+		cmd = &DeleteUnchanged{UUID: w.uuidOf(c), After: Revision(after), Permanent: keep == 0, KeepMs: keep}
+	}
+	_, out := w.apply(cmd)
 	return out
 }
 
