@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/polylog-mq/polylog/internal/broker/coordinator"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/group"
@@ -17,23 +18,17 @@ func (b *Broker) DeleteGroup(client shard.Client, id string, done func(error)) {
 		done(err)
 		return
 	}
-	deleteGroup := func(err error) {
-		if err != nil && !errors.Is(err, group.ErrUnknownGroup) {
-			done(err)
-			return
-		}
-		b.Groups.DeleteGroup(client, id, done)
-	}
 	since := b.node.Clock.Mono()
-	b.Groups.CheckShareGroupEmpty(id, func(err error) {
-		if b.node.Abandoned(client, since) {
-			err = shard.UnavailableError(false)
+	dropOffsets := func(finished func(error)) { b.ShareGroups.DeleteShareOffsets(client, id, nil, finished) }
+	b.Groups.WhileShareGroupEmpty(client, id, coordinator.DeleteGroup, dropOffsets, func(err error) {
+		switch {
+		case !errors.Is(err, group.ErrUnknownGroup):
+			done(err)
+		case b.node.Abandoned(client, since):
+			done(shard.UnavailableError(false))
+		default: // a group of another type has its offsets in its own shard, and goes in one step
+			b.Groups.DeleteGroup(client, id, done)
 		}
-		if err != nil {
-			deleteGroup(err)
-			return
-		}
-		b.ShareGroups.DeleteShareOffsets(client, id, nil, deleteGroup)
 	})
 }
 

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/coordinator"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/web"
 )
@@ -84,12 +85,11 @@ func TestShareGroupsInMetrics(t *testing.T) {
 	b := s.Broker()
 	for offset := range 5 {
 		name := "share-" + strconv.Itoa(offset)
-		err := broker.AwaitContext(t.Context(), func(done func(error)) { b.Groups.EnsureShareGroup(nil, name, done) })
-		if err == nil {
-			err = broker.AwaitContext(t.Context(), func(done func(error)) {
-				b.ShareGroups.SetShareOffset(nil, name, b.Metadata.Topic("orders").Partitions[0], record.Offset(offset), done)
-			})
-		}
+		err := broker.AwaitContext(t.Context(), func(done func(error)) {
+			b.Groups.WhileShareGroupEmpty(nil, name, coordinator.CreateGroup, func(finished func(error)) {
+				b.ShareGroups.SetShareOffset(nil, name, b.Metadata.Topic("orders").Partitions[0], record.Offset(offset), finished)
+			}, done)
+		})
 		if err != nil {
 			t.Fatal(err)
 		}

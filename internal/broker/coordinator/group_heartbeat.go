@@ -36,12 +36,6 @@ func (co *Coordinator) GroupHeartbeatAs(h *group.Heartbeat, visible func(topic s
 	co.onLeader(h.Group, b.begin, b.fail)
 }
 
-// EnsureShareGroup creates an empty share group unless it exists. The errors are those of
-// group.EnsureShare.
-func (co *Coordinator) EnsureShareGroup(client shard.Client, id string, done func(error)) {
-	co.groupCommand(client, id, &group.EnsureShare{Group: id}, func(_ group.Reply, err error) { done(err) })
-}
-
 // CheckMemberEpoch answers with the result of group.State.CheckEpoch, ErrNotLeader or
 // ErrClosed.
 func (co *Coordinator) CheckMemberEpoch(id, member string, epoch int32, done func(error)) {

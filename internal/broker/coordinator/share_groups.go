@@ -15,7 +15,7 @@ func (h Hooks) ShareGroupActive(id string, done func(bool, error)) {
 	})
 }
 
-// CheckShareGroupEmpty answers with nil if a share group has no members. It works on any node.
+// CheckShareGroupEmpty answers with nil if a share group has no members at this moment. It works on any node.
 // Errors: group.ErrUnknownGroup (also for a group of another type), group.ErrNotEmpty,
 // ErrUnavailable, ErrClosed.
 func (co *Coordinator) CheckShareGroupEmpty(id string, done func(error)) {

@@ -62,6 +62,8 @@ var wireErrors = [...]error{
 	lease.ErrLettersWait,
 
 	ErrMalformed,
+
+	group.ErrHeld, group.ErrHoldLost,
 }
 
 // peerError is an error that occurred on another node.

@@ -107,8 +107,8 @@ func (q *offsetsQuery) Answer(s *shard.Shard, done func(error)) {
 }
 
 // SetShareOffset restarts a share group in a partition at the given offset, or the nearest
-// offset in the log, and discards its locks and delivery counts there. The caller must ensure that the
-// group exists and has no members. It fails with ErrMirrored if a mirror copies the partition's share
+// offset in the log, and discards its locks and delivery counts there. Call it within the coordinator's
+// WhileShareGroupEmpty. It fails with ErrMirrored if a mirror copies the partition's share
 // groups, and as lease.SeekShare does.
 func (x *Shares) SetShareOffset(client shard.Client, group string, p *shard.Partition, start record.Offset, done func(error)) {
 	if err := x.opts.Definitions.ShareRefusal(group, p.Topic()); err != nil {
@@ -120,7 +120,7 @@ func (x *Shares) SetShareOffset(client shard.Client, group string, p *shard.Part
 }
 
 // DeleteShareOffsets deletes a share group's state for a topic, or for all topics if t is nil.
-// The caller must ensure that the group has no members. After an error some partitions may
+// Call it within WhileShareGroupEmpty. After an error some partitions may
 // already be deleted, except after ErrMirrored, which is as for SetShareOffset.
 func (x *Shares) DeleteShareOffsets(client shard.Client, group string, t *shard.Topic, done func(error)) {
 	since := x.opts.Node.Clock.Mono()

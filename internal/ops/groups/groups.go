@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/coordinator"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/broker/sharegroups"
@@ -237,10 +238,9 @@ func (o *Operator) DeleteGroupOffsets(ctx context.Context, name, topic string) e
 		return ops.Errorf(ops.NotFound, "the group '%s' has no offsets for the topic '%s'", name, topic)
 	}
 	if g.Kind == ops.Share {
-		if err := broker.AwaitContext(ctx, func(done func(error)) { o.broker.Groups.CheckShareGroupEmpty(name, done) }); err != nil {
-			return err
-		}
-		return broker.AwaitContext(ctx, func(done func(error)) { o.broker.ShareGroups.DeleteShareOffsets(shard.ClientOf(ctx), name, t, done) })
+		return o.changeShareGroup(ctx, name, func(finished func(error)) {
+			o.broker.ShareGroups.DeleteShareOffsets(shard.ClientOf(ctx), name, t, finished)
+		})
 	}
 	for _, p := range t.Partitions {
 		offsets.Partitions = append(offsets.Partitions, p.Number())
@@ -249,5 +249,12 @@ func (o *Operator) DeleteGroupOffsets(ctx context.Context, name, topic string) e
 		o.broker.Groups.RemoveOffsets(shard.ClientOf(ctx), &group.DeleteOffsets{Group: name, Topics: []group.DeleteTopic{offsets}}, func(each []error, err error) {
 			done(cmp.Or(err, errors.Join(each...)))
 		})
+	})
+}
+
+// changeShareGroup runs a change of an empty share group's offsets, which must not block.
+func (o *Operator) changeShareGroup(ctx context.Context, name string, change func(finished func(error))) error {
+	return broker.AwaitContext(ctx, func(done func(error)) {
+		o.broker.Groups.WhileShareGroupEmpty(shard.ClientOf(ctx), name, coordinator.KeepGroup, change, done)
 	})
 }

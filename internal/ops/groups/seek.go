@@ -177,21 +177,24 @@ func (o *Operator) commitOffsets(ctx context.Context, name string, moves []plann
 
 // setShareOffsets sets the start offsets of a share group, one partition at a time.
 func (o *Operator) setShareOffsets(ctx context.Context, name string, moves []plannedMove) error {
-	if err := broker.AwaitContext(ctx, func(done func(error)) { o.broker.Groups.CheckShareGroupEmpty(name, done) }); err != nil {
-		return err
+	moves = slices.DeleteFunc(slices.Clone(moves), func(m plannedMove) bool { return m.To == m.From })
+	return o.changeShareGroup(ctx, name, func(finished func(error)) { o.applyShareMoves(ctx, name, moves, finished) })
+}
+
+// applyShareMoves stops at the first move that fails.
+func (o *Operator) applyShareMoves(ctx context.Context, name string, moves []plannedMove, done func(error)) {
+	if len(moves) == 0 || ctx.Err() != nil {
+		done(ctx.Err())
+		return
 	}
-	for _, m := range moves {
-		if m.To == m.From {
-			continue
-		}
-		err := broker.AwaitContext(ctx, func(done func(error)) {
-			o.broker.ShareGroups.SetShareOffset(shard.ClientOf(ctx), name, m.log, record.Offset(m.To), done)
-		})
+	m := &moves[0]
+	o.broker.ShareGroups.SetShareOffset(shard.ClientOf(ctx), name, m.log, record.Offset(m.To), func(err error) {
 		if err != nil {
-			return fmt.Errorf("resetting the offset of %s/%d: %w", m.Topic, m.Partition, err)
+			done(fmt.Errorf("resetting the offset of %s/%d: %w", m.Topic, m.Partition, err))
+			return
 		}
-	}
-	return nil
+		o.applyShareMoves(ctx, name, moves[1:], done)
+	})
 }
 
 // positionRedisGroup moves a Redis group to a new offset as XGROUP SETID does, or creates the

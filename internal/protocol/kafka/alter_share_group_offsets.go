@@ -3,6 +3,7 @@ package kafka
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/polylog-mq/polylog/internal/broker/coordinator"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/access"
@@ -43,18 +44,19 @@ func alterShareGroupOffsets(c *call, req *kmsg.AlterShareGroupOffsetsRequest) {
 		}
 		resp.Topics = append(resp.Topics, t)
 	}
-	b.Groups.EnsureShareGroup(c.session, req.GroupID, func(err error) {
-		if err != nil {
-			c.reply(&kmsg.AlterShareGroupOffsetsResponse{ErrorCode: coordinatorCode(err), ErrorMessage: messageOf(err)})
-			return
-		}
+	b.Groups.WhileShareGroupEmpty(c.session, req.GroupID, coordinator.CreateGroup, func(finished func(error)) {
 		var left countdown
-		left.begin(len(resets), func() { c.reply(resp) })
+		left.begin(len(resets), func() { finished(nil) })
 		for _, r := range resets {
 			b.ShareGroups.SetShareOffset(c.session, req.GroupID, r.partition, r.start, func(err error) {
 				r.answer.ErrorCode, r.answer.ErrorMessage = coordinatorCode(err), messageOf(err)
 				left.down()
 			})
 		}
+	}, func(err error) {
+		if err != nil {
+			resp = &kmsg.AlterShareGroupOffsetsResponse{ErrorCode: coordinatorCode(err), ErrorMessage: messageOf(err)}
+		}
+		c.reply(resp)
 	})
 }

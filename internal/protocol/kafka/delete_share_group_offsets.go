@@ -3,6 +3,7 @@ package kafka
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/polylog-mq/polylog/internal/broker/coordinator"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
@@ -32,18 +33,19 @@ func deleteShareGroupOffsets(c *call, req *kmsg.DeleteShareGroupOffsetsRequest) 
 			answer.TopicID, topics[i] = t.UUID, t
 		}
 	}
-	b.Groups.CheckShareGroupEmpty(req.GroupID, func(err error) {
-		if err != nil {
-			c.reply(&kmsg.DeleteShareGroupOffsetsResponse{ErrorCode: coordinatorCode(err), ErrorMessage: messageOf(err)})
-			return
-		}
+	b.Groups.WhileShareGroupEmpty(c.session, req.GroupID, coordinator.KeepGroup, func(finished func(error)) {
 		var left countdown
-		left.begin(len(topics), func() { c.reply(resp) })
+		left.begin(len(topics), func() { finished(nil) })
 		for i, t := range topics {
 			b.ShareGroups.DeleteShareOffsets(c.session, req.GroupID, t, func(err error) {
 				resp.Topics[i].ErrorCode, resp.Topics[i].ErrorMessage = coordinatorCode(err), messageOf(err)
 				left.down()
 			})
 		}
+	}, func(err error) {
+		if err != nil {
+			resp = &kmsg.DeleteShareGroupOffsetsResponse{ErrorCode: coordinatorCode(err), ErrorMessage: messageOf(err)}
+		}
+		c.reply(resp)
 	})
 }

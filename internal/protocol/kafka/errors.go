@@ -24,6 +24,7 @@ const (
 	errRequestTimedOut             int16 = 7
 	errMessageTooLarge             int16 = 10
 	errOffsetMetadataTooLarge      int16 = 12
+	errCoordinatorLoadInProgress   int16 = 14
 	errCoordinatorNotAvailable     int16 = 15
 	errNotCoordinator              int16 = 16
 	errInvalidTopic                int16 = 17
@@ -221,6 +222,8 @@ var codes = []struct {
 	{group.ErrGroupFull, errGroupMaxSizeReached},
 	{group.ErrUnknownGroup, errGroupIDNotFound},
 	{group.ErrNotEmpty, errNonEmptyGroup},
+	{group.ErrHeld, errCoordinatorLoadInProgress},
+	{group.ErrHoldLost, errRequestTimedOut},
 	{group.ErrSubscribed, errGroupSubscribedToTopic},
 	{group.ErrTooManyGroups, errCoordinatorNotAvailable},
 	{group.ErrTooLarge, errInvalidRequest},

@@ -16,6 +16,10 @@ func Check(c Command) error {
 		return c.check()
 	case *EnsureShare:
 		return checkID(c.Group)
+	case *Hold:
+		if c.Create || tooLong(c.Group) {
+			return checkID(c.Group)
+		}
 	case *Leave:
 		if c.Group == "" {
 			return ErrInvalidGroup

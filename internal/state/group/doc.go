@@ -43,4 +43,6 @@
 // proposes [Forget]. After the recovery of a partition's shard, the leader proposes [Rewind].
 // When a commit replaces an offset whose records were deleted, the leader proposes [Missed].
 // When consumers come to a topic, it proposes [Track].
+//
+// A share group's offsets are in other shards. While they are changed, a [Hold] keeps the group empty.
 package group

@@ -28,6 +28,8 @@ const (
 	kindFill          = 19
 	kindMissed        = 20
 	kindTrack         = 21
+	kindHold          = 22
+	kindRelease       = 23
 )
 
 // The bits of a Join's flag byte.
@@ -59,6 +61,10 @@ func Decode(b []byte) (Command, error) {
 		c = decodeAssign(r)
 	case kindEnsureShare:
 		c = &EnsureShare{Group: r.name()}
+	case kindHold:
+		c = &Hold{Group: r.name(), Token: r.token(), Create: r.Bool()}
+	case kindRelease:
+		c = &Release{Group: r.name(), Token: r.token(), Delete: r.Bool()}
 	case kindCommit:
 		c = decodeCommit(r)
 	case kindCopy:

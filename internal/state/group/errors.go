@@ -26,6 +26,10 @@ var (
 	ErrUnknownGroup = errors.New("no such group")
 	// ErrNotEmpty: NON_EMPTY_GROUP.
 	ErrNotEmpty = errors.New("the group has members")
+	// ErrHeld: COORDINATOR_LOAD_IN_PROGRESS. See Hold.
+	ErrHeld = errors.New("the group's offsets are being changed; try again")
+	// ErrHoldLost: REQUEST_TIMED_OUT. See Release.
+	ErrHoldLost = errors.New("the change of the group's offsets took too long, and the group has been used since")
 	// ErrSubscribed: GROUP_SUBSCRIBED_TO_TOPIC.
 	ErrSubscribed = errors.New("the group is subscribed to the topic")
 	// ErrNotEnlisted: INVALID_TXN_STATE. The producer has no transaction under

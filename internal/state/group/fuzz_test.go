@@ -49,6 +49,8 @@ func samples() []Command {
 		&Heartbeat{Type: Consumer, Group: "h", Member: "m", Epoch: 1, Known: []Topic{}},
 		&Expire{Group: "h", Member: "m", Overdue: true},
 		&EnsureShare{Group: "s"},
+		&Hold{Group: "s", Token: 1 << 63, Create: true},
+		&Release{Group: "s", Token: 1 << 63, Delete: true},
 		&Configure{Settings{InitialDelay: 3000, MaxSize: 5, Retention: 86_400_000}},
 	}
 }

@@ -93,7 +93,8 @@ type group struct {
 	pages   []*offsetPage
 	txns    map[int64]*txn // by producer
 	room    int            // all pages before this index are full
-	copied  bool           // all offsets come from a Copy
+	hold    hold
+	copied  bool // all offsets come from a Copy
 	// g.expires is when to check the offsets, or the group itself, for expiry. Setting g.review
 	// makes State.schedule recompute that time.
 	expires record.LogTime

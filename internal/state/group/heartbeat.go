@@ -204,6 +204,10 @@ func (s *State) enter(now record.LogTime, c *Heartbeat, fx *Effects) HeartbeatRe
 		return HeartbeatReply{Err: err}
 	}
 	defer s.schedule(g)
+	if g.held(now) {
+		return HeartbeatReply{Err: ErrHeld}
+	}
+	s.setHold(g, hold{})
 	if err = g.admits(c, s.settings.MaxSize); err == nil && g.kind == Classic {
 		err = s.upgrade(now, g, c.Known, fx)
 	}

@@ -29,6 +29,9 @@ const (
 	// NewMemberTimeout is how long a member that does not know its id yet may
 	// wait for its first generation; the leader then proposes Expire.
 	NewMemberTimeout = 300_000
+	// HoldTime is how long a Hold lasts if its holder has failed. It exceeds the time for which a node tries to
+	// deliver a client's command to another shard.
+	HoldTime = 45_000
 
 	// maxProducers bounds the producers whose completed transaction a group remembers.
 	// maxPending bounds the offsets that one transaction may commit.

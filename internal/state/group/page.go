@@ -12,15 +12,16 @@ import (
 
 // The kinds of pages, which are the first byte of their keys.
 const (
-	pageShard   byte = 1 // one per shard
-	pageGroup   byte = 2 // one per group
-	pageMember  byte = 3 // one per member
-	pageOffsets byte = 4 // one per pageEntries offsets of a group
-	pageTxn     byte = 5 // one per producer with a transaction
-	pageTarget  byte = 6 // one per Consumer or Share group
-	pageCopied  byte = 7 // one per group whose offsets all come from a Copy
-	pageRewound byte = 8 // one per recovered shard
-	pageMissed  byte = 9 // one per group and topic that is tracked or has missed records
+	pageShard   byte = 1  // one per shard
+	pageGroup   byte = 2  // one per group
+	pageMember  byte = 3  // one per member
+	pageOffsets byte = 4  // one per pageEntries offsets of a group
+	pageTxn     byte = 5  // one per producer with a transaction
+	pageTarget  byte = 6  // one per Consumer or Share group
+	pageCopied  byte = 7  // one per group whose offsets all come from a Copy
+	pageRewound byte = 8  // one per recovered shard
+	pageMissed  byte = 9  // one per group and topic that is tracked or has missed records
+	pageHold    byte = 10 // one per share group with a Hold
 )
 
 // pageVersion begins the value of every page.
@@ -36,7 +37,7 @@ type pageKey struct {
 func (k pageKey) append(dst []byte) []byte {
 	dst = append(dst, k.kind)
 	switch k.kind {
-	case pageGroup, pageTarget, pageCopied:
+	case pageGroup, pageTarget, pageCopied, pageHold:
 		dst = codec.AppendBytes(dst, k.group)
 	case pageMember:
 		dst = codec.AppendBytes(dst, k.group)
@@ -55,7 +56,7 @@ func decodePageKey(b []byte) (pageKey, error) {
 	k := pageKey{kind: r.Byte()}
 	switch k.kind {
 	case pageShard:
-	case pageGroup, pageTarget, pageCopied:
+	case pageGroup, pageTarget, pageCopied, pageHold:
 		k.group = r.name()
 	case pageMember:
 		k.group, k.member = r.name(), r.name()
@@ -103,6 +104,8 @@ func (s *State) encodePage(dst []byte, k pageKey) ([]byte, bool) {
 		return g.append(dst), true
 	case pageCopied:
 		return dst, g.copied
+	case pageHold:
+		return codec.AppendVarint(codec.AppendUvarint(dst, g.hold.token), g.hold.until), g.hold.token != 0
 	case pageMissed:
 		t, counts := g.tracked[record.TopicID(k.number)], g.missed[record.TopicID(k.number)]
 		return appendMissedPage(t.appendTo(dst), counts), t != nil || len(counts) > 0
@@ -283,6 +286,8 @@ func (s *State) RestorePage(key, value []byte) error {
 		g.load(r)
 	case pageCopied:
 		g.copied = true
+	case pageHold:
+		g.hold = hold{r.token(), r.time()}
 	case pageMissed:
 		s.loadTracked(g, record.TopicID(k.number), r)
 		g.loadMissed(record.TopicID(k.number), r)
@@ -345,6 +350,8 @@ func (g *group) fault() string {
 		return "the leader is not a member"
 	case g.phase == Empty && len(g.members) > 0:
 		return "an empty group with members"
+	case g.hold.token != 0 && (g.kind != Share || g.phase != Empty):
+		return "a hold on a group that is no empty share group"
 	case g.kind != Classic:
 		if g.phase != Empty && g.phase != Stable || g.deadline != never {
 			return "a classic rebalance in a group of another type"

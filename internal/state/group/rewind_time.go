@@ -10,6 +10,9 @@ func (s *State) RewindTime(now record.LogTime) {
 		s.touch(g)
 		g.since, g.cause.At = min(g.since, now), min(g.cause.At, now)
 		g.resume(now, s.settings.InitialDelay)
+		if g.held(now + HoldTime) {
+			s.setHold(g, hold{g.hold.token, now + HoldTime})
+		}
 		s.rewindTxns(now, g)
 		s.changeMissed(g, func(_ record.TopicID, _ int32, m *missedCount) { m.at = min(m.at, now) })
 		for _, o := range g.sortedOffsets() {

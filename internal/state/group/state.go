@@ -91,6 +91,10 @@ func (s *State) Apply(now record.LogTime, c Command, fx *Effects) Reply {
 		return Reply{}
 	case *EnsureShare:
 		return Reply{Err: s.ensureShare(now, c)}
+	case *Hold:
+		return Reply{Err: s.hold(now, c)}
+	case *Release:
+		return Reply{Err: s.releaseHold(c)}
 	case *Leave:
 		return s.leave(now, c, fx)
 	case *Expire:
@@ -103,7 +107,7 @@ func (s *State) Apply(now record.LogTime, c Command, fx *Effects) Reply {
 	case *Copy:
 		return Reply{Err: s.copy(now, c)}
 	case *Delete:
-		return Reply{Err: s.delete(c)}
+		return Reply{Err: s.delete(now, c)}
 	case *DeleteOffsets:
 		return s.deleteOffsets(c)
 	case *Forget:
@@ -201,6 +205,7 @@ func (s *State) create(id string, now record.LogTime) *group {
 func (s *State) drop(g *group) {
 	s.touch(g)
 	s.setCopied(g, false)
+	s.setHold(g, hold{})
 	if g.kind != Classic {
 		s.touchTarget(g)
 	}
@@ -231,12 +236,14 @@ func (s *State) configure(c *Configure) {
 	}
 }
 
-func (s *State) delete(c *Delete) error {
+func (s *State) delete(now record.LogTime, c *Delete) error {
 	switch g := s.groups[c.Group]; {
 	case g == nil:
 		return ErrUnknownGroup
 	case g.phase != Empty:
 		return ErrNotEmpty
+	case g.held(now):
+		return ErrHeld
 	default:
 		s.drop(g)
 		return nil

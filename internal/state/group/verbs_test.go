@@ -12,6 +12,14 @@ import (
 var commands = map[string]func(*harness, *args) Command{
 	"beat":   beatVerb,
 	"assign": assignVerb,
+	// hold GROUP TOKEN [create]
+	"hold": func(_ *harness, a *args) Command {
+		return &Hold{Group: a.word(0), Token: uint64(a.number(a.word(1))), Create: a.flag("create")}
+	},
+	// release GROUP TOKEN [delete]
+	"release": func(_ *harness, a *args) Command {
+		return &Release{Group: a.word(0), Token: uint64(a.number(a.word(1))), Delete: a.flag("delete")}
+	},
 	// join GROUP MEMBER [new] [require] [skip] [instance=I] [session=D]
 	// [rebalance=D] [type=T] [p=NAME:METADATA]... [partitions=N] [owns=PARTITIONS]
 	"join": func(_ *harness, a *args) Command {

@@ -36,6 +36,8 @@ const (
 	UndecodableAccepted
 	// RedisLosses means that Redis groups count trimmed pending entries as missed, and not deleted entries.
 	RedisLosses
+	// ShareGroupHolds means that a share group can be kept empty while its offsets are changed.
+	ShareGroupHolds
 	// UnchangedDeletion means that a topic can be deleted on the condition that it has not changed.
 	UnchangedDeletion
 	capabilities
@@ -51,6 +53,7 @@ var levels = [capabilities]uint32{
 	TransactionNames:     4,
 	UndecodableAccepted:  4,
 	RedisLosses:          4,
+	ShareGroupHolds:      4,
 	UnchangedDeletion:    4,
 }
 
