@@ -65,6 +65,7 @@ var wireErrors = [...]error{
 	ErrMalformed,
 
 	intent.ErrFenced, intent.ErrFinished, intent.ErrFull,
+	group.ErrHeld, group.ErrHoldLost,
 }
 
 // peerError is an error that occurred on another node.

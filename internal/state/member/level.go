@@ -40,6 +40,10 @@ const (
 	Intents
 	// Seals means that a conditional deletion is decided by the shard, which seals the partition.
 	Seals
+	// ShareGroupHolds means that a share group can be kept empty while its offsets are changed.
+	ShareGroupHolds
+	// UnchangedDeletion means that a topic can be deleted on the condition that it has not changed.
+	UnchangedDeletion
 	capabilities
 )
 
@@ -55,6 +59,8 @@ var levels = [capabilities]uint32{
 	RedisLosses:          4,
 	Intents:              4,
 	Seals:                4,
+	ShareGroupHolds:      4,
+	UnchangedDeletion:    4,
 }
 
 // Level returns the feature level that brings the capability.

@@ -38,6 +38,7 @@ const (
 	kindEraseTopic                   = 52
 	kindSpread                       = 53 // a Spread, then a command that can add partitions
 	kindDeleteSealed                 = 54
+	kindDeleteUnchanged              = 55
 
 	kindDefineOld       = 1 // Define with TermIsEpoch
 	kindDeleteRecords   = 2
@@ -180,6 +181,8 @@ func DecodeCatalogCommand(b []byte) (CatalogCommand, error) {
 		cmd = new(readTrashTopic(&r))
 	case kindDeleteSealed:
 		cmd = new(ReadDeleteSealed(&r))
+	case kindDeleteUnchanged:
+		cmd = readDeleteUnchanged(&r)
 	case kindRestoreTopic:
 		cmd = &RestoreTopic{readTrashEntry(&r), readText(&r), readTrashTopic(&r)}
 	case kindEraseTopic:
