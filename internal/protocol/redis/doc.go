@@ -18,10 +18,10 @@
 // While a client sends only small XADD, XREADGROUP and XACK commands, its goroutine sleeps. The
 // server's poller then runs the same code, and a flusher writes the replies (polled.go).
 //
-// Within MULTI the writes to one shard are gathered into one proposal (multi.go), and a failure
-// between proposals must not lose a message that is being moved (multi_holds.go). Health
-// reports such a failure (multi_splits.go). Other clients wait for its keys (key_locks.go), and it
-// does not remove what those that cannot wait have written since it read (multi_reads.go).
+// Within MULTI the writes to one shard are gathered into one proposal (multi.go). A transaction of several
+// proposals is admitted as a whole (multi_admit.go), and finished after a failure (multi_steps.go).
+// Other clients wait for its keys (key_locks.go), and it does not remove what those that cannot wait have
+// written since it read (multi_reads.go).
 // In a cluster a read first waits until this node has caught up (fresh.go).
 //
 // A blocking command is tried, waits until one of its streams has changed, and is tried again

@@ -15,7 +15,7 @@ import (
 //
 //   - Its first read of a stream fixes the stream's end. Later reads and trims stop there, as if the entries that others
 //     add had come after the transaction.
-//   - DEL of such a stream fails if it has grown, and SET or DEL of a string fails if it has changed.
+//   - DEL of such a stream only trims it if it has grown, or fails without intents. SET or DEL of a string fails if it has changed.
 
 var (
 	errChangedSinceRead = errors.New("not done, because another client has changed the key since the transaction read it: repeat the transaction")
