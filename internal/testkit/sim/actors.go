@@ -88,17 +88,22 @@ func (w *world) makeUsualActors() {
 	if w.o.Schemas {
 		w.actors = append(w.actors, newRegistrar(w))
 	}
+	w.makeKeyActors()
+	if w.o.Trash {
+		w.actors = append(w.actors, &trashClient{w: w})
+	}
+	w.makeProbingActors()
+	first.begin()
+}
+
+// makeKeyActors creates the clients of a sorted set and of Redis transactions.
+func (w *world) makeKeyActors() {
 	if w.o.SortedSets {
 		w.actors = append(w.actors, &delayQueue{w: w})
 	}
 	if w.o.Multi {
 		w.makeMultiClients()
 	}
-	if w.o.Trash {
-		w.actors = append(w.actors, &trashClient{w: w})
-	}
-	w.makeProbingActors()
-	first.begin()
 }
 
 // makeProbingActors creates the clients that give up early, watch bounds or send invalid requests.
