@@ -54,6 +54,13 @@ func (x *Items) MeasureOnSet(k item.Key, operations []item.Operation, maxResult 
 	return q.size, err
 }
 
+// PreviewOnSet is MeasureOnSet, but returns the results.
+func (x *Items) PreviewOnSet(k item.Key, operations []item.Operation, maxResult int64) ([]item.Result, error) {
+	q := &setQuery{items: x, key: k, maxResult: min(max(maxResult, 0), item.MaxResultBytes), operations: operations}
+	err := x.node.AwaitQuery(x.home(k, true), q, shard.Recent)
+	return q.results, err
+}
+
 func (x *Items) readSet(c *item.SetCommand, done func([]item.Result, error)) {
 	q := &setQuery{items: x, key: c.Key, maxResult: c.MaxResult, operations: c.Operations}
 	x.node.Query(x.home(c.Key, true), q, shard.Recent, func(err error) { done(q.results, err) })
@@ -143,7 +150,7 @@ func (c *component) applySet(now record.LogTime, payload []byte, local *shard.Co
 	return nil
 }
 
-// setQuery runs operations that only read a sorted set.
+// setQuery runs operations on a sorted set without changing it.
 type setQuery struct {
 	items      *Items
 	key        item.Key

@@ -86,6 +86,8 @@ const (
 	// many bytes in all.
 	maxQueued      = 1 << 16
 	maxQueuedBytes = 64 << 20
+	// maxChosenBytes bounds the members, as item.Member.Size counts them, that an intent names for its removals.
+	maxChosenBytes = 4 << 20
 	// A transaction of up to maxSnapshotCommands reads is run up to snapshotAttempts times, until no other client has
 	// changed its keys meanwhile. So is a read of several keys, before it locks them.
 	maxSnapshotCommands = 16

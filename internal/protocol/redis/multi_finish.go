@@ -146,11 +146,11 @@ func (s *session) finishIntent(t *intents.Transaction, x *storedIntent) error {
 
 // remainingSteps returns the steps that are to run, and makes the intent's bounds the reads of the transaction.
 func (s *session) remainingSteps(t *intents.Transaction, x *storedIntent, all []queued) (queue []queued, err error) {
-	done := map[string][]*command{}
-	for _, q := range all {
-		if t.Has(q.step) {
+	done, chosen := map[string][]*command{}, map[uint32]bool{}
+	for i, q := range all {
+		if chosen[q.step] = x.steps[i].chosen; t.Has(q.step) {
 			done[string(q.key())] = append(done[string(q.key())], q.command)
-		} else {
+		} else if !chosen[q.step] || len(q.args) > 2 {
 			queue = append(queue, q)
 		}
 	}
@@ -164,11 +164,20 @@ func (s *session) remainingSteps(t *intents.Transaction, x *storedIntent, all []
 	}
 	// The version after one of the transaction's own writes is not known.
 	changed, err := s.restoreValueReads(slices.DeleteFunc(x.values, func(b valueBound) bool { return done[string(b.key)] != nil }))
-	return slices.DeleteFunc(queue, func(q queued) bool { return q.command.replacesValue() && changed[string(q.key())] }), err
+	return slices.DeleteFunc(queue, func(q queued) bool {
+		isSet, isChanged := changed[string(q.key())]
+		if !isChanged || chosen[q.step] || !q.command.replacesValue() {
+			return false
+		}
+		if isSet {
+			s.finishing.skipped = q.key()
+		}
+		return true
+	}), err
 }
 
-// restoreValueReads returns the values that others have written since the transaction began. Such a string is as if
-// that write had followed the transaction. A sorted set keeps members that were to be removed, which is reported.
+// restoreValueReads returns the values that others have written since the transaction began, and for each whether it is
+// the same sorted set. Any other is as if that write had followed the transaction, but a set keeps members that were to go.
 func (s *session) restoreValueReads(bounds []valueBound) (changed map[string]bool, err error) {
 	changed, s.multi.read.strings = map[string]bool{}, map[string]stringRead{}
 	for _, b := range bounds {
@@ -181,9 +190,9 @@ func (s *session) restoreValueReads(bounds []valueBound) (changed map[string]boo
 		}
 		switch s.multi.read.strings[string(b.key)] = b.was; {
 		case !s.isAsRead(b.was, i):
-			changed[string(b.key)] = true
+			changed[string(b.key)] = false
 		case i != nil && i.Set.Revision != b.revision:
-			changed[string(b.key)], s.finishing.skipped = true, b.key
+			changed[string(b.key)] = true
 		}
 	}
 	return changed, nil

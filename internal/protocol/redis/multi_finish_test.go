@@ -150,7 +150,11 @@ func TestALateStepTakesOnlyWhatWasThere(t *testing.T) {
 		{"SET value late", "SET value newer", "GET value", "$5 newer", ""},
 		{"DEL value", "SET value newer", "GET value", "$5 newer", ""},
 		{"DEL other", "ZADD other 1 newer", "ZCARD other", ":1", ""},
-		{"ZPOPMIN due", "ZADD due 0 newer", "ZCARD due", ":4", "due"},
+		{"ZPOPMIN due", "ZADD due 0 newer", "ZRANGE due 0 -1", "*3 $5 newer $1 b $1 c", ""},
+		{"ZADD due 0 own;ZREMRANGEBYRANK due 0 1", "ZADD due -1 newer", "ZRANGE due 0 -1", "*3 $5 newer $1 b $1 c", ""},
+		{"ZREM due a newer", "ZADD due 0 newer", "ZRANGE due 0 -1", "*3 $5 newer $1 b $1 c", ""},
+		{"DEL due", "ZADD due 0 newer", "ZRANGE due 0 -1", "*1 $5 newer", ""},
+		{"SET due text", "ZADD due 0 newer", "ZCARD due", ":4", "due"},
 		{"XTRIM in MAXLEN 0", "XADD in 2-1 a b", "XRANGE in - +", "*1 *2 $3 2-1 *2 $1 a $1 b", ""},
 		{"DEL in", "XADD in 2-1 a b", "XRANGE in - +", "*1 *2 $3 2-1 *2 $1 a $1 b", ""},
 		{"DEL in", "DEL in;XGROUP CREATE in h 0 MKSTREAM", "EXISTS in", ":1", ""},
@@ -254,7 +258,7 @@ func TestProgressOfABundle(t *testing.T) {
 
 func FuzzDecodeIntent(f *testing.F) {
 	x := &storedIntent{
-		user: access.Principal{Name: "ann"}, at: 1, steps: []storedStep{{1, [][]byte{[]byte("del"), []byte("k")}}},
+		user: access.Principal{Name: "ann"}, at: 1, steps: []storedStep{{number: 1, args: [][]byte{[]byte("del"), []byte("k")}}},
 		values: []valueBound{{key: []byte("k"), revision: 2}}, streams: []streamBound{{key: []byte("k"), partition: 3}},
 	}
 	f.Add(codec.AppendFields(nil, x.fields))

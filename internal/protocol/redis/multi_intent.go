@@ -2,7 +2,9 @@ package redis
 
 import (
 	"fmt"
+	"maps"
 	"math"
+	"slices"
 
 	"github.com/polylog-mq/polylog/internal/lib/codec"
 	"github.com/polylog-mq/polylog/internal/record"
@@ -26,6 +28,8 @@ type storedIntent struct {
 type storedStep struct {
 	number uint32
 	args   [][]byte
+	// chosen is set for a removal from a sorted set whose members are known. args is then a ZREM of those, which may be none.
+	chosen bool
 }
 
 // valueBound is a string or sorted set. All its numbers are 0 if the key had none.
@@ -57,6 +61,7 @@ func (x *storedIntent) fields(f *codec.Fields) {
 		codec.Uint(f, &s.number)
 		codec.List(f, &s.args, maxArgs, (*codec.Fields).Bytes)
 		f.Require(len(s.args) > 1, "command")
+		f.Bool(&s.chosen)
 	})
 	codec.List(f, &x.values, math.MaxInt32, func(f *codec.Fields, b *valueBound) {
 		f.Bytes(&b.key)
@@ -124,71 +129,87 @@ func singleSteps(queue []queued) (list []queued) {
 	return list
 }
 
-// keyHistory is what the steps of an intent do with one key.
-type keyHistory struct {
-	// written is set if the first commit has a step for the key, and added counts the XADDs among those.
-	written bool
-	added   int64
-	// The key is on the list of those that need a bound.
-	listedValue, listedStream bool
-}
-
 // intentAfter returns the intent for a first commit, after which the given steps are done.
 func (s *session) intentAfter(done intent.Progress) ([]byte, error) {
 	x := &storedIntent{user: s.principal, tenant: s.tenant, at: s.now()}
-	histories := map[string]keyHistory{}
-	var values, streams [][]byte
-	for _, q := range singleSteps(s.multi.steps.queue) {
-		key := q.key()
-		h := histories[string(key)]
-		if done.Has(q.step) {
-			if h.written = true; q.command.name == "xadd" {
-				h.added++
-			}
-			histories[string(key)] = h
-			continue
-		}
-		x.steps = append(x.steps, storedStep{q.step, q.args})
-		if q.command.replacesValue() && !h.written && !h.listedValue {
-			values, h.listedValue = append(values, key), true
-			histories[string(key)] = h
-		}
-		if (q.command.emptiesStream() || q.command.name == "xadd" && len(s.multi.read.streams) > 0) && !h.listedStream {
-			streams, h.listedStream = append(streams, key), true
-			histories[string(key)] = h
-		}
-	}
-	if err := s.boundValues(x, values); err != nil {
+	all := singleSteps(s.multi.steps.queue)
+	remaining := slices.DeleteFunc(slices.Clone(all), func(q queued) bool { return done.Has(q.step) })
+	values := stepsByKey(all, remaining, (*command).replacesValue)
+	streams := stepsByKey(all, remaining, func(c *command) bool { return c.emptiesStream() || c.name == "xadd" && len(s.multi.read.streams) > 0 })
+	chosen, err := s.boundValues(x, values, done)
+	if err != nil {
 		return nil, err
 	}
-	for _, key := range streams {
-		b, err := s.boundStream(key)
+	for _, steps := range streams {
+		b, err := s.boundStream(steps[0].key())
 		if err != nil {
 			return nil, err
 		}
-		b.was.added = histories[string(key)].added
+		for _, q := range steps {
+			if q.command.name == "xadd" && done.Has(q.step) {
+				b.was.added++
+			}
+		}
 		x.streams = append(x.streams, b)
+	}
+	for _, q := range remaining {
+		step := storedStep{number: q.step, args: q.args}
+		if members, ok := chosen[q.step]; ok {
+			step.args, step.chosen = append([][]byte{[]byte("zrem"), q.key()}, members...), true
+		}
+		x.steps = append(x.steps, step)
 	}
 	return codec.AppendFields(nil, x.fields), nil
 }
 
-// boundValues adds the present versions of values to an intent. A stale one would keep a finisher from its step.
-func (s *session) boundValues(x *storedIntent, keys [][]byte) error {
-	if err := s.refreshValues(keys); err != nil {
-		return err
-	}
-	for _, key := range keys {
-		i, err := s.value(key)
-		if err != nil {
-			return err
+// stepsByKey returns all steps of each key for which a remaining step matches.
+func stepsByKey(all, remaining []queued, match func(*command) bool) (groups [][]queued) {
+	index := map[string]int{}
+	for _, q := range remaining {
+		if _, ok := index[string(q.key())]; !ok && match(q.command) {
+			index[string(q.key())], groups = len(groups), append(groups, nil)
 		}
-		b := valueBound{key: key}
+	}
+	for _, q := range all {
+		if i, ok := index[string(q.key())]; ok {
+			groups[i] = append(groups[i], q)
+		}
+	}
+	return groups
+}
+
+// boundValues adds the present versions of values to an intent, and returns the members that its removals will take.
+// A stale version would keep a finisher from its step, and the one after the first commit's own write is not known.
+func (s *session) boundValues(x *storedIntent, groups [][]queued, done intent.Progress) (map[uint32][][]byte, error) {
+	keys := make([][]byte, len(groups))
+	for i, steps := range groups {
+		keys[i] = steps[0].key()
+	}
+	if err := s.refreshValues(keys); err != nil {
+		return nil, err
+	}
+	chosen, room := map[uint32][][]byte{}, int64(maxChosenBytes)
+	for n, steps := range groups {
+		i, err := s.value(keys[n])
+		if err != nil {
+			return nil, err
+		}
+		b := valueBound{key: keys[n]}
 		if i != nil {
 			b.was, b.revision = stringRead{i.Version, i.Ends}, i.Set.Revision
 		}
-		x.values = append(x.values, b)
+		if !slices.ContainsFunc(steps, func(q queued) bool { return done.Has(q.step) }) {
+			x.values = append(x.values, b)
+		}
+		if _, is := s.server.find(s.tenant, b.key); usesMembers(steps, i.IsSet()) && (i != nil || is == nothing) {
+			members, err := s.chooseMembers(b.key, steps, &room)
+			if err != nil {
+				return nil, err
+			}
+			maps.Copy(chosen, members)
+		}
 	}
-	return nil
+	return chosen, nil
 }
 
 // boundStream returns the end of a stream as the transaction has read it, or else its present end.
