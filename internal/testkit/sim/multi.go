@@ -97,10 +97,17 @@ func (m *multiClients) audit() {
 			m.unaudited--
 			continue
 		}
-		(&redisClient{w: m.w}).read(commands, func(replies []reply) {
-			check(replies)
-			m.unaudited--
-		})
+		// One pipeline of all reads would outlast a client's timeout on a slow network.
+		const perConnection = 6
+		all, missing := make([]reply, len(commands)), len(commands)
+		for at := 0; at < len(commands); at += perConnection {
+			(&redisClient{w: m.w}).read(commands[at:min(at+perConnection, len(commands))], func(replies []reply) {
+				if missing -= copy(all[at:], replies); missing == 0 {
+					check(all)
+					m.unaudited--
+				}
+			})
+		}
 	}
 }
 
