@@ -97,6 +97,9 @@ func (w *world) makeUsualActors() {
 	if w.o.Trash {
 		w.actors = append(w.actors, &trashClient{w: w})
 	}
+	if w.o.IfEmpty {
+		w.actors = append(w.actors, &emptyDeleter{w: w})
+	}
 	w.makeProbingActors()
 	first.begin()
 }

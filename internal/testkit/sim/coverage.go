@@ -37,6 +37,7 @@ type Coverage struct {
 	Aged                             int // records removed for their age
 	Removals                         int // entries of removal histories that were checked
 	Untrashed                        int // rounds in which a topic and a queue came back from the trash
+	KeptIfEmpty, DeletedIfEmpty      int // races that a publish, and that a conditional deletion has won
 	Compacted                        int // offsets that readers found compacted away
 	Settled                          int // bytes of settled messages dropped by rewrites
 	Replacements                     int // members replaced
@@ -144,6 +145,8 @@ func (c *Coverage) counters() []counter {
 		{"aged out", &c.Aged, 20, 20},
 		{"removals checked", &c.Removals, 0, 0},
 		{"rounds through the trash", &c.Untrashed, 0, 0},
+		{"queues kept by a late message", &c.KeptIfEmpty, 0, 0},
+		{"queues deleted as empty", &c.DeletedIfEmpty, 0, 0},
 		{"compacted away", &c.Compacted, 500, 500},
 		{"settled bytes", &c.Settled, 100, 100},
 		{"replacements", &c.Replacements, 0, 0.2},

@@ -61,6 +61,7 @@ type Options struct {
 	Multi           bool          // clients of Redis transactions
 	MultiOnly       bool          // see OnlyMulti
 	Trash           bool          // a client of the trash
+	IfEmpty         bool          // a client whose publishes race with conditional deletions
 	Schemas         bool          // a client of the schema registry
 	Jobs            bool          // jobs and their clients
 	SQL             bool          // see OnlySQL
@@ -124,7 +125,7 @@ func Derive(seed uint64, nodes int) Options {
 		SyncTime: one(ms, 5*ms, 30*ms),
 		Survival: []float64{0, 0.5, 0.9}[rng.IntN(3)],
 		Cache:    map[uint64]int64{0: 1 << 20, 7: 64 << 20}[seed%9],
-		Streams:  seed%4 == 1, Schemas: seed%7 == 6, Jobs: seed%11 == 10, SortedSets: seed%8 == 2, Trash: seed%10 == 7,
+		Streams:  seed%4 == 1, Schemas: seed%7 == 6, Jobs: seed%11 == 10, SortedSets: seed%8 == 2, Trash: seed%10 == 7, IfEmpty: seed%3 == 2,
 		// Elections take seconds, so more frequent faults would prevent all progress.
 		FaultEvery:   one(4*time.Second, 8*time.Second, 16*time.Second),
 		TxnProducers: rng.IntN(3), Keyed: rng.IntN(3), Queues: rng.IntN(3),

@@ -52,6 +52,7 @@ var scenarios = []scenario{
 	{"single-long-stop", timersOnly(1, 55*time.Second), (*world).stopForLong},
 	{"restored-rewind", tiered(60*time.Second, oneNode), (*world).restoreRewound},
 	{"trash", func(o *Options) { o.Queues, o.Shards, o.KeepLog = 0, 2, 1 }, (*world).useTrash},
+	{"conditional-deletions", func(o *Options) { o.Queues, o.Shards = 0, 2 }, (*world).deleteConditionally},
 	{"trash-on-full-disk", func(o *Options) { o.Queues, o.Safety = 0, 20*time.Second }, (*world).fillDiskWithTrash},
 	{"redis-transactions", busyTransactions(3), (*world).interruptTransactions},
 	{"single-redis-transactions", busyTransactions(1), (*world).interruptTransactions},

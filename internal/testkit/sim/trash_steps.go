@@ -194,8 +194,7 @@ func (c *trashClient) publish() trashStep {
 		value, targets := c.nextValue(), []*queues.Queue{b.QueueOf(t.Partitions[0])}
 		waiting[value] = false
 		b.Queues.Publish(&queues.Publish{Batch: batchWith(record.Template(record.None), value), Targets: targets, Done: func(p *queues.Publish) {
-			// A publish to a queue that is being deleted is confirmed and dropped, as in RabbitMQ.
-			if _, unseen := waiting[value]; unseen && p.Err == nil && c.queue.deletions == c.queue.stays {
+			if _, unseen := waiting[value]; unseen && p.Err == nil {
 				waiting[value] = true
 			}
 			done(p.Err)
