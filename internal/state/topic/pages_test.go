@@ -114,7 +114,7 @@ func dumpShard(s *Partitions) dump {
 		keys = append(keys, shardPage{kind: pageShardTopic, id: uint64(id)})
 	}
 	for id, p := range s.partitions {
-		keys = append(keys, shardPage{kind: pagePartition, id: uint64(id)})
+		keys = append(keys, shardPage{kind: pagePartition, id: uint64(id)}, shardPage{kind: pageSeal, id: uint64(id)})
 		for n := p.firstSealed / segmentsPerPage * segmentsPerPage; n < p.firstSealed+uint64(len(p.sealed)); n += segmentsPerPage {
 			keys = append(keys, shardPage{pageSegments, uint64(id), n / segmentsPerPage})
 		}

@@ -73,6 +73,11 @@ var verbs = map[string]func(w *world, c *script.Command) string{
 	"checkpoint": (*world).checkpoint,
 	"logged":     func(w *world, _ *script.Command) string { return fmt.Sprintf("%x", w.logged) },
 	"pages":      (*world).pages,
+
+	"seal":          (*world).seal,
+	"delete-sealed": (*world).deleteSealed,
+	"restore":       (*world).restore,
+	"status":        (*world).status,
 }
 
 func (w *world) run(c *script.Command) string {

@@ -130,7 +130,7 @@ func TestGatewayServesQueues(t *testing.T) {
 	if g.Advance(time.Second); !q.Deleted() || !errors.Is(w.ended, broker.ErrUnknownQueue) {
 		t.Errorf("after the deletion: deleted %v, the consumer ends with %v", q.Deleted(), w.ended)
 	}
-	mustPublish(t, g, q, "discarded")
+	wantErr(t, "publishing", publish(t, g, queues.BatchInfo{}, Batch("late"), q), broker.ErrUnknownQueue)
 }
 
 // The catalog does not say that a topic is consumed as a queue, so the leader must.
