@@ -79,6 +79,13 @@ func (w *world) makeUsualActors() {
 		w.reshards = &resharding{w: w}
 		w.actors = append(w.actors, w.reshards)
 	}
+	w.makeOptionalActors()
+	w.makeProbingActors()
+	first.begin()
+}
+
+// makeOptionalActors creates the clients that only some seeds have.
+func (w *world) makeOptionalActors() {
 	if w.o.Jobs {
 		w.makeJobActors()
 	}
@@ -100,8 +107,6 @@ func (w *world) makeUsualActors() {
 	if w.o.IfEmpty {
 		w.actors = append(w.actors, &emptyDeleter{w: w})
 	}
-	w.makeProbingActors()
-	first.begin()
 }
 
 // makeProbingActors creates the clients that give up early, watch bounds or send invalid requests.
