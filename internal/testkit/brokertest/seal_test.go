@@ -112,20 +112,26 @@ func TestExpiryRacesWithADeclaration(t *testing.T) {
 	}
 }
 
-// The last consumer's rejected message reaches the dead-letter queue, although its queue goes at once.
+// The last consumer's rejected messages reach the dead-letter queue, also one that waits for an earlier transfer.
 func TestAutoDeleteMovesDeadLettersFirst(t *testing.T) {
 	n := Start(t, Options{})
-	dead := n.MustDeclare("dead")
-	spec := broker.QueueSpec{Name: "q", Durable: true, AutoDelete: true, Settings: queues.DefaultQueueSettings()}
-	spec.Settings.DeadLetter, spec.Settings.DeadLetterKey = true, "dead"
-	q, _, err := n.Declare(spec)
-	wantErr(t, "declaring", err, nil)
-	mustPublish(t, n, q, "m")
-	w := work(t, n, q, nil)
-	n.Queues.Settle(w.session, queues.Reject, w.leases, nil)
-	w.close()
-	if n.Advance(time.Second); !q.Deleted() || dead.Stats().Ready != 1 {
-		t.Errorf("%d dead letters; the queue is deleted: %t", dead.Stats().Ready, q.Deleted())
+	for steps := range raceSteps {
+		dead := n.MustDeclare(fmt.Sprint("dead", steps))
+		spec := broker.QueueSpec{Name: "q", Durable: true, AutoDelete: true, Settings: queues.DefaultQueueSettings()}
+		spec.Settings.DeadLetter, spec.Settings.DeadLetterKey = true, dead.Name()
+		q, _, err := n.Declare(spec)
+		wantErr(t, "declaring", err, nil)
+		mustPublish(t, n, q, "a", "b")
+		w := work(t, n, q, nil)
+		n.Queues.Settle(w.session, queues.Reject, w.leases[:1], func(error) {})
+		for range steps {
+			n.Step()
+		}
+		n.Queues.Settle(w.session, queues.Reject, w.leases[1:], nil)
+		w.close()
+		if n.Advance(time.Second); !q.Deleted() || dead.Stats().Ready != 2 {
+			t.Errorf("after %d steps: %d dead letters; the queue is deleted: %t", steps, dead.Stats().Ready, q.Deleted())
+		}
 	}
 }
 
