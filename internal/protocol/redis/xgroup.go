@@ -111,7 +111,8 @@ func (s *session) setGroup(args [][]byte, creating bool) {
 			c.In = in(st, args[3])
 			_, err = propose[any](s, st, c)
 		}
-		if !o.make || !wasDeleted(err) && !errors.Is(err, redisstream.ErrUnknown) || s.barrier(record.MetadataShard) != nil {
+		if !o.make || !wasDeleted(err) && !errors.Is(err, redisstream.ErrUnknown) ||
+			s.awaitIfSealed(st.part) != nil || s.barrier(record.MetadataShard) != nil {
 			break
 		}
 		st = nil

@@ -79,6 +79,13 @@ func (w *world) makeUsualActors() {
 		w.reshards = &resharding{w: w}
 		w.actors = append(w.actors, w.reshards)
 	}
+	w.makeOptionalActors()
+	w.makeProbingActors()
+	first.begin()
+}
+
+// makeOptionalActors creates the clients that only some seeds have.
+func (w *world) makeOptionalActors() {
 	if w.o.Jobs {
 		w.makeJobActors()
 	}
@@ -92,8 +99,9 @@ func (w *world) makeUsualActors() {
 	if w.o.Trash {
 		w.actors = append(w.actors, &trashClient{w: w})
 	}
-	w.makeProbingActors()
-	first.begin()
+	if w.o.IfEmpty {
+		w.actors = append(w.actors, &emptyDeleter{w: w})
+	}
 }
 
 // makeKeyActors creates the clients of a sorted set and of Redis transactions.
