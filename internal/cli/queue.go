@@ -300,7 +300,7 @@ func (a *App) queueDelete() *cobra.Command {
 		},
 	}
 	cmd.Flags().BoolVar(&ifUnused, "if-unused", false, "delete only if it has no consumers")
-	cmd.Flags().BoolVar(&ifEmpty, "if-empty", false, "delete only if it has no messages")
+	cmd.Flags().BoolVar(&ifEmpty, "if-empty", false, "delete only if no message waits; as in RabbitMQ, those in flight do not count")
 	return vhostFlag(a.adminFlags(d.addFlags(cmd), &c), &c)
 }
 

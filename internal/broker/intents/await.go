@@ -2,9 +2,10 @@ package intents
 
 import (
 	"slices"
-	"sync"
+	"sync/atomic"
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/lib/clock"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/intent"
 	"github.com/polylog-mq/polylog/internal/state/member"
@@ -12,22 +13,22 @@ import (
 
 // Start lets this node finish transactions, and begins with those of its earlier incarnations. The locks of open
 // transactions may have ended with a restart, so the protocol's clients must wait for ready. It is called once those
-// are finished, or a shard is unavailable, or the wait has become too long. It runs on any goroutine, and must not block.
+// are finished, or a shard is unavailable, or they have stalled. It runs on any goroutine, and must not block.
 func (x *Intents) Start(f Finisher, ready func()) {
 	x.mu.Lock()
 	x.finisher = f
 	x.mu.Unlock()
-	x.resume(x.withinLongestWait(ready))
+	x.resume(x.newWait(ready))
 }
 
-func (x *Intents) resume(ready func()) {
+func (x *Intents) resume(ready *wait) {
 	x.node.ReadBarrier(record.MetadataShard, func(err error) {
 		switch {
 		case err != nil:
-			ready()
+			ready.end()
 			x.retry(func() { x.resume(ready) })
 		case !x.node.Has(member.Intents):
-			ready()
+			ready.end()
 		default:
 			for _, id := range x.node.Shards() {
 				x.adoptOwn(id)
@@ -65,64 +66,103 @@ func (x *Intents) AwaitNode(node record.NodeID, release func()) bool {
 	if !x.node.Has(member.Intents) {
 		return false
 	}
-	release = x.withinLongestWait(release)
-	x.node.Clock.AfterFunc(arrivalTime, func() { x.await(func(o intent.Open) bool { return o.Node == node }, release) })
+	w := x.newWait(release)
+	x.node.Clock.AfterFunc(arrivalTime, func() { x.await(func(o intent.Open) bool { return o.Node == node }, w) })
 	return true
 }
 
-// withinLongestWait returns a function that calls fn once, and calls it after longestWait itself.
-func (x *Intents) withinLongestWait(fn func()) func() {
-	once := sync.OnceFunc(fn)
-	timer := x.node.Clock.AfterFunc(longestWait, once)
-	return func() {
-		timer.Stop()
-		once()
+// wait is a caller that waits for transactions. It ends by itself after StallTime without progress.
+type wait struct {
+	done  func()
+	ended atomic.Bool
+	timer clock.Timer
+}
+
+func (x *Intents) newWait(done func()) *wait {
+	w := &wait{done: done}
+	w.timer = x.node.Clock.AfterFunc(StallTime, w.expire)
+	return w
+}
+
+func (w *wait) expire() {
+	if !w.ended.Swap(true) {
+		w.done()
 	}
 }
 
-// await calls done once the intents that are open now and that match are gone, in all shards that answer.
-func (x *Intents) await(match func(intent.Open) bool, done func()) {
-	shards, end := x.node.Shards(), x.node.Clock.Mono()+longestWait
-	gone := shard.Gather(len(shards), func(error) { done() })
-	var poll func(record.ShardID, func(intent.Open) bool)
-	poll = func(id record.ShardID, match func(intent.Open) bool) {
-		q := new(listQuery)
-		x.node.Query(id, q, shard.Fresh, func(err error) {
-			if err != nil {
-				gone(err)
-				return
-			}
-			open := slices.DeleteFunc(q.found, func(o intent.Open) bool { return o.Home != id || !match(o) })
-			if len(open) == 0 || x.node.Clock.Mono() >= end {
-				gone(nil)
-				return
-			}
-			x.node.Clock.AfterFunc(clearDelay, func() {
-				poll(id, func(o intent.Open) bool {
-					_, found := slices.BinarySearchFunc(open, o.ID, func(e intent.Open, id intent.ID) int { return e.Compare(id) })
-					return found
-				})
-			})
+func (w *wait) end() {
+	w.timer.Stop()
+	w.expire()
+}
+
+func (w *wait) progress() {
+	if !w.ended.Load() {
+		w.timer.Reset(StallTime)
+	}
+}
+
+// await ends a wait once the intents that are open now and that match are gone, in all shards that answer.
+func (x *Intents) await(match func(intent.Open) bool, w *wait) {
+	x.list(shard.Fresh, func(all []intent.Open, _ error) {
+		open := slices.DeleteFunc(all, func(o intent.Open) bool { return !match(o) })
+		if len(open) == 0 || w.ended.Load() {
+			w.end()
+			return
+		}
+		x.node.Clock.AfterFunc(clearDelay, func() {
+			x.await(func(o intent.Open) bool {
+				i, found := slices.BinarySearchFunc(open, o.ID, func(e intent.Open, id intent.ID) int { return e.Compare(id) })
+				if found && open[i].Progressed != o.Progressed {
+					w.progress()
+				}
+				return found
+			}, w)
 		})
-	}
-	for _, id := range shards {
-		poll(id, match)
-	}
+	})
 }
 
-// List passes done the transactions whose intents are stored, including those that are running. done and the errors are as
-// for shard.Node.Query.
+// List passes done the transactions whose intents are stored, including those that are running, ordered by id. Progressed
+// covers all shards. done and the errors are as for shard.Node.Query.
 func (x *Intents) List(done func([]intent.Open, error)) {
 	if !x.node.Has(member.Intents) {
 		done(nil, nil)
 		return
 	}
-	shards := x.node.Shards()
-	shard.QueryEach(x.node, shards, shard.Recent, func() *listQuery { return new(listQuery) }, func(replies []*listQuery, err error) {
-		var all []intent.Open
-		for i, q := range replies {
-			all = append(all, slices.DeleteFunc(q.found, func(o intent.Open) bool { return o.Home != shards[i] })...)
+	x.list(shard.Recent, func(all []intent.Open, err error) {
+		if err != nil {
+			all = nil
 		}
 		done(all, err)
 	})
+}
+
+// list is List, but with an error it also passes on what the other shards have answered.
+func (x *Intents) list(f shard.Freshness, done func([]intent.Open, error)) {
+	shards := x.node.Shards()
+	found := make([][]intent.Open, len(shards))
+	answered := shard.Gather(len(shards), func(err error) {
+		var open []intent.Open
+		latest := map[intent.ID]record.LogTime{}
+		for i, records := range found {
+			for _, o := range records {
+				if latest[o.ID] = max(latest[o.ID], o.Progressed); o.Home == shards[i] {
+					open = append(open, o)
+				}
+			}
+		}
+		for i := range open {
+			open[i].Progressed = latest[open[i].ID]
+		}
+		slices.SortFunc(open, func(a, b intent.Open) int { return a.Compare(b.ID) })
+		done(open, err)
+	})
+	for i, id := range shards {
+		q := new(listQuery)
+		x.node.Query(id, q, f, func(err error) {
+			if err == nil {
+				found[i] = q.found
+			}
+			answered(err)
+		})
+	}
 }

@@ -116,7 +116,7 @@ func (q *listQuery) Reply(f *codec.Fields) {
 	codec.List(f, &q.found, shard.AnyLength, func(f *codec.Fields, o *intent.Open) {
 		o.Fields(f)
 		codec.Uint(f, &o.Home)
-		codec.Int(f, &o.Since)
+		codec.Int(f, &o.Progressed)
 	})
 }
 

@@ -21,10 +21,11 @@ const (
 	lastRetry  = 5 * time.Second
 	// arrivalTime is allowed for a first commit that was under way when its node's connection ended.
 	arrivalTime = time.Second
-	// longestWait bounds how long clients wait for an unfinished transaction. A full disk can delay it without end,
-	// and they must be able to make room.
-	longestWait = 30 * time.Second
 )
+
+// StallTime is how long clients wait for a transaction that commits no step. A full disk can delay it without end, and
+// they must be able to make room.
+const StallTime = 30 * time.Second
 
 // Finisher runs the steps of an intent that t has not committed, and calls done. After an error it is called again
 // later. It must not block.

@@ -16,11 +16,12 @@ var errNotStarted = errors.New("the node is starting")
 
 // takeover finishes one transaction whose sender has stopped. It is active until it ends.
 type takeover struct {
-	intents  *Intents
-	id       intent.ID
-	home     record.ShardID
-	finished func()
-	pause    time.Duration // before the latest attempt
+	intents *Intents
+	id      intent.ID
+	home    record.ShardID
+	// progressed may be nil.
+	progressed, finished func()
+	pause                time.Duration // before the latest attempt
 }
 
 // adopt finishes a transaction, unless this node runs or finishes it already.
@@ -47,7 +48,7 @@ func (k *takeover) attempt() {
 				k.end(err)
 				return
 			}
-			k.fence(&Transaction{intents: x, id: k.id, epoch: r.Epoch, phase: Begun, home: k.home, recorded: r.Progress})
+			k.fence(&Transaction{intents: x, id: k.id, epoch: r.Epoch, progressed: k.progressed, phase: Begun, home: k.home, recorded: r.Progress})
 		})
 	})
 }

@@ -29,6 +29,8 @@ type Transaction struct {
 	intents *Intents
 	id      intent.ID
 	epoch   uint32
+	// progressed is called for each step of a finisher.
+	progressed func()
 
 	mu    sync.Mutex
 	phase Phase
@@ -105,6 +107,9 @@ func (s *step) Recorded(id record.ShardID) {
 			t.intents.propose(id, &intent.Clear{IDs: []intent.ID{t.id}}, func(*intent.Record, error) {})
 		}
 	}
+	if t.progressed != nil {
+		t.progressed()
+	}
 	if t.recorded.Add(s.progress); id != t.home && !slices.Contains(t.others, id) {
 		t.others = append(t.others, id)
 	}
@@ -140,8 +145,9 @@ func (t *Transaction) End(steps uint32, done func()) {
 }
 
 // Abandon leaves a transaction that is not Preparing to this node's finisher. It calls release when that has finished
-// it, or when other clients must no longer wait for it. release runs on any goroutine, and must not block.
+// it, or when it has stalled. release runs on any goroutine, and must not block.
 func (t *Transaction) Abandon(release func()) {
 	x := t.intents
-	(&takeover{intents: x, id: t.id, home: t.home, finished: x.withinLongestWait(release)}).attempt()
+	w := x.newWait(release)
+	(&takeover{intents: x, id: t.id, home: t.home, progressed: w.progress, finished: w.end}).attempt()
 }

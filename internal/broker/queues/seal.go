@@ -18,8 +18,8 @@ import (
 
 // DeleteIf holds the conditions of a deletion.
 type DeleteIf struct {
-	// Unused requires that there are no consumers, Empty that no record is ready, and NoDeadLetters that none waits
-	// for its dead-letter target.
+	// Unused requires that there are no consumers, Empty that no record is ready or delayed, and NoDeadLetters that none
+	// waits for its dead-letter target.
 	Unused, Empty, NoDeadLetters bool
 }
 
@@ -28,7 +28,7 @@ func (c DeleteIf) Check(s QueueStats) error {
 	switch {
 	case c.Unused && s.Consumers > 0:
 		return route.ErrInUse
-	case c.Empty && s.Ready > 0, c.NoDeadLetters && s.DeadLettering > 0:
+	case c.Empty && s.Ready+s.Scheduled > 0, c.NoDeadLetters && s.DeadLettering > 0:
 		return ErrNotEmpty
 	}
 	return nil

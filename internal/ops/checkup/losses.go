@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/intents"
 	"github.com/polylog-mq/polylog/internal/broker/sns"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/health"
@@ -195,9 +196,6 @@ func (c *round) multiLosses(ctx context.Context) error {
 	return cmp.Or(keysErr, splitsErr, err, c.unfinishedMultis(ctx))
 }
 
-// longestMulti is the age from which an intent is taken to be delayed. Finishing one after a failure takes seconds.
-const longestMulti = time.Minute
-
 // unfinishedMultis adds the interrupted Redis transactions whose remaining writes wait, or were left out.
 func (c *round) unfinishedMultis(ctx context.Context) error {
 	skipped, skippedErr := broker.AwaitValueContext(ctx, c.broker.Items.SkippedSteps)
@@ -207,10 +205,10 @@ func (c *round) unfinishedMultis(ctx context.Context) error {
 	}
 	now := c.node.Meter().Now()
 	open, err := broker.AwaitValueContext(ctx, c.broker.Intents.List)
-	if open = slices.DeleteFunc(open, func(o intent.Open) bool { return now.Sub(ops.TimeOf(o.Since)) < longestMulti }); len(open) > 0 {
-		oldest := slices.MinFunc(open, func(a, b intent.Open) int { return cmp.Compare(a.Since, b.Since) })
-		const text = "unfinished Redis transactions: %d, the oldest begun by node %d at %s"
-		c.addLoss(health.MultiDelayed, theCluster, int64(len(open)), text, len(open), uint64(oldest.Node), ops.TimeOf(oldest.Since).UTC().Format(time.RFC3339)).Ongoing = true
+	if open = slices.DeleteFunc(open, func(o intent.Open) bool { return now.Sub(ops.TimeOf(o.Progressed)) < intents.StallTime }); len(open) > 0 {
+		oldest := slices.MinFunc(open, func(a, b intent.Open) int { return cmp.Compare(a.Progressed, b.Progressed) })
+		const text = "stalled Redis transactions: %d; one of node %d last wrote at %s"
+		c.addLoss(health.MultiDelayed, theCluster, int64(len(open)), text, len(open), uint64(oldest.Node), ops.TimeOf(oldest.Progressed).UTC().Format(time.RFC3339)).Ongoing = true
 	}
 	return cmp.Or(skippedErr, err)
 }

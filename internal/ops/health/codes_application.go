@@ -196,7 +196,7 @@ var applicationCodes = []Entry{
 	},
 	{
 		MultiDelayed, on(Cluster), "losses", Warning, risk,
-		"A Redis `MULTI` has been unfinished for a minute.",
+		"A Redis `MULTI` has begun, and has written nothing for 30 s.",
 		"Free the disk, memory, stream or shard that the log names.",
 	},
 	{

@@ -165,7 +165,9 @@ func (s *session) settle() {
 	}
 	s.confirmMessages()
 	for _, a := range s.flying {
-		a.Err = s.multi.outcome(a.exec, a.Err)
+		if a.Err = s.multi.outcome(a.exec, a.Err); a.Err != nil || a.Base < 0 { // refused, or a repeat
+			s.multi.read.discount(a.part, a.builder.Count())
+		}
 	}
 	s.complete()
 	for i, a := range s.flying {

@@ -70,8 +70,13 @@ func (s *session) deleteStream(key []byte, st *stream) (deleted bool, err error)
 	if read == nil || !s.multi.steps.enabled {
 		return true, s.await(func(done func(error)) { b.DeleteKey(s.client(), st.topic, done) })
 	}
+	log, err := st.part.Log()
+	if err != nil {
+		return false, err
+	}
+	end := min(read.end+record.Offset(read.added), log.HighWatermark()) // a finisher also counts XADDs that have added nothing
 	err = s.await(func(done func(error)) {
-		b.DeleteTopicIfEnd(s.client(), st.topic, read.end+record.Offset(read.added), func(sealed bool, err error) {
+		b.DeleteTopicIfEnd(s.client(), st.topic, end, func(sealed bool, err error) {
 			deleted = sealed
 			done(err)
 		})

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/item"
 )
 
@@ -34,14 +35,14 @@ func (s *session) admitExec(t *transaction, locks *transactionLocks) (release fu
 	return release, ""
 }
 
-// takesSeveralCommits reports whether a transaction has several steps, other than consecutive ones for one sorted set or for
+// takesSeveralCommits reports whether a transaction has several writes, other than consecutive ones for one sorted set or for
 // the streams of one shard.
 func (s *session) takesSeveralCommits(queue []queued) bool {
-	if s.multi.steps.count < 2 {
+	if s.multi.steps.count == 0 {
 		return false
 	}
-	queue = queue[slices.IndexFunc(queue, func(q queued) bool { return q.stepCount() > 0 }) : lastWrite(queue)+1]
-	if setCommandsAt(queue) == len(queue) {
+	queue = queue[slices.IndexFunc(queue, func(q queued) bool { return q.command.has(write) }) : lastWrite(queue)+1]
+	if len(queue) == 1 && s.multi.steps.count == 1 || setCommandsAt(queue) == len(queue) {
 		return false
 	}
 	var first *shard.Partition
@@ -83,6 +84,8 @@ func (s *session) stepsRefusal(queue []queued, waited bool) string {
 		}
 		text := ""
 		switch c := q.command; {
+		case s.lacksFurtherRight(q):
+			text = refusal(s.principal, "", true)
 		case c.deletesKeys():
 			for _, key := range q.args[1:] {
 				deleted[string(key)] = true
@@ -103,6 +106,39 @@ func (s *session) stepsRefusal(queue []queued, waited bool) string {
 		return errorText(err)
 	}
 	return ""
+}
+
+// lacksFurtherRight reports whether a step other than XADD would be denied a right that depends on its options or
+// on its key's type, and that queueing it has therefore not checked.
+func (s *session) lacksFurtherRight(q queued) bool {
+	c, key := q.command, q.key()
+	lacks := func(a access.Action, kinds ...kind) bool {
+		if len(kinds) > 0 {
+			if s.authorize(a, access.Topic, string(key)) == nil || s.refreshKey(key) != nil {
+				return false
+			}
+			if _, is, err := s.find(key); err != nil || !slices.Contains(kinds, is) {
+				return false
+			}
+		}
+		return !s.allows(a, access.Topic, string(key))
+	}
+	has := func(from int, option string) bool {
+		return slices.ContainsFunc(q.args[from:], func(arg []byte) bool { return is(arg, option) })
+	}
+	switch {
+	case c.counts(), c.name == "xackdel":
+		return lacks(access.Consume)
+	case c.onSet != nil:
+		return showsMembers(c.onSet(q.args).Operation) && lacks(access.Consume)
+	case c.full == "xgroup|create":
+		return has(5, "mkstream") && lacks(access.Create, nothing)
+	case c.has(overriding):
+		return lacks(access.Delete, isStream, isSortedSet)
+	case c.group == stringGroup:
+		return c.name == "set" && has(3, "get") && lacks(access.Consume) || c.name != "setnx" && !has(3, "nx") && lacks(access.Delete, isSortedSet)
+	}
+	return false
 }
 
 // storedValue returns the string that a write stores, or nil for a counter.

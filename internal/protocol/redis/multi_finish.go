@@ -18,6 +18,9 @@ import (
 // It takes no locks, because the transaction's own still hold. If they have ended after all, the bounds in the intent
 // keep it from removing what others have written since.
 
+// manySteps is the size from which finishing a transaction can take seconds.
+const manySteps = 1000
+
 // finishers is a server's part in finishing transactions.
 type finishers struct {
 	// resumed is closed once the transactions that were open at the start are finished, and isResumed is set then.
@@ -123,6 +126,9 @@ func (s *session) finishIntent(t *intents.Transaction, x *storedIntent) error {
 	queue, err := s.remainingSteps(t, x, all)
 	if err != nil {
 		return err
+	}
+	if len(queue) >= manySteps {
+		s.server.log.Info("finishing a large interrupted transaction, for which Redis clients may wait", "writes", len(queue))
 	}
 	f := s.finishing
 	s.OnError = func(text string) {

@@ -208,6 +208,30 @@ func TestATemporaryErrorLeavesTheRestToAFinisher(t *testing.T) {
 	c.transact("*3 $1 1 :1 :2", "GET n", "XLEN s", "XLEN at")
 }
 
+func TestAMissingRightRefusesTheWholeTransaction(t *testing.T) {
+	b, end := openBroker(t, vfs.NewMem())
+	t.Cleanup(end)
+	address, _ := serveOver(t, b, b)
+	owner := dial(t, address)
+	owner.doAll("XGROUP CREATE s g 0 MKSTREAM", "XADD s 1-1 a b", "ZADD z 1 a", "SET text 1")
+	for action, commands := range map[access.Action][]string{
+		access.Consume: {"INCR n", "SET text 2 GET", "ZPOPMIN z", "ZINCRBY z 1 a"},
+		access.Create:  {"XGROUP CREATE new g 0 MKSTREAM", "XADD new * a b"},
+		access.Delete:  {"EXPIRE s 100", "EXPIRE z 100", "SET z text"},
+	} {
+		address, _ := serveOver(t, b, forbid{action, access.Topic})
+		c := dial(t, address)
+		for _, command := range commands {
+			c.transact("-EXECABORT", "SET first 1", command, "SET last 1")
+		}
+		c.transact("*2 +OK :1", "SET text 1", "EXPIRE text 100")
+		if action == access.Create {
+			c.transact("-EXECABORT", "XREADGROUP GROUP g c NOACK STREAMS s >", "XADD new * a b")
+		}
+	}
+	owner.expect(":0", "EXISTS", "first", "last")
+}
+
 func TestDELOfSeveralKeysIsAllOrNothing(t *testing.T) {
 	disk := &crashingDisk{MemFS: vfs.NewCrashableMem()}
 	b, end := openBroker(t, disk)

@@ -25,7 +25,8 @@ func (s *session) chooseMembers(key []byte, steps []queued, room *int64) (map[ui
 		}
 		if op.Kind == item.Remove {
 			operations = append(operations, item.Operation{Kind: item.Scores, Members: op.Members})
-		} else if op.Kind == item.RemoveRange {
+		}
+		if op.Kind == item.RemoveRange {
 			op.Kind = item.Pop
 		}
 		operations = append(operations, op)

@@ -96,6 +96,13 @@ func (r *readSet) stream(p *shard.Partition, key []byte) *streamRead {
 	return r.streams[streamKey{part: p}]
 }
 
+// discount notes that some of the transaction's XADDs have added no entry.
+func (r *readSet) discount(p *shard.Partition, n int) {
+	if read := r.streams[streamKey{part: p}]; read != nil {
+		read.added = max(read.added-int64(n), 0)
+	}
+}
+
 // visibleEnd returns the offset at which reads of a stream stop, or math.MaxInt64. A transaction must see its own
 // entries, so its first XADD lifts the limit.
 func (r *readSet) visibleEnd(p *shard.Partition, key []byte) record.Offset {

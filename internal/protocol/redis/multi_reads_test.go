@@ -27,6 +27,11 @@ func TestATransactionRemovesOnlyWhatItHasRead(t *testing.T) {
 		},
 		{"a trim without a read", "", "PING", add, "XTRIM s MAXLEN 0", "+PONG :0 :3", "XLEN s", ":0"},
 		{"own entries", "", "XLEN s", "PING", add + ";XADD s 4-1 a b;XTRIM s MAXLEN 1;XLEN s;DEL s", ":2 :0 $3 3-1 $3 4-1 :3 :1 :1", "EXISTS s", ":0"},
+		{
+			"repeated entries", "", "XLEN s", "PING", "XADD s IDMP p 1 * a b;XADD s 1-1 a b;XADD s IDMP p 1 * a b;DEL s",
+			"", "EXISTS s", ":0",
+		},
+		{"a refused entry after another's", "", "XLEN s", add, "XADD s 1-1 a b;DEL s", "", "XRANGE s - +", "*1 3-1"},
 		{"own entries after another's", "", "XLEN s", add, "XADD s 4-1 a b;XTRIM s MAXLEN 0", ":2 :0 $3 4-1 :2", "XRANGE s - +", "*2 3-1 4-1"},
 		{"the same by id", "", "XLEN s", add, "XADD s 4-1 a b;XTRIM s MINID 4", ":2 :0 $3 4-1 :2", "XRANGE s - +", "*2 3-1 4-1"},
 		{"a stream is deleted", "", "XLEN s", add, "DEL s", ":2 :0 :1", "XRANGE s - +", "*1 3-1"},
@@ -42,7 +47,7 @@ func TestATransactionRemovesOnlyWhatItHasRead(t *testing.T) {
 			}
 			short := strings.NewReplacer("*2 $3 ", "", " *2 $1 a $1 b", "", "-"+errorText(errChangedSinceRead), changed)
 			exec, client := interleave(t, setup, strings.Split(c.first+";EXISTS at;"+c.second, ";"), "at", c.meanwhile)
-			if _, exec, _ = strings.Cut(exec, " "); short.Replace(exec) != c.exec {
+			if _, exec, _ = strings.Cut(exec, " "); c.exec != "" && short.Replace(exec) != c.exec {
 				t.Errorf("EXEC gives %q, want %q", short.Replace(exec), c.exec)
 			}
 			if got := short.Replace(client.do(strings.Fields(c.check)...)); got != c.want {

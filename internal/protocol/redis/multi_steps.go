@@ -21,9 +21,9 @@ import (
 type steps struct {
 	enabled bool
 	// exec numbers the session's transactions from 1, since the writes of earlier commands may still be in flight.
-	exec uint64
-	queue   []queued
-	count   uint32
+	exec  uint64
+	queue []queued
+	count uint32
 	// The running command has the steps from first to before end.
 	first, end uint32
 	// gathered has the steps in the transaction's bundles and open batches, ascending.

@@ -96,7 +96,7 @@ func (s *session) parseSetCall(q queued) setCall {
 		}
 	}
 	c, key := q.command.onSet(q.args), q.args[1]
-	if c.refused == "" && (c.Kind == item.Pop || c.Flags&item.Increment != 0) && !s.allows(access.Consume, access.Topic, string(key)) {
+	if c.refused == "" && showsMembers(c.Operation) && !s.allows(access.Consume, access.Topic, string(key)) {
 		c.refused = refusal(s.principal, "", true)
 	}
 	if s.markPutBack(key, &c.Operation); s.multi.admitted && c.Kind == item.Add {
@@ -104,6 +104,9 @@ func (s *session) parseSetCall(q queued) setCall {
 	}
 	return c
 }
+
+// showsMembers reports whether a write also needs the right to read.
+func showsMembers(op item.Operation) bool { return op.Kind == item.Pop || op.Flags&item.Increment != 0 }
 
 // markPutBack exempts a ZADD from the size limits if it returns the member that the connection has just popped.
 // Symfony Messenger does that with a message that is not due, and loses the message if the ZADD is refused.

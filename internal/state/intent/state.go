@@ -32,13 +32,13 @@ var (
 type Open struct {
 	ID
 	Home record.ShardID
-	// Since is the log time of the record's first command.
-	Since record.LogTime
+	// Progressed is the log time of the record's latest step, or 0 without one.
+	Progressed record.LogTime
 }
 
 type entry struct {
 	Record
-	since record.LogTime
+	progressed record.LogTime
 }
 
 // State is the records of a shard. It belongs to the shard's loop.
@@ -74,7 +74,8 @@ func (s *State) Admit(c *Step) error {
 func (s *State) Apply(now record.LogTime, cmd Command) (*Record, error) {
 	switch c := cmd.(type) {
 	case *Step:
-		e := s.change(now, c.ID, c.Home)
+		e := s.change(c.ID, c.Home)
+		e.progressed = now
 		if e.Progress.Add(c.Progress); len(e.Intent) == 0 {
 			e.Intent, s.bytes = c.Intent, s.bytes+len(c.Intent)
 		}
@@ -83,11 +84,11 @@ func (s *State) Apply(now record.LogTime, cmd Command) (*Record, error) {
 			s.raiseFloor(c.ID) // the first commit may still be under way
 			return nil, ErrFinished
 		}
-		e := s.change(now, c.ID, 0)
+		e := s.change(c.ID, 0)
 		e.Epoch++
 		return &Record{Home: e.Home, Epoch: e.Epoch, Progress: e.Progress}, nil
 	case *Fence:
-		e := s.change(now, c.ID, c.Home)
+		e := s.change(c.ID, c.Home)
 		if e.Epoch > c.Epoch {
 			return nil, ErrFenced
 		}
@@ -117,10 +118,10 @@ func (s *State) confirm(c *Confirm) (*Record, error) {
 }
 
 // change returns a record that may be changed, and creates it if necessary.
-func (s *State) change(now record.LogTime, id ID, home record.ShardID) *entry {
+func (s *State) change(id ID, home record.ShardID) *entry {
 	page.Touch(s.pages, id)
 	if s.records[id] == nil {
-		s.records[id] = &entry{Record{Home: home}, now}
+		s.records[id] = &entry{Record: Record{Home: home}}
 	}
 	return s.records[id]
 }
@@ -150,7 +151,7 @@ func (s *State) Len() int { return len(s.records) }
 func (s *State) List() []Open {
 	list := make([]Open, 0, len(s.records))
 	for _, id := range slices.SortedFunc(maps.Keys(s.records), ID.Compare) {
-		list = append(list, Open{id, s.records[id].Home, s.records[id].since})
+		list = append(list, Open{id, s.records[id].Home, s.records[id].progressed})
 	}
 	return list
 }
@@ -181,7 +182,7 @@ func (s *State) encodePage(dst []byte, id ID) ([]byte, bool) {
 
 func (e *entry) fields(f *codec.Fields) {
 	e.Fields(f)
-	codec.Int(f, &e.since)
+	codec.Int(f, &e.progressed)
 }
 
 // RestorePage loads one checkpoint page. Pages may come in any order.

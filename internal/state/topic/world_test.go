@@ -204,7 +204,7 @@ func (w *world) uuidOf(c *script.Command) UUID {
 // delete is conditional with after=REVISION, and then goes to the trash with keep=MS.
 func (w *world) delete(c *script.Command) string {
 	var cmd CatalogCommand = &DeleteTopic{UUID: w.uuidOf(c)}
-	if after, keep := c.Int("after", 0), int64(c.Int("keep", 0)); after > 0 {
+	if after, keep := c.Int("after", 0), c.Int("keep", 0); after > 0 {
 		cmd = &DeleteUnchanged{UUID: w.uuidOf(c), After: Revision(after), Permanent: keep == 0, KeepMs: keep}
 	}
 	_, out := w.apply(cmd)

@@ -178,7 +178,7 @@ func TestDeleteTopicIfEnd(t *testing.T) {
 		if try(1) || try(-1) || n.Metadata.Topic("t") == nil {
 			t.Fatal("a topic with another end is deleted")
 		}
-		if !try(2) || !try(2) || n.trashNames() != "t" {
+		if first, repeated := try(2), try(2); !first || !repeated || n.trashNames() != "t" {
 			t.Fatalf("the topic is not deleted; the trash has %q", n.trashNames())
 		}
 		n.restore(n.Metadata.Trash()[0], metadata.RestoreSpec{})
