@@ -18,7 +18,7 @@ func (x *Intents) Start(f Finisher, ready func()) {
 	x.mu.Lock()
 	x.finisher = f
 	x.mu.Unlock()
-	x.resume(x.newWait(ready))
+	x.resume(newWait(x.node.Clock, ready))
 }
 
 func (x *Intents) resume(ready *wait) {
@@ -66,7 +66,7 @@ func (x *Intents) AwaitNode(node record.NodeID, release func()) bool {
 	if !x.node.Has(member.Intents) {
 		return false
 	}
-	w := x.newWait(release)
+	w := newWait(x.node.Clock, release)
 	x.node.Clock.AfterFunc(arrivalTime, func() { x.await(func(o intent.Open) bool { return o.Node == node }, w) })
 	return true
 }
@@ -78,9 +78,9 @@ type wait struct {
 	timer clock.Timer
 }
 
-func (x *Intents) newWait(done func()) *wait {
+func newWait(c clock.Clock, done func()) *wait {
 	w := &wait{done: done}
-	w.timer = x.node.Clock.AfterFunc(StallTime, w.expire)
+	w.timer = c.AfterFunc(StallTime, w.expire)
 	return w
 }
 

@@ -6,15 +6,13 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/clock"
 )
 
 func TestAWaitLastsWhileATransactionProgresses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		x := &Intents{node: shard.NewNode(shard.NodeOptions{Clock: clock.System()})}
 		var ends atomic.Int32
-		w := x.newWait(func() { ends.Add(1) })
+		w := newWait(clock.System(), func() { ends.Add(1) })
 		after := func(d time.Duration, want int32) {
 			t.Helper()
 			<-time.After(d)

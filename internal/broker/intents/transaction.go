@@ -148,6 +148,6 @@ func (t *Transaction) End(steps uint32, done func()) {
 // it, or when it has stalled. release runs on any goroutine, and must not block.
 func (t *Transaction) Abandon(release func()) {
 	x := t.intents
-	w := x.newWait(release)
+	w := newWait(x.node.Clock, release)
 	(&takeover{intents: x, id: t.id, home: t.home, progressed: w.progress, finished: w.end}).attempt()
 }

@@ -14,11 +14,14 @@ import (
 // admitExec returns why a transaction is refused, or "". In that case the caller calls release after its last command.
 func (s *session) admitExec(t *transaction, locks *transactionLocks) (release func(), refused string) {
 	queue := t.queue
+	several := s.multi.steps.enabled && s.takesSeveralCommits(queue)
+	if several || s.multi.steps.count > 1 {
+		refused = s.missingRight(t)
+	}
 	switch {
-	case s.multi.steps.enabled && s.takesSeveralCommits(queue):
-		if refused = s.revokedRight(t); refused == "" {
-			refused = s.stepsRefusal(queue, locks.waited)
-		}
+	case refused != "":
+	case several:
+		refused = s.stepsRefusal(queue, locks.waited)
 	case !s.multi.steps.enabled && spansCommits(queue):
 		refused = s.moveRefusal(queue)
 	default:
@@ -59,17 +62,21 @@ func (s *session) takesSeveralCommits(queue []queued) bool {
 	return false
 }
 
-// revokedRight returns the denial of a command that was allowed when it was queued, or "".
-func (s *session) revokedRight(t *transaction) string {
-	if t.authorizedAt == s.server.opts.Broker.Metadata.AccessVersion() {
-		return ""
-	}
+// missingRight returns the denial of a command that was allowed when it was queued, or "".
+func (s *session) missingRight(t *transaction) (text string) {
+	changed := t.authorizedAt != s.server.opts.Broker.Metadata.AccessVersion()
 	for _, q := range t.queue {
-		if text := s.commandDenial(q.command, q.args); text != "" {
-			return text
+		if changed {
+			text = s.commandDenial(q.command, q.args)
+		}
+		if text == "" && q.stepCount() > 0 && s.lacksFurtherRight(q) {
+			text = refusal(s.principal, "", true)
+		}
+		if text != "" {
+			break
 		}
 	}
-	return ""
+	return text
 }
 
 // stepsRefusal returns why the server would refuse one of a transaction's steps, or "". If the transaction has waited
@@ -84,8 +91,6 @@ func (s *session) stepsRefusal(queue []queued, waited bool) string {
 		}
 		text := ""
 		switch c := q.command; {
-		case s.lacksFurtherRight(q):
-			text = refusal(s.principal, "", true)
 		case c.deletesKeys():
 			for _, key := range q.args[1:] {
 				deleted[string(key)] = true
@@ -112,16 +117,13 @@ func (s *session) stepsRefusal(queue []queued, waited bool) string {
 // on its key's type, and that queueing it has therefore not checked.
 func (s *session) lacksFurtherRight(q queued) bool {
 	c, key := q.command, q.key()
-	lacks := func(a access.Action, kinds ...kind) bool {
-		if len(kinds) > 0 {
-			if s.authorize(a, access.Topic, string(key)) == nil || s.refreshKey(key) != nil {
-				return false
-			}
-			if _, is, err := s.find(key); err != nil || !slices.Contains(kinds, is) {
-				return false
-			}
+	lacks := func(a access.Action) bool { return !s.allows(a, access.Topic, string(key)) }
+	lacksFor := func(a access.Action, kinds ...kind) bool {
+		holds := func() bool {
+			_, is, err := s.find(key)
+			return err == nil && slices.Contains(kinds, is)
 		}
-		return !s.allows(a, access.Topic, string(key))
+		return holds() && s.authorize(a, access.Topic, string(key)) != nil && s.refreshKey(key) == nil && holds() && lacks(a)
 	}
 	has := func(from int, option string) bool {
 		return slices.ContainsFunc(q.args[from:], func(arg []byte) bool { return is(arg, option) })
@@ -132,11 +134,11 @@ func (s *session) lacksFurtherRight(q queued) bool {
 	case c.onSet != nil:
 		return showsMembers(c.onSet(q.args).Operation) && lacks(access.Consume)
 	case c.full == "xgroup|create":
-		return has(5, "mkstream") && lacks(access.Create, nothing)
-	case c.has(overriding):
-		return lacks(access.Delete, isStream, isSortedSet)
+		return has(5, "mkstream") && lacksFor(access.Create, nothing)
+	case c.has(overriding) && !c.onlyForStreams():
+		return lacksFor(access.Delete, isStream, isSortedSet)
 	case c.group == stringGroup:
-		return c.name == "set" && has(3, "get") && lacks(access.Consume) || c.name != "setnx" && !has(3, "nx") && lacks(access.Delete, isSortedSet)
+		return c.name == "set" && has(3, "get") && lacks(access.Consume) || c.name != "setnx" && !has(3, "nx") && lacksFor(access.Delete, isSortedSet)
 	}
 	return false
 }

@@ -130,7 +130,7 @@ func TestSecondPermissionsOfSortedSets(t *testing.T) {
 		c.do("MULTI")
 		c.do(strings.Fields(line)...)
 		c.do("ZADD", "z", "CH", "1", "a")
-		c.expect("*2 -"+errNoAuth+" :0", "EXEC")
+		c.expect("-EXECABORT Transaction discarded because of: "+errNoAuth, "EXEC")
 	}
 }
 
