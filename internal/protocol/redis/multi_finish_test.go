@@ -241,10 +241,12 @@ func TestDELOfSeveralKeysIsAllOrNothing(t *testing.T) {
 	c.doAll("SET a 1", "ZADD b 1 x", "XADD c * a b", "WATCH d")
 	disk.record(true)
 	c.expect(":3", "DEL", "a", "b", "missing", "c")
-	for i, fs := range disk.record(false) {
-		if got := restart(t, fs).do("EXISTS", "a", "b", "c"); got != ":0" {
-			t.Errorf("after sync %d, %s keys remain", i+1, got)
-		}
+	var remaining []string
+	for _, fs := range disk.record(false) {
+		remaining = append(remaining, restart(t, fs).do("EXISTS", "a", "b", "c"))
+	}
+	if got := strings.TrimPrefix(strings.Join(slices.Compact(remaining), ""), ":3"); got != ":0" {
+		t.Errorf("the crashes leave %v keys", remaining)
 	}
 	dial(t, address).doAll("SET d 1")
 	c.transact("*-1", "GET d")
