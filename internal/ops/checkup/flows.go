@@ -105,6 +105,9 @@ func (c *round) queueReader(ctx context.Context, q *consumed, p *part, parked in
 			Rejected: p.account.Removed.Of(removal.Rejected) + p.account.Removed.Of(removal.DeliveryLimit),
 		},
 	}
+	if parked == 0 { // an operator who looks at dead letters returns them
+		r.Redeliveries = p.stats.Redelivered
+	}
 	if q.object.Kind == health.Topic {
 		r.Topic, r.Partition = q.object.Name, p.queue.Partition().Number()
 	}

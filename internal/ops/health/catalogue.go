@@ -142,7 +142,7 @@ var ReaderCauses = []CauseInfo{
 	},
 	{NoConsumer, "There is no member, subscription or recent receive.", "Start the consumers, or delete what is no longer used. " + ifIntended},
 	{
-		Failing, "Workers have rejected at least five messages, or let them expire, and acknowledged none for the limit.",
+		Failing, "For the limit, all deliveries or one message's were rejected, expired or repeated, at least five times.",
 		"Look at the workers' log, and at the services that they call. More workers will not help. " + ifIntended,
 	},
 	{

@@ -9,46 +9,57 @@ import (
 // streak is the history of a queue's failures since its latest acknowledgement. It is no part of a track, because
 // workers that reject everything leave no backlog.
 type streak struct {
-	// seen, outcomes and deliveries are from the latest observation.
-	seen       time.Time
-	outcomes   Outcomes
-	deliveries int64
-	// The failures happened after first, and up to last.
-	failures    int64
-	first, last time.Time
+	// seen and tally are from the latest observation.
+	seen time.Time
+	tally
+	// The failures happened after first, and up to last. redelivered of them were followed by a redelivery.
+	failures, redelivered int64
+	first, last           time.Time
+}
+
+// tally has the counters of all of a reader's partitions.
+type tally struct {
+	outcomes                 Outcomes
+	deliveries, redeliveries int64
 }
 
 // failing adds a reader's outcomes to the history. It returns their streak if only failures were seen for the limit.
-func (j *judge) failing(parts []Reader) *streak {
+// Half of it is enough to explain a standstill, whose first failure shows only when the first lease has ended.
+func (j *judge) failing(parts []Reader, stands bool) *streak {
 	var sum Outcomes
-	var deliveries int64
+	var deliveries, redeliveries int64
 	for i := range parts {
 		p := &parts[i].Outcomes
 		sum = Outcomes{sum.Acknowledged + p.Acknowledged, sum.Rejected + p.Rejected, sum.Expired + p.Expired, max(sum.Retrying, p.Retrying)}
-		deliveries += parts[i].Deliveries
+		deliveries, redeliveries = deliveries+parts[i].Deliveries, redeliveries+parts[i].Redeliveries
 	}
 	o := parts[0].Object
-	if sum.Rejected+sum.Expired == 0 || j.exempt(o, parts[0].Use) {
+	s, counts := j.history.streaks[o], tally{sum, deliveries, redeliveries}
+	if s == nil && sum.Rejected+sum.Expired+redeliveries == 0 || j.exempt(o, parts[0].Use) {
 		return nil
 	}
-	s := j.history.streaks[o]
 	if s == nil {
-		s = &streak{seen: j.now, outcomes: sum, deliveries: deliveries}
+		s = &streak{seen: j.now, tally: counts}
 		j.history.streaks[o] = s
 	}
 	if j.now.After(s.seen) {
-		s.observe(sum, deliveries, j.rules.limit(o), j.now)
+		s.observe(counts, j.rules.limit(o), j.now)
 	}
-	if s.failures < minFailures || s.last.Sub(s.first) < j.limit(o) {
+	needed := j.limit(o)
+	if stands {
+		needed /= 2
+	}
+	if s.failures < minFailures || s.last.Sub(s.first) < needed {
 		return nil
 	}
 	return s
 }
 
 // observe extends or ends the streak. A pause does not end it while the messages wait for their next attempt.
-func (s *streak) observe(o Outcomes, deliveries int64, limit time.Duration, now time.Time) {
-	failed := o.Rejected - s.outcomes.Rejected
-	if deliveries > s.deliveries { // otherwise no worker has seen the expired messages
+func (s *streak) observe(counts tally, limit time.Duration, now time.Time) {
+	o, again := counts.outcomes, max(counts.redeliveries-s.redeliveries, 0)
+	failed := o.Rejected - s.outcomes.Rejected + again
+	if counts.deliveries > s.deliveries { // otherwise no worker has seen the expired messages
 		failed += o.Expired - s.outcomes.Expired
 	}
 	pause := max(limit, 2*Interval)
@@ -60,19 +71,24 @@ func (s *streak) observe(o Outcomes, deliveries int64, limit time.Duration, now 
 		s.failures = 0
 	case failed > 0:
 		if s.failures == 0 {
-			s.first = s.seen
+			s.first, s.redelivered = s.seen, 0
 		}
-		s.failures, s.last = s.failures+failed, now
+		s.failures, s.redelivered, s.last = s.failures+failed, s.redelivered+again, now
 	}
-	s.seen, s.outcomes, s.deliveries = now, o, deliveries
+	s.seen, s.tally = now, counts
 }
 
 func (j *judge) readerFails(o Object, s *streak, sum totals) {
 	lasted := j.now.Sub(s.first)
 	facts := []Fact{{Name: "waiting", Value: strconv.FormatInt(sum.waiting, 10)}}
-	if n := s.outcomes.Retrying; n > 0 {
-		facts = append(facts, Fact{Name: "in retry queues", Value: strconv.FormatInt(n, 10)})
+	count := func(name string, n int64) {
+		if n > 0 {
+			facts = append(facts, Fact{Name: name, Value: strconv.FormatInt(n, 10)})
+		}
 	}
+	count("in flight", sum.inFlight)
+	count("in retry queues", s.outcomes.Retrying)
+	count("redeliveries", s.redelivered)
 	j.add(&Condition{
 		Code: ReaderBehind, Object: o, Cause: Failing, Amount: int64(lasted),
 		Message:  fmt.Sprintf("%s has had %d failed deliveries and no acknowledgement for %s", o.title(), s.failures, span(lasted)),

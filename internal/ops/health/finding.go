@@ -55,7 +55,7 @@ type Finding struct {
 	Amount int64
 	// Mute is the rule that has muted the finding, or nil.
 	Mute *Rule
-	// Lease is set if a queue's or topic's hung worker holds a message, by which the worker can be found.
+	// Lease is set if a queue's or topic's hung or failing worker holds a message, by which the worker can be found.
 	Lease *Lease
 }
 

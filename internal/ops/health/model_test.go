@@ -23,6 +23,7 @@ import (
 //	fail, drop          the first messages of each step are rejected; or they are delivered, and expire
 //	retrying            messages that wait in a retry queue
 //	stuck               one worker keeps the first messages of the queue
+//	again               redeliveries in each step
 //	client, sink        the number of the partition's owner; the group copies a sink's position
 //	batching, paused
 type flow struct {
@@ -31,6 +32,9 @@ type flow struct {
 	waiting  []time.Time // when each waiting or held message became due
 	lost     Loss
 }
+
+// maxStuck offsets are reserved for the messages of the setting stuck.
+const maxStuck = 100
 
 func (f *flow) configure(c *script.Command, now time.Time) {
 	for name := range c.Named {
@@ -64,7 +68,7 @@ func (f *flow) step(now time.Time) {
 		o := &r.Outcomes
 		o.Acknowledged, o.Rejected, o.Expired = o.Acknowledged+n-rejected-expired, o.Rejected+rejected, o.Expired+expired
 	}
-	r.Deliveries += s["polls"]
+	r.Deliveries, r.Redeliveries = r.Deliveries+s["polls"]+s["again"], r.Redeliveries+s["again"]
 	for range s["in"] / steps {
 		f.waiting = append(f.waiting, now.Add(-time.Second))
 	}
@@ -96,10 +100,10 @@ func (f *flow) observe(o *Observations, h *History, now time.Time) {
 		r.Outcomes = Outcomes{}
 	}
 	if s["stuck"] > 0 {
-		r.Leased = []Offsets{{-s["stuck"], -1}}
+		r.Leased = []Offsets{{0, s["stuck"] - 1}}
 	}
 	if r.InFlight > 0 {
-		r.Leased = append(r.Leased, Offsets{r.Passed - r.InFlight, r.Passed - 1})
+		r.Leased = append(r.Leased, Offsets{maxStuck + r.Passed - r.InFlight, maxStuck + r.Passed - 1})
 	}
 	r.InFlight += s["stuck"]
 	if s["client"] > 0 {

@@ -93,6 +93,8 @@ type Reader struct {
 	Progress int64
 	// Outcomes is set for a queue's or topic's workers.
 	Outcomes Outcomes
+	// Redeliveries counts the deliveries of a queue's messages after their first. It may start again at any time.
+	Redeliveries int64
 
 	// Age is that of the oldest waiting message, if Measured is set. Otherwise the judge derives it from Passed and
 	// Waiting; see History.NeedsAge. AgeError says why a measurement has failed.

@@ -36,8 +36,8 @@ func (j *judge) readers(all []Reader) {
 		if len(behind) > 0 {
 			worst = worstOf(behind, j.limit(o), j.now)
 		}
-		switch s := j.failing(all[:n]); {
-		case s != nil && (worst == nil || rankOf(Failing) < rankOf(worst.cause)):
+		switch s := j.failing(all[:n], worst != nil && worst.cause == Hung); {
+		case s != nil && (worst == nil || rankOf(Failing) <= rankOf(worst.cause)):
 			j.readerFails(o, s, sum)
 		case worst != nil && !stuck[o]:
 			j.readerBehind(worst, sum)
@@ -101,6 +101,8 @@ func (j *judge) causeOf(r *Reader, t *track, limit time.Duration) Cause {
 		return OpenTransaction
 	case r.Consumers == 0 && !holdsLease && j.now.Sub(t.polled) >= max(limit, sampleGap):
 		return NoConsumer
+	case t.leaseLoops(limit):
+		return Failing
 	case r.PendingFor > 0 && r.PendingFor >= limit:
 		return Hung
 	case !t.seen.After(t.began) || t.seen.Sub(t.began) < min(sampleGap, limit):
@@ -136,7 +138,7 @@ func (j *judge) readerBehind(b *backlog, sum totals) {
 	o := b.reader.Object
 	c := Condition{Code: ReaderBehind, Object: o, Message: b.describe(sum), Cause: b.cause, Evidence: b.evidence(sum, j.now), Amount: int64(b.waited)}
 	f := j.add(&c, j.now.Add(-b.waited))
-	if b.cause == Hung && !b.track.leasedAt.IsZero() {
+	if (b.cause == Hung || b.cause == Failing) && !b.track.leasedAt.IsZero() {
 		f.Lease = &Lease{b.reader.Partition, b.track.lease}
 	}
 	if awaited := o.Kind == Group && slices.Contains(j.Checks, f.Check); (b.cause == CatchingUp || b.reader.Sink != "") && !awaited {
@@ -147,6 +149,8 @@ func (j *judge) readerBehind(b *backlog, sum totals) {
 func (b *backlog) describe(sum totals) string {
 	r, title := &b.reader, b.reader.Object.title()
 	switch {
+	case b.cause == Failing:
+		return fmt.Sprintf("%s has not finished a message for %s, during %d redeliveries", title, span(r.PendingFor), b.track.loop.count)
 	case r.PendingFor > 0 && b.waited == r.PendingFor && r.Object.Kind != Group:
 		return fmt.Sprintf("%s has had a message in flight for %s, while others were finished", title, span(b.waited))
 	case r.PendingFor > 0 && b.waited == r.PendingFor:
@@ -179,6 +183,10 @@ func (b *backlog) evidence(sum totals, now time.Time) []Fact {
 	}
 	if r.Topic != "" {
 		add("partition", r.Topic+"/"+strconv.Itoa(int(r.Partition)), r.Topic)
+	}
+	if b.cause == Failing {
+		add("offset", strconv.FormatInt(t.lease, 10), r.Topic)
+		add("redeliveries", strconv.FormatInt(t.loop.count, 10), "")
 	}
 	if t.inheritedStall() {
 		add("stalled at client", t.former, "")

@@ -137,7 +137,7 @@ func (w *world) run(c *script.Command) (out string) {
 		w.now = w.now.Add(Interval)
 		for _, f := range w.flows {
 			if f.step(w.now); at("restart") || at("failover") {
-				f.reader.Deliveries = 0
+				f.reader.Deliveries, f.reader.Redeliveries = 0, 0
 			}
 		}
 		for i := range w.fixed.Unroutable {

@@ -30,6 +30,9 @@ type track struct {
 	// they hold none.
 	lease               int64
 	leasedAt, leaseSeen time.Time
+	// loop has the queue's latest redeliveries without a pause since leasedAt. redeliveries is the latest counter.
+	loop         repeats
+	redeliveries int64
 	// owner has had a consumer group's partition since ownedAt. Of its earlier owners since the latest progress, former
 	// had it longest, for formerFor.
 	owner, former string
@@ -78,7 +81,7 @@ func (h *History) follow(r *Reader, window time.Duration, now time.Time) *track 
 }
 
 func newTrack(r *Reader, now time.Time) *track {
-	t := &track{began: now, moved: now}
+	t := &track{began: now, moved: now, redeliveries: r.Redeliveries}
 	if r.Measured && r.Waiting > 0 {
 		t.inherited = r.Passed + r.Waiting
 		t.marks = []mark{{r.Passed, t.inherited, now.Add(-r.Age), now}}
@@ -93,6 +96,7 @@ func (t *track) observe(r *Reader, now time.Time) {
 	t.waiting = r.Waiting
 	t.mark(r.Passed, r.Passed+r.Waiting, now)
 	t.watchLease(r, now)
+	t.watchLoop(r, now)
 	t.watchOwner(r, now)
 	switch {
 	case r.Waiting == 0:
