@@ -57,9 +57,11 @@ func (c *round) queueFlows(ctx context.Context) error {
 			}
 			r := c.queueReader(ctx, q, p, parked[p.queue])
 			r.Outcomes.Retrying = retrying[p.queue]
-			if r.InFlight > 0 {
-				offsets, known := leased[p.queue]
-				r.Leased, r.LeasesUnknown = offsets, !known
+			if p.hasLeases() {
+				l, known := leased[p.queue]
+				if r.Leased, r.LeasesUnknown = l.leased, !known; parked[p.queue] == 0 {
+					r.Returned = l.returned
+				}
 			}
 			if q.object.Kind == health.Topic && r.Waiting == 0 {
 				c.addWithheld(&r, p.queue)

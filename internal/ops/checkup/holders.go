@@ -18,38 +18,50 @@ const (
 	maxHolderSearches = 100
 	// leaseWindow is the number of partitions that findLeases asks concurrently.
 	leaseWindow = 256
+	// maxSuspects bounds the messages in flight, and the waiting ones, whose failed deliveries are looked up.
+	maxSuspects = 16
 	// beyondAll is above every offset.
 	beyondAll = 1 << 62
 )
 
-// findLeases returns health.Reader.Leased for the partitions that have messages in flight. It omits those whose leader
-// does not answer in time.
-func findLeases(ctx context.Context, all []consumed) map[*queues.Queue][]health.Offsets {
-	var busy []*queues.Queue
+// leases has the fields of a health.Reader that only a queue's leader knows.
+type leases struct {
+	leased   []health.Offsets
+	returned []health.Returned
+}
+
+// hasLeases reports whether a partition has messages in flight, or may have some between two deliveries.
+func (p *part) hasLeases() bool {
+	return p.account.Held > 0 && (p.stats.Unacked > 0 || p.stats.Redelivered > 0)
+}
+
+// findLeases asks the partitions that have leases. It omits those whose leader does not answer in time.
+func findLeases(ctx context.Context, all []consumed) map[*queues.Queue]leases {
+	var busy []*part
 	for i := range all {
 		for j := range all[i].parts {
-			if p := &all[i].parts[j]; p.account.Held > 0 && p.stats.Unacked > 0 {
-				busy = append(busy, p.queue)
+			if p := &all[i].parts[j]; p.hasLeases() {
+				busy = append(busy, p)
 			}
 		}
 	}
 	type answer struct {
 		queue  *queues.Queue
-		leased []health.Offsets
+		leases leases
 		err    error
 	}
 	ctx, cancel := context.WithTimeout(ctx, ops.RefreshTimeout)
 	defer cancel()
-	found, answers := make(map[*queues.Queue][]health.Offsets, len(busy)), make(chan answer, leaseWindow)
+	found, answers := make(map[*queues.Queue]leases, len(busy)), make(chan answer, leaseWindow)
 	for some := range slices.Chunk(busy, leaseWindow) {
-		for _, q := range some {
-			askLeases(q, func(leased []health.Offsets, err error) { answers <- answer{q, leased, err} })
+		for _, p := range some {
+			askLeases(p.queue, p.stats.Redelivered > 0, func(l leases, err error) { answers <- answer{p.queue, l, err} })
 		}
 		for range some {
 			select {
 			case a := <-answers:
 				if a.err == nil {
-					found[a.queue] = a.leased
+					found[a.queue] = a.leases
 				}
 			case <-ctx.Done():
 				return found
@@ -60,15 +72,55 @@ func findLeases(ctx context.Context, all []consumed) map[*queues.Queue][]health.
 }
 
 // askLeases finds the messages that sessions hold. Only those are both waiting and in flight: the first list omits SQS
-// leases, and the second one ready messages.
-func askLeases(q *queues.Queue, done func([]health.Offsets, error)) {
+// leases, and the second one ready messages. In a queue that has redelivered, it also finds the returned messages.
+func askLeases(q *queues.Queue, redelivered bool, done func(leases, error)) {
 	q.Waiting(0, beyondAll, func(waiting []queues.Span, err error) {
+		finish := func(leased []health.Offsets, err error) {
+			if err != nil || !redelivered {
+				done(leases{leased: leased}, err)
+				return
+			}
+			askReturned(q, waiting, func(returned []health.Returned, err error) { done(leases{leased, returned}, err) })
+		}
 		if err != nil || len(waiting) == 0 {
+			finish(nil, err)
+			return
+		}
+		q.InFlight(waiting[0].First, beyondAll, func(inFlight []queues.Span, err error) { finish(intersect(waiting, inFlight), err) })
+	})
+}
+
+// askReturned finds the messages with failed deliveries among the oldest that wait or are in flight, SQS leases included.
+func askReturned(q *queues.Queue, waiting []queues.Span, done func([]health.Returned, error)) {
+	bounds, _ := q.Partition().LastBounds()
+	q.InFlight(bounds.Start, beyondAll, func(inFlight []queues.Span, err error) {
+		if err != nil {
 			done(nil, err)
 			return
 		}
-		q.InFlight(waiting[0].First, beyondAll, func(inFlight []queues.Span, err error) { done(intersect(waiting, inFlight), err) })
+		offsets := append(suspects(inFlight), suspects(waiting)...)
+		slices.Sort(offsets)
+		offsets = slices.Compact(offsets)
+		q.Attempts(offsets, func(failures []int32, err error) {
+			var returned []health.Returned
+			for i, n := range failures[:min(len(failures), len(offsets))] {
+				if n > 0 {
+					returned = append(returned, health.Returned{Offset: int64(offsets[i]), Failures: int64(n)})
+				}
+			}
+			done(returned, err)
+		})
 	})
+}
+
+// suspects returns the first maxSuspects offsets of a list.
+func suspects(spans []queues.Span) (first []record.Offset) {
+	for _, s := range spans {
+		for o := s.First; o <= s.Last && len(first) < maxSuspects; o++ {
+			first = append(first, o)
+		}
+	}
+	return first
 }
 
 // intersect returns the offsets that two sorted lists have in common.

@@ -134,6 +134,12 @@ type CauseInfo struct {
 
 const ifIntended = "If that is intended, run: polylog health expect OBJECT --max-lag DURATION"
 
+// These remedies replace those of the cause or the code where the evidence says more.
+const (
+	poisonRemedy = "Find out in the workers' log why the message at that offset fails. " +
+		"A delivery limit and a dead-letter target would move such messages aside. " + ifIntended
+)
+
 // ReaderCauses lists the causes of ReaderBehind. If a reader's partitions differ, the earliest one is reported.
 var ReaderCauses = []CauseInfo{
 	{

@@ -2,6 +2,7 @@ package health
 
 import (
 	"cmp"
+	"strings"
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
@@ -67,6 +68,14 @@ type Lease struct {
 
 // Alerts reports whether the finding counts for the status of its check.
 func (f *Finding) Alerts() bool { return f.Severity > Note && f.Mute == nil }
+
+// advise sets the remedy, which is written as in Entry.
+func (f *Finding) advise(remedy string) {
+	if before, after, named := strings.Cut(remedy, "OBJECT"); named {
+		remedy = before + f.Object.arguments() + after
+	}
+	f.Remedy = remedy
+}
 
 // compareFindings orders the worst first.
 func compareFindings(a, b Finding) int {

@@ -80,9 +80,7 @@ func (j *judge) add(c *Condition, start time.Time) *Finding {
 	if c.Code == ReaderBehind {
 		f.Remedy = ReaderCauses[rankOf(c.Cause)].Remedy
 	}
-	if before, after, named := strings.Cut(f.Remedy, "OBJECT"); named {
-		f.Remedy = before + c.Object.arguments() + after
-	}
+	f.advise(f.Remedy)
 	if f.Severity == Note && j.expected(c.Object) {
 		f.Severity = Warning
 	}

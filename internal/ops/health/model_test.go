@@ -24,6 +24,8 @@ import (
 //	retrying            messages that wait in a retry queue
 //	stuck               one worker keeps the first messages of the queue
 //	again               redeliveries in each step
+//	leased, attempts    messages under SQS leases; the failed deliveries of each so far
+//	visibility          they fail again at multiples of this time; with ready=1 they then wait for one step
 //	client, sink        the number of the partition's owner; the group copies a sink's position
 //	batching, paused
 type flow struct {
@@ -54,6 +56,23 @@ func (f *flow) seconds(name string) time.Duration {
 	return time.Duration(f.settings[name]) * time.Second
 }
 
+func (f *flow) leasesEnd(now time.Time) bool {
+	return f.settings["visibility"] > 0 && now.Unix()%f.settings["visibility"] == 0
+}
+
+// addLeased adds the messages of the setting leased, which have been there since the epoch.
+func (f *flow) addLeased(r *Reader, now time.Time) {
+	s := f.settings
+	for i := range s["leased"] * min(s["attempts"], 1) {
+		r.Returned = append(r.Returned, Returned{i, s["attempts"]})
+	}
+	if s["ready"] > 0 && f.leasesEnd(now) {
+		r.Waiting, r.Age, r.Measured = r.Waiting+s["leased"], now.Sub(epoch), true
+	} else {
+		r.InFlight, r.Passed = r.InFlight+s["leased"], r.Passed+s["leased"]
+	}
+}
+
 // step advances the flow by one Interval.
 func (f *flow) step(now time.Time) {
 	const steps = int64(time.Minute / Interval)
@@ -69,6 +88,10 @@ func (f *flow) step(now time.Time) {
 		o.Acknowledged, o.Rejected, o.Expired = o.Acknowledged+n-rejected-expired, o.Rejected+rejected, o.Expired+expired
 	}
 	r.Deliveries, r.Redeliveries = r.Deliveries+s["polls"]+s["again"], r.Redeliveries+s["again"]
+	if f.leasesEnd(now) {
+		s["attempts"]++
+		r.Deliveries, r.Redeliveries = r.Deliveries+s["leased"], r.Redeliveries+s["leased"]
+	}
 	for range s["in"] / steps {
 		f.waiting = append(f.waiting, now.Add(-time.Second))
 	}
@@ -127,6 +150,7 @@ func (f *flow) observe(o *Observations, h *History, now time.Time) {
 	if 0 < r.Found && r.Found < r.Waiting {
 		r.AgeAfterFound = now.Sub(f.waiting[r.Found])
 	}
+	f.addLeased(&r, now)
 	if o.Readers = append(o.Readers, r); f.lost.Amount > 0 {
 		l := f.lost
 		l.Code, l.Object, l.Use, l.Chosen = MessagesLost, r.Object, r.Use, l.Cause == Overflow && s["implicit"] == 0

@@ -110,6 +110,8 @@ type Reader struct {
 	// stated a deadline. LeasesUnknown is set if the leader has not answered.
 	Leased        []Offsets
 	LeasesUnknown bool
+	// Returned lists, in order, the oldest messages whose failed deliveries the queue has counted, in flight or not.
+	Returned []Returned
 	// Batching is how long a sink may hold records by its configuration. It extends the limit.
 	Batching time.Duration
 	// Sink names the connector whose position a group only copies. The connector has findings of its own.
@@ -136,6 +138,9 @@ type Reader struct {
 
 // Offsets is the range [First, Last] of a partition.
 type Offsets struct{ First, Last int64 }
+
+// Returned is an unsettled message, and the number of its failed deliveries.
+type Returned struct{ Offset, Failures int64 }
 
 // Outcomes counts how a queue's messages have ended. The counters outlast a change of leader.
 type Outcomes struct {

@@ -14,6 +14,8 @@ type backlog struct {
 	// waited is what has reached the limit: the oldest message's age, or else the time without progress.
 	waited time.Duration
 	cause  Cause
+	// poison is set if the cause is Failing, and the queue has counted that message's failures.
+	poison *retry
 }
 
 // totals are the figures of all of a reader's partitions.
@@ -71,11 +73,30 @@ func (j *judge) backlogs(parts []Reader) (behind []backlog, sum totals) {
 		}
 		t, limit := j.history.follow(&r, min(j.rules.limit(o), defaultLimit), j.now), j.limit(o)+r.Batching
 		r.PendingFor = max(r.PendingFor, t.bypassedFor())
-		if waited, is := j.waited(&r, t, limit); is {
-			behind = append(behind, backlog{r, t, waited, j.causeOf(&r, t, limit)})
+		if b, is := j.backlog(&r, t, limit); is {
+			behind = append(behind, b)
 		}
 	}
 	return behind, sum
+}
+
+// backlog returns a partition's state, and whether the reader is behind in it. A message that keeps failing counts
+// although it is nearly always in flight. As in failing, half of the limit is enough to explain a standstill.
+func (j *judge) backlog(r *Reader, t *track, limit time.Duration) (backlog, bool) {
+	waited, is := j.waited(r, t, limit)
+	needed, cause := limit, Failing
+	if is {
+		cause = j.causeOf(r, t, limit)
+	} else {
+		waited = 0
+	}
+	if cause == Hung || cause == NotKnown {
+		needed /= 2
+	}
+	if x := t.poison(r, needed); x != nil && rankOf(Failing) <= rankOf(cause) {
+		return backlog{*r, t, max(waited, j.now.Sub(x.first)), Failing, x}, true
+	}
+	return backlog{*r, t, waited, cause, nil}, is
 }
 
 // waited returns backlog.waited, and whether the reader is behind. A Kafka group's standstill does not count by itself,
@@ -138,8 +159,11 @@ func (j *judge) readerBehind(b *backlog, sum totals) {
 	o := b.reader.Object
 	c := Condition{Code: ReaderBehind, Object: o, Message: b.describe(sum), Cause: b.cause, Evidence: b.evidence(sum, j.now), Amount: int64(b.waited)}
 	f := j.add(&c, j.now.Add(-b.waited))
-	if (b.cause == Hung || b.cause == Failing) && !b.track.leasedAt.IsZero() {
+	if (b.cause == Hung || b.cause == Failing && b.poison == nil) && !b.track.leasedAt.IsZero() {
 		f.Lease = &Lease{b.reader.Partition, b.track.lease}
+	}
+	if b.cause == Failing {
+		f.advise(poisonRemedy)
 	}
 	if awaited := o.Kind == Group && slices.Contains(j.Checks, f.Check); (b.cause == CatchingUp || b.reader.Sink != "") && !awaited {
 		j.lower(f)
@@ -149,6 +173,8 @@ func (j *judge) readerBehind(b *backlog, sum totals) {
 func (b *backlog) describe(sum totals) string {
 	r, title := &b.reader, b.reader.Object.title()
 	switch {
+	case b.poison != nil:
+		return fmt.Sprintf("%s has not finished a message for %s, which has failed %d times", title, span(b.waited), b.poison.count)
 	case b.cause == Failing:
 		return fmt.Sprintf("%s has not finished a message for %s, during %d redeliveries", title, span(r.PendingFor), b.track.loop.count)
 	case r.PendingFor > 0 && b.waited == r.PendingFor && r.Object.Kind != Group:
@@ -184,7 +210,10 @@ func (b *backlog) evidence(sum totals, now time.Time) []Fact {
 	if r.Topic != "" {
 		add("partition", r.Topic+"/"+strconv.Itoa(int(r.Partition)), r.Topic)
 	}
-	if b.cause == Failing {
+	if x := b.poison; x != nil {
+		add("offset", strconv.FormatInt(x.offset, 10), r.Topic)
+		add("failed deliveries", strconv.FormatInt(x.count, 10), "")
+	} else if b.cause == Failing {
 		add("offset", strconv.FormatInt(t.lease, 10), r.Topic)
 		add("redeliveries", strconv.FormatInt(t.loop.count, 10), "")
 	}

@@ -33,6 +33,8 @@ type track struct {
 	// loop has the queue's latest redeliveries without a pause since leasedAt. redeliveries is the latest counter.
 	loop         repeats
 	redeliveries int64
+	// retries follows Reader.Returned.
+	retries []retry
 	// owner has had a consumer group's partition since ownedAt. Of its earlier owners since the latest progress, former
 	// had it longest, for formerFor.
 	owner, former string
@@ -59,19 +61,23 @@ func (h *History) follow(r *Reader, window time.Duration, now time.Time) *track 
 	if t != nil && now.Before(t.seen) { // a request that began later has ended first
 		return t
 	}
+	if t != nil && r.Deliveries > t.deliveries && r.Consumers+t.consumers == 0 {
+		t.polled = now
+	}
 	if t == nil || r.Measured && r.Age > t.age+now.Sub(t.seen)+Interval { // the reader was moved back
-		t = newTrack(r, now)
-		h.readers[r.key()] = t
-		return t
+		fresh := newTrack(r, now)
+		if t != nil { // the age also jumps when an old message's lease ends
+			fresh.retries, fresh.polled = t.retries, later(fresh.polled, t.polled)
+			fresh.watchRetries(r, now)
+		}
+		h.readers[r.key()] = fresh
+		return fresh
 	}
 	if r.Progress > t.progress {
 		if !t.hasMoved() || now.Sub(t.moved) > window/2 { // the time of a standstill says nothing about the reader's speed
 			t.older, t.newer = t.sample(), t.sample()
 		}
 		t.moved, t.former, t.formerFor = now, "", 0
-	}
-	if r.Deliveries > t.deliveries && r.Consumers+t.consumers == 0 {
-		t.polled = now
 	}
 	t.observe(r, now)
 	if now.Sub(t.newer.at) >= window/2 {
@@ -97,6 +103,7 @@ func (t *track) observe(r *Reader, now time.Time) {
 	t.mark(r.Passed, r.Passed+r.Waiting, now)
 	t.watchLease(r, now)
 	t.watchLoop(r, now)
+	t.watchRetries(r, now)
 	t.watchOwner(r, now)
 	switch {
 	case r.Waiting == 0:
