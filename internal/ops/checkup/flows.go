@@ -105,6 +105,7 @@ func (c *round) queueReader(ctx context.Context, q *consumed, p *part, parked in
 		Outcomes: health.Outcomes{
 			Acknowledged: p.account.Acknowledged, Expired: p.account.Removed.Of(removal.Expired),
 			Rejected: p.account.Removed.Of(removal.Rejected) + p.account.Removed.Of(removal.DeliveryLimit),
+			Dropped:  dropped(p.account, removal.Rejected) + dropped(p.account, removal.DeliveryLimit),
 		},
 	}
 	if parked == 0 { // an operator who looks at dead letters returns them
@@ -139,7 +140,7 @@ func (c *round) queueLosses(ctx context.Context, q *consumed) {
 	if n := p.account.Removed.Of(removal.Retention); n > 0 {
 		add(n, health.Retention, lastRemoval(p.account, removal.Retention, removal.NoOutcome), "deleted by retention before acknowledgement")
 	}
-	if n := overflowed(p.account); n > 0 {
+	if n := dropped(p.account, removal.MaxLength); n > 0 {
 		l := add(n, health.Overflow, lastRemoval(p.account, removal.MaxLength, removal.Dropped), "dropped at its max length")
 		l.Chosen = ops.AsksForDropHead(ctx, c.broker, p.queue)
 	}

@@ -119,7 +119,7 @@ func (c *round) accountsWithLosses(ctx context.Context, logs []*shard.Partition)
 	var again []*shard.Partition
 	var places []int
 	for i, a := range all {
-		if q := a.Queue; q != nil && (a.Log != nil && len(q.Removed) > 0 || q.Removed.Of(removal.Retention)+overflowed(q) > 0) {
+		if q := a.Queue; q != nil && (a.Log != nil && len(q.Removed) > 0 || q.Removed.Of(removal.Retention)+dropped(q, removal.MaxLength) > 0) {
 			again, places = append(again, logs[i]), append(places, i)
 		}
 	}
@@ -155,10 +155,10 @@ func (q *consumed) findUse() health.Use {
 	return health.Use{Paused: first.queue.IsMirror(), Discards: true, Consumed: connected || workersExpected(q.parts)}
 }
 
-// overflowed counts the messages that the max length has dropped without dead-lettering them.
-func overflowed(a *removal.Account) int64 {
+// dropped counts the messages that were removed for a reason, and had no dead-letter target.
+func dropped(a *removal.Account, why removal.Reason) int64 {
 	for _, x := range a.Removed {
-		if x.Reason == removal.MaxLength && x.Outcome == removal.Dropped {
+		if x.Reason == why && x.Outcome == removal.Dropped {
 			return x.Messages
 		}
 	}

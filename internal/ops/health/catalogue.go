@@ -138,6 +138,8 @@ const ifIntended = "If that is intended, run: polylog health expect OBJECT --max
 const (
 	poisonRemedy = "Find out in the workers' log why the message at that offset fails. " +
 		"A delivery limit and a dead-letter target would move such messages aside. " + ifIntended
+	rejectedRemedy = "Give the queue a dead-letter target, and find out in the workers' log why they reject everything. " +
+		"Send the lost messages again if they matter."
 )
 
 // ReaderCauses lists the causes of ReaderBehind. If a reader's partitions differ, the earliest one is reported.

@@ -231,7 +231,7 @@ var applicationCodes = []Entry{
 	},
 	{
 		MessagesLost, on(Queue), "flows", Warning, loss,
-		"SQS retention or the max length has removed unacknowledged messages.",
+		"SQS retention, the max length or `failing` workers have dropped unacknowledged messages.",
 		"Add consumers, or raise the retention or max length. If the queue is meant to overflow, give it a policy with overflow=drop-head.",
 	},
 	{

@@ -15,6 +15,10 @@ type streak struct {
 	// The failures happened after first, and up to last. redelivered of them were followed by a redelivery.
 	failures, redelivered int64
 	first, last           time.Time
+	// dropped of the failures have deleted their message. lost is that number in the latest streak that has reached the
+	// limit, and lostAt when it last rose. Those two outlast the streak.
+	dropped, lost int64
+	lostAt        time.Time
 }
 
 // tally has the counters of all of a reader's partitions.
@@ -30,7 +34,8 @@ func (j *judge) failing(parts []Reader, stands bool) *streak {
 	var deliveries, redeliveries int64
 	for i := range parts {
 		p := &parts[i].Outcomes
-		sum = Outcomes{sum.Acknowledged + p.Acknowledged, sum.Rejected + p.Rejected, sum.Expired + p.Expired, max(sum.Retrying, p.Retrying)}
+		sum.Acknowledged, sum.Rejected, sum.Expired = sum.Acknowledged+p.Acknowledged, sum.Rejected+p.Rejected, sum.Expired+p.Expired
+		sum.Dropped, sum.Retrying = sum.Dropped+p.Dropped, max(sum.Retrying, p.Retrying)
 		deliveries, redeliveries = deliveries+parts[i].Deliveries, redeliveries+parts[i].Redeliveries
 	}
 	o := parts[0].Object
@@ -45,14 +50,32 @@ func (j *judge) failing(parts []Reader, stands bool) *streak {
 	if j.now.After(s.seen) {
 		s.observe(counts, j.rules.limit(o), j.now)
 	}
+	j.rejectedLoss(o, s)
 	needed := j.limit(o)
 	if stands {
 		needed /= 2
 	}
-	if s.failures < minFailures || s.last.Sub(s.first) < needed {
+	if !s.lasted(needed) {
 		return nil
 	}
 	return s
+}
+
+func (s *streak) lasted(d time.Duration) bool {
+	return s.failures >= minFailures && s.last.Sub(s.first) >= d
+}
+
+// rejectedLoss warns of the messages that failing workers have dropped, as long as of any other loss. It is in the check
+// flows also for a topic, because it must not fail the older check losses.
+func (j *judge) rejectedLoss(o Object, s *streak) {
+	if s.lost == 0 || j.now.Sub(s.lostAt) >= LossTime {
+		return
+	}
+	j.add(&Condition{
+		Code: MessagesLost, Object: o, Cause: Rejected, Check: "flows", Amount: s.lost,
+		Message:  fmt.Sprintf("%s has dropped %d (rejected without a dead-letter target, while none was acknowledged)", o.title(), s.lost),
+		Evidence: []Fact{{Name: "dropped in all", Value: strconv.FormatInt(s.outcomes.Dropped, 10)}, {Name: "last drop", Value: j.ago(s.lostAt)}},
+	}, s.lostAt).advise(rejectedRemedy)
 }
 
 // observe extends or ends the streak. A pause does not end it while the messages wait for their next attempt.
@@ -71,9 +94,14 @@ func (s *streak) observe(counts tally, limit time.Duration, now time.Time) {
 		s.failures = 0
 	case failed > 0:
 		if s.failures == 0 {
-			s.first, s.redelivered = s.seen, 0
+			s.first, s.redelivered, s.dropped = s.seen, 0, 0
 		}
 		s.failures, s.redelivered, s.last = s.failures+failed, s.redelivered+again, now
+		if n := o.Dropped - s.outcomes.Dropped; n > 0 {
+			if s.dropped += n; s.lasted(limit) {
+				s.lost, s.lostAt = s.dropped, now
+			}
+		}
 	}
 	s.seen, s.tally = now, counts
 }
@@ -89,9 +117,13 @@ func (j *judge) readerFails(o Object, s *streak, sum totals) {
 	count("in flight", sum.inFlight)
 	count("in retry queues", s.outcomes.Retrying)
 	count("redeliveries", s.redelivered)
+	count("dropped", s.dropped)
+	text := fmt.Sprintf("%s has had %d failed deliveries and no acknowledgement for %s", o.title(), s.failures, span(lasted))
+	if s.dropped > 0 {
+		text += fmt.Sprintf(" (%d dropped)", s.dropped)
+	}
 	j.add(&Condition{
-		Code: ReaderBehind, Object: o, Cause: Failing, Amount: int64(lasted),
-		Message:  fmt.Sprintf("%s has had %d failed deliveries and no acknowledgement for %s", o.title(), s.failures, span(lasted)),
+		Code: ReaderBehind, Object: o, Cause: Failing, Amount: int64(lasted), Message: text,
 		Evidence: append(facts, Fact{Name: "last failure", Value: j.ago(s.last)}),
 	}, s.first)
 }

@@ -120,4 +120,6 @@ const (
 	PendingTrimmed Cause = "pending-trimmed"
 	Overflow       Cause = "overflow"
 	NoQueue        Cause = "no-queue"
+	// Rejected needs workers that fail, since an application may reject some messages on purpose.
+	Rejected Cause = "rejected"
 )

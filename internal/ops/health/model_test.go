@@ -21,6 +21,7 @@ import (
 //	nocommit, latest    the group has not committed; it skips the backlog
 //	txn                 arrivals wait for an open transaction
 //	fail, drop          the first messages of each step are rejected; or they are delivered, and expire
+//	notarget            rejected messages are dropped
 //	retrying            messages that wait in a retry queue
 //	stuck               one worker keeps the first messages of the queue
 //	again               redeliveries in each step
@@ -86,6 +87,7 @@ func (f *flow) step(now time.Time) {
 		r.Progress, r.Deliveries = r.Progress+n-expired, r.Deliveries+n
 		o := &r.Outcomes
 		o.Acknowledged, o.Rejected, o.Expired = o.Acknowledged+n-rejected-expired, o.Rejected+rejected, o.Expired+expired
+		o.Dropped += rejected * s["notarget"]
 	}
 	r.Deliveries, r.Redeliveries = r.Deliveries+s["polls"]+s["again"], r.Redeliveries+s["again"]
 	if f.leasesEnd(now) {

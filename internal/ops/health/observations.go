@@ -146,6 +146,8 @@ type Returned struct{ Offset, Failures int64 }
 type Outcomes struct {
 	// Rejected includes the messages that have reached the delivery limit.
 	Acknowledged, Rejected, Expired int64
+	// Dropped is the part of Rejected for which the queue had no dead-letter target.
+	Dropped int64
 	// Retrying is no counter: that many messages wait in the retry queues to which the queue sends its dead letters.
 	Retrying int64
 }

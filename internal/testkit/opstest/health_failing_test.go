@@ -11,7 +11,7 @@ import (
 
 func TestHealthOfFailingWorkers(t *testing.T) {
 	t.Parallel()
-	everywhere(t, map[string]func(*node){"SQS poison message": findPoisonMessage})
+	everywhere(t, map[string]func(*node){"SQS poison message": findPoisonMessage, "dropped rejections": findDroppedRejections})
 }
 
 // The message is in flight at every observation, and another one was acknowledged since the last.
@@ -32,4 +32,17 @@ func findPoisonMessage(n *node) {
 	})
 	n.deleteSQS("poisoned", handle)
 	n.raises("poisoned")
+}
+
+func findDroppedRejections(n *node) {
+	n.cli("queue", "create", "refused")
+	n.cli("health", "expect", "queue/refused", "--max-lag", "1ms")
+	w := n.startWorker("refused", 1)
+	n.eventually("the loss is reported", func() bool {
+		n.publishJobs("refused", 1)
+		w.reject()
+		_, lines := n.alarms("refused")
+		return slices.Contains(lines, "refused MESSAGES_LOST rejected")
+	})
+	n.cli("check", "losses", "refused")
 }
