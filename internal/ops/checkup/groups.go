@@ -81,6 +81,9 @@ func (c *round) groupReader(g *ops.Group, p *ops.Position) health.Reader {
 	case g.Kind == ops.Share || g.Rebalancing || p.Member != "":
 		r.Consumers = int64(len(g.Members))
 	}
+	if r.Commits = g.Kind == ops.Kafka; r.Commits && len(g.Members) == 0 {
+		r.EmptyGeneration = g.Generation
+	}
 	r.Deliveries = r.Progress // consumers that assign partitions to themselves show only by their commits
 	if r.Waiting == 0 {
 		return r

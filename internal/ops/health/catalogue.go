@@ -138,6 +138,10 @@ const ifIntended = "If that is intended, run: polylog health expect OBJECT --max
 const (
 	poisonRemedy = "Find out in the workers' log why the message at that offset fails. " +
 		"A delivery limit and a dead-letter target would move such messages aside. " + ifIntended
+	// recordRemedy omits the topic, which not every user who sees the group may know.
+	recordRemedy = "Look at the consumer's log, and restart it. If it stops again, a record at or soon after that offset may be the cause: " +
+		"see it with 'polylog consume TOPIC -p PARTITION -o OFFSET -n 1'. To skip one, stop the group and run " +
+		"'polylog group seek GROUP --topic TOPIC -p PARTITION --shift 1'. " + ifIntended
 	rejectedRemedy = "Give the queue a dead-letter target, and find out in the workers' log why they reject everything. " +
 		"Send the lost messages again if they matter."
 )

@@ -20,6 +20,8 @@ const (
 	forgetTime = 2 * time.Minute
 	// minFailures is how many messages must fail in a row to show that all do. Fewer happen by chance in a quiet queue.
 	minFailures = 5
+	// minReturns is how often members must return to a group that stands still to show a crash loop, not a deployment.
+	minReturns = 2
 	// loopPause is the longest time between two redeliveries that one requeued message explains.
 	loopPause = time.Minute
 	// maxMarks bounds the marks of one backlog.

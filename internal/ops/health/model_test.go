@@ -27,6 +27,7 @@ import (
 //	again               redeliveries in each step
 //	leased, attempts    messages under SQS leases; the failed deliveries of each so far
 //	visibility          they fail again at multiples of this time; with ready=1 they then wait for one step
+//	crashes             members come and go in each step, and are seen at multiples of this time
 //	client, sink        the number of the partition's owner; the group copies a sink's position
 //	batching, paused
 type flow struct {
@@ -131,6 +132,13 @@ func (f *flow) observe(o *Observations, h *History, now time.Time) {
 		r.Leased = append(r.Leased, Offsets{maxStuck + r.Passed - r.InFlight, maxStuck + r.Passed - 1})
 	}
 	r.InFlight += s["stuck"]
+	if r.Commits = r.Object.Kind == Group && r.Object.Stream == ""; s["crashes"] > 0 {
+		if now.Unix()%s["crashes"] == 0 {
+			r.Consumers = 1
+		} else {
+			r.EmptyGeneration = int32(now.Sub(epoch) / Interval)
+		}
+	}
 	if s["client"] > 0 {
 		r.Client = fmt.Sprint("member-", s["client"])
 	}

@@ -121,6 +121,10 @@ type Reader struct {
 	// Deliveries. That counter may start again at any time.
 	Consumers, Deliveries int64
 	LastSeen              time.Time
+	// Commits is set for a consumer group, whose Passed is the offset at which a restarted member begins. While it has no
+	// members, EmptyGeneration is its generation, which rises if one has come and gone.
+	Commits         bool
+	EmptyGeneration int32
 	// Client names the consumer that owns the partition or holds the oldest message, if that is known.
 	Client string
 

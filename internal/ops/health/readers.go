@@ -120,7 +120,7 @@ func (j *judge) causeOf(r *Reader, t *track, limit time.Duration) Cause {
 	switch {
 	case r.Blocked && (t.age >= limit || r.InFlight == 0): // a young transaction does not explain an old lease
 		return OpenTransaction
-	case r.Consumers == 0 && !holdsLease && j.now.Sub(t.polled) >= max(limit, sampleGap):
+	case r.Consumers == 0 && !holdsLease && !t.restarts(limit) && j.now.Sub(t.polled) >= max(limit, sampleGap):
 		return NoConsumer
 	case t.leaseLoops(limit):
 		return Failing
@@ -162,12 +162,21 @@ func (j *judge) readerBehind(b *backlog, sum totals) {
 	if (b.cause == Hung || b.cause == Failing && b.poison == nil) && !b.track.leasedAt.IsZero() {
 		f.Lease = &Lease{b.reader.Partition, b.track.lease}
 	}
-	if b.cause == Failing {
+	switch {
+	case b.cause == Failing:
 		f.advise(poisonRemedy)
+	case b.standsAtCommit() && b.cause == Hung:
+		f.advise(recordRemedy)
 	}
 	if awaited := o.Kind == Group && slices.Contains(j.Checks, f.Check); (b.cause == CatchingUp || b.reader.Sink != "") && !awaited {
 		j.lower(f)
 	}
+}
+
+// standsAtCommit reports whether a consumer group does not get past its committed offset.
+func (b *backlog) standsAtCommit() bool {
+	r := &b.reader
+	return r.Commits && !r.NoCommit && r.Sink == "" && (b.cause == Hung || b.cause == NoConsumer)
 }
 
 func (b *backlog) describe(sum totals) string {
@@ -209,6 +218,12 @@ func (b *backlog) evidence(sum totals, now time.Time) []Fact {
 	}
 	if r.Topic != "" {
 		add("partition", r.Topic+"/"+strconv.Itoa(int(r.Partition)), r.Topic)
+	}
+	if b.standsAtCommit() {
+		add("offset", strconv.FormatInt(r.Passed, 10), r.Topic)
+	}
+	if n := t.returns.count; n >= minReturns {
+		add("restarts without a commit", strconv.FormatInt(n, 10), "")
 	}
 	if x := b.poison; x != nil {
 		add("offset", strconv.FormatInt(x.offset, 10), r.Topic)

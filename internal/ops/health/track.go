@@ -40,6 +40,10 @@ type track struct {
 	owner, former string
 	ownedAt       time.Time
 	formerFor     time.Duration
+	// returns counts how often members have come to a consumer group without any, since the latest progress.
+	// emptyGeneration is from the latest observation.
+	returns         repeats
+	emptyGeneration int32
 }
 
 type sample struct {
@@ -77,7 +81,9 @@ func (h *History) follow(r *Reader, window time.Duration, now time.Time) *track 
 		if !t.hasMoved() || now.Sub(t.moved) > window/2 { // the time of a standstill says nothing about the reader's speed
 			t.older, t.newer = t.sample(), t.sample()
 		}
-		t.moved, t.former, t.formerFor = now, "", 0
+		t.moved, t.former, t.formerFor, t.returns = now, "", 0, repeats{}
+	} else if r.Commits && t.consumers == 0 && (r.Consumers > 0 || t.emptyGeneration > 0 && r.EmptyGeneration > t.emptyGeneration) {
+		t.returns.count, t.returns.last = t.returns.count+1, now
 	}
 	t.observe(r, now)
 	if now.Sub(t.newer.at) >= window/2 {
@@ -99,7 +105,7 @@ func newTrack(r *Reader, now time.Time) *track {
 
 func (t *track) observe(r *Reader, now time.Time) {
 	t.seen, t.progress, t.deliveries, t.consumers, t.polled = now, r.Progress, r.Deliveries, r.Consumers, later(t.polled, r.LastSeen)
-	t.waiting = r.Waiting
+	t.waiting, t.emptyGeneration = r.Waiting, r.EmptyGeneration
 	t.mark(r.Passed, r.Passed+r.Waiting, now)
 	t.watchLease(r, now)
 	t.watchLoop(r, now)
@@ -147,6 +153,12 @@ func (t *track) watchOwner(r *Reader, now time.Time) {
 		t.former, t.formerFor = t.owner, had
 	}
 	t.owner, t.ownedAt = r.Client, now
+}
+
+// restarts reports whether a consumer group's members keep leaving and returning without a commit, as when a record
+// crashes them. They may wait longer each time, so the latest return counts for the default limit at least.
+func (t *track) restarts(limit time.Duration) bool {
+	return t.returns.count >= minReturns && t.seen.Sub(t.returns.last) < max(limit, defaultLimit)
 }
 
 // ownedFor returns how long the owner has had the partition without progress.
