@@ -142,6 +142,9 @@ const (
 	recordRemedy = "Look at the consumer's log, and restart it. If it stops again, a record at or soon after that offset may be the cause: " +
 		"see it with 'polylog consume TOPIC -p PARTITION -o OFFSET -n 1'. To skip one, stop the group and run " +
 		"'polylog group seek GROUP --topic TOPIC -p PARTITION --shift 1'. " + ifIntended
+	pendingRemedy = "Check that the consumers send XACK. If that client has gone or changed its name, take over its entries with XAUTOCLAIM. " + ifIntended
+	trimRemedy    = "Raise the MAXLEN or lower the MINID with which the stream is trimmed, or lengthen its retention if it has one. " +
+		"Or make the group keep up and send XACK. Send the lost entries again if they matter."
 	rejectedRemedy = "Give the queue a dead-letter target, and find out in the workers' log why they reject everything. " +
 		"Send the lost messages again if they matter."
 )

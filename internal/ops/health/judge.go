@@ -77,8 +77,11 @@ func (j *judge) add(c *Condition, start time.Time) *Finding {
 	if f.Check == "" {
 		f.Check = c.Object.Name
 	}
-	if c.Code == ReaderBehind {
+	switch {
+	case c.Code == ReaderBehind:
 		f.Remedy = ReaderCauses[rankOf(c.Cause)].Remedy
+	case c.Code == MessagesLost && c.Object.Stream != "":
+		f.Remedy = trimRemedy
 	}
 	f.advise(f.Remedy)
 	if f.Severity == Note && j.expected(c.Object) {

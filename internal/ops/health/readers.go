@@ -167,6 +167,8 @@ func (j *judge) readerBehind(b *backlog, sum totals) {
 		f.advise(poisonRemedy)
 	case b.standsAtCommit() && b.cause == Hung:
 		f.advise(recordRemedy)
+	case b.cause == Hung && o.Stream != "" && b.reader.PendingFor > 0:
+		f.advise(pendingRemedy)
 	}
 	if awaited := o.Kind == Group && slices.Contains(j.Checks, f.Check); (b.cause == CatchingUp || b.reader.Sink != "") && !awaited {
 		j.lower(f)
@@ -210,7 +212,11 @@ func (b *backlog) evidence(sum totals, now time.Time) []Fact {
 	if sum.inFlight > 0 {
 		add("in flight", strconv.FormatInt(sum.inFlight, 10), "")
 	}
-	add("consumers", strconv.FormatInt(r.Consumers, 10), "")
+	if r.Consumers == 0 && b.cause != NoConsumer && !r.Commits && !t.polled.IsZero() { // clients that poll are not counted
+		add("last read", span(max(now.Sub(t.polled), 0))+" ago", "")
+	} else {
+		add("consumers", strconv.FormatInt(r.Consumers, 10), "")
+	}
 	if t.hasMoved() {
 		add("last progress", span(now.Sub(t.moved))+" ago", "")
 	} else if now.Sub(t.began) >= sampleGap {
