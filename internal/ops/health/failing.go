@@ -106,7 +106,8 @@ func (s *streak) observe(counts tally, limit time.Duration, now time.Time) {
 	s.seen, s.tally = now, counts
 }
 
-func (j *judge) readerFails(o Object, s *streak, sum totals) {
+// readerFails adds the finding of a streak. worst is nil if the reader is behind in no partition.
+func (j *judge) readerFails(o Object, s *streak, sum totals, worst *backlog) {
 	lasted := j.now.Sub(s.first)
 	facts := []Fact{{Name: "waiting", Value: strconv.FormatInt(sum.waiting, 10)}}
 	count := func(name string, n int64) {
@@ -118,6 +119,9 @@ func (j *judge) readerFails(o Object, s *streak, sum totals) {
 	count("in retry queues", s.outcomes.Retrying)
 	count("redeliveries", s.redelivered)
 	count("dropped", s.dropped)
+	if worst != nil && worst.poison != nil {
+		facts = append(append(facts, worst.reader.partitionFact()...), worst.poison.facts(&worst.reader)...)
+	}
 	text := fmt.Sprintf("%s has had %d failed deliveries and no acknowledgement for %s", o.title(), s.failures, span(lasted))
 	if s.dropped > 0 {
 		text += fmt.Sprintf(" (%d dropped)", s.dropped)

@@ -40,7 +40,7 @@ func (j *judge) readers(all []Reader) {
 		}
 		switch s := j.failing(all[:n], worst != nil && worst.cause == Hung); {
 		case s != nil && (worst == nil || rankOf(Failing) <= rankOf(worst.cause)):
-			j.readerFails(o, s, sum)
+			j.readerFails(o, s, sum, worst)
 		case worst != nil && !stuck[o]:
 			j.readerBehind(worst, sum)
 		}
@@ -222,18 +222,15 @@ func (b *backlog) evidence(sum totals, now time.Time) []Fact {
 	} else if now.Sub(t.began) >= sampleGap {
 		add("last progress", "over "+span(now.Sub(t.began))+" ago", "")
 	}
-	if r.Topic != "" {
-		add("partition", r.Topic+"/"+strconv.Itoa(int(r.Partition)), r.Topic)
-	}
+	facts = append(facts, r.partitionFact()...)
 	if b.standsAtCommit() {
 		add("offset", strconv.FormatInt(r.Passed, 10), r.Topic)
 	}
 	if n := t.returns.count; n >= minReturns {
 		add("restarts without a commit", strconv.FormatInt(n, 10), "")
 	}
-	if x := b.poison; x != nil {
-		add("offset", strconv.FormatInt(x.offset, 10), r.Topic)
-		add("failed deliveries", strconv.FormatInt(x.count, 10), "")
+	if b.poison != nil {
+		facts = append(facts, b.poison.facts(r)...)
 	} else if b.cause == Failing {
 		add("offset", strconv.FormatInt(t.lease, 10), r.Topic)
 		add("redeliveries", strconv.FormatInt(t.loop.count, 10), "")
@@ -248,4 +245,12 @@ func (b *backlog) evidence(sum totals, now time.Time) []Fact {
 	add("transactional id", r.Transaction, r.Topic)
 	add("read error", r.AgeError, r.Topic)
 	return facts
+}
+
+// partitionFact names the partition. It is empty for a declared queue.
+func (r *Reader) partitionFact() []Fact {
+	if r.Topic == "" {
+		return nil
+	}
+	return []Fact{{Name: "partition", Value: r.Topic + "/" + strconv.Itoa(int(r.Partition)), Topic: r.Topic}}
 }

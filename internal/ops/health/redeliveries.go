@@ -2,6 +2,7 @@ package health
 
 import (
 	"slices"
+	"strconv"
 	"time"
 )
 
@@ -39,6 +40,13 @@ type retry struct {
 	seen   time.Time
 	// gap is the longest time between two of its failures.
 	gap time.Duration
+}
+
+func (x *retry) facts(r *Reader) []Fact {
+	return []Fact{
+		{Name: "offset", Value: strconv.FormatInt(x.offset, 10), Topic: r.Topic},
+		{Name: "its failed deliveries", Value: strconv.FormatInt(x.count, 10)},
+	}
 }
 
 // watchRetries follows the returned messages. One observation can miss a message whose lease is just ending.
