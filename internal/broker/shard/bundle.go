@@ -1,6 +1,8 @@
 package shard
 
 import (
+	"slices"
+
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
 )
@@ -54,6 +56,7 @@ func (b *Bundle) Append(p *Partition, a *Append) {
 		bytes = a.proposal.info.Bytes
 	}
 	conds := a.Conditions.appendTo(nil, bytes)
+	b.body = slices.Grow(b.body, ProposalOverhead+len(conds)+len(batch))
 	b.body = append(appendPublish(BeginCommand(b.body, KindAppend), []Target{{Partition: p.id}}, &BatchInfo{TTL: -1}, conds), batch...)
 	EndCommand(b.body, start)
 	if s := p.Settings(); s != nil && s.LogAppendTime {

@@ -31,7 +31,9 @@ type StepRecorder interface {
 // proposeStep is Proposer.Propose for a Step.
 func (s proposer) proposeStep(step Step, kind Kind, body []byte, done func(result any, err error)) {
 	id := s.m.id
-	bundle := (&Command{kind: KindIntent, body: step.Header(id)}).AppendTo([]byte{BodyVersion})
+	header := step.Header(id)
+	bundle := append(make([]byte, 0, 1+2*commandHeader+len(header)+len(body)), BodyVersion)
+	bundle = (&Command{kind: KindIntent, body: header}).AppendTo(bundle)
 	if kind == KindBundle {
 		bundle = append(bundle, body[1:]...)
 	} else {

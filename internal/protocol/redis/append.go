@@ -46,6 +46,13 @@ func (s *Server) newAdding() *adding {
 	return a
 }
 
+// keepAdding returns a batch that was never submitted to the pool, unless it is large.
+func (s *Server) keepAdding(a *adding) {
+	if a.builder.Size() <= maxKeptBatch {
+		s.batches.Put(a)
+	}
+}
+
 // add puts an entry into the batch for its stream, and leaves a gap for its id. Entries with
 // the same trim share a batch, since trimming once after all of them gives the same result. An
 // entry that the shard may reject individually gets its own batch.

@@ -148,21 +148,24 @@ func multi(s *session, _ [][]byte) {
 // enqueue keeps a command for EXEC.
 func (s *session) enqueue(c *command, args [][]byte) {
 	t := &s.multi
-	size := 64
+	length := 0
 	for _, a := range args {
-		size += len(a) + 32
+		length += len(a)
 	}
+	size := length + 64 + 32*len(args)
 	if len(t.queue) == maxQueued || t.bytes+size > maxQueuedBytes {
 		t.spoiled = true
 		s.Error("ERR the transaction is too large")
 		return
 	}
-	q := queued{command: c, args: make([][]byte, len(args))}
+	q, text := queued{command: c, args: make([][]byte, len(args))}, make([]byte, 0, length)
 	for i, a := range args {
-		q.args[i] = bytes.Clone(a)
-		if a != nil && q.args[i] == nil {
-			q.args[i] = []byte{}
+		if text = append(text, a...); a != nil {
+			q.args[i] = text[len(text)-len(a) : len(text) : len(text)]
 		}
+	}
+	if t.queue == nil {
+		t.queue = make([]queued, 0, 4)
 	}
 	t.bytes += size
 	t.queue = append(t.queue, q)

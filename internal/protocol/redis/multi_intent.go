@@ -116,7 +116,8 @@ func (q queued) key() []byte {
 }
 
 // singleSteps returns a command for each step of a transaction.
-func singleSteps(queue []queued) (list []queued) {
+func singleSteps(queue []queued) []queued {
+	list := make([]queued, 0, len(queue))
 	for _, q := range queue {
 		if n := q.stepCount(); n == 1 {
 			list = append(list, q)
@@ -152,14 +153,19 @@ func (s *session) intentAfter(done intent.Progress) ([]byte, error) {
 		}
 		x.streams = append(x.streams, b)
 	}
+	size := 64
+	x.steps = make([]storedStep, 0, len(remaining))
 	for _, q := range remaining {
 		step := storedStep{number: q.step, args: q.args}
+		for _, arg := range q.args {
+			size += len(arg) + 4
+		}
 		if members, ok := chosen[q.step]; ok {
 			step.args, step.chosen = append([][]byte{[]byte("zrem"), q.key()}, members...), true
 		}
 		x.steps = append(x.steps, step)
 	}
-	return codec.AppendFields(nil, x.fields), nil
+	return codec.AppendFields(make([]byte, 0, size), x.fields), nil
 }
 
 // stepsByKey returns all steps of each key for which a remaining step matches.
@@ -169,6 +175,9 @@ func stepsByKey(all, remaining []queued, match func(*command) bool) (groups [][]
 		if _, ok := index[string(q.key())]; !ok && match(q.command) {
 			index[string(q.key())], groups = len(groups), append(groups, nil)
 		}
+	}
+	if len(groups) == 0 {
+		return nil
 	}
 	for _, q := range all {
 		if i, ok := index[string(q.key())]; ok {

@@ -121,7 +121,9 @@ func (s *session) checkEntry(st *stream, fields [][]byte, acceptsSmall bool) err
 		return nil
 	}
 	r.Timestamp = s.now()
-	var b record.Builder
+	a := s.server.newAdding() // for its builder's memory
+	defer s.server.keepAdding(a)
+	b := &a.builder
 	b.Reset(record.Template(record.None))
 	b.Add(r)
 	batch, err := b.Batch()

@@ -74,7 +74,7 @@ func (x *steps) enter(commands []queued) {
 // gather notes that the running command's step is in the bundle for a shard.
 func (x *steps) gather(id record.ShardID, limited bool) {
 	if x.enabled {
-		x.gathered = append(x.gathered, gatheredStep{x.first, id, limited})
+		x.gathered = append(slices.Grow(x.gathered, int(min(x.count-x.first, 8))), gatheredStep{x.first, id, limited})
 	}
 }
 

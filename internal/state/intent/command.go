@@ -151,7 +151,13 @@ func (c *Clear) fields(f *codec.Fields) {
 }
 
 // Encode returns the logged form of a command.
-func Encode(c Command) []byte { return codec.AppendFields([]byte{c.tag()}, c.fields) }
+func Encode(c Command) []byte {
+	size := 48
+	if step, ok := c.(*Step); ok {
+		size += len(step.Intent)
+	}
+	return codec.AppendFields(append(make([]byte, 0, size), c.tag()), c.fields)
+}
 
 // Decode decodes what Encode has returned. It does not retain b.
 func Decode(b []byte) (Command, error) {

@@ -39,6 +39,8 @@ type Open struct {
 type entry struct {
 	Record
 	progressed record.LogTime
+	// paged is set once a checkpoint has included the record. Most are cleared before, and cost it nothing.
+	paged bool
 }
 
 // State is the records of a shard. It belongs to the shard's loop.
@@ -119,11 +121,14 @@ func (s *State) confirm(c *Confirm) (*Record, error) {
 
 // change returns a record that may be changed, and creates it if necessary.
 func (s *State) change(id ID, home record.ShardID) *entry {
-	page.Touch(s.pages, id)
-	if s.records[id] == nil {
-		s.records[id] = &entry{Record: Record{Home: home}}
+	e := s.records[id]
+	if e == nil {
+		e = &entry{Record: Record{Home: home}}
+		s.records[id] = e
+	} else if e.paged {
+		page.Touch(s.pages, id)
 	}
-	return s.records[id]
+	return e
 }
 
 func (s *State) clear(id ID) {
@@ -134,7 +139,9 @@ func (s *State) clear(id ID) {
 	if e.Epoch > 0 {
 		s.raiseFloor(id)
 	}
-	page.Touch(s.pages, id)
+	if e.paged {
+		page.Touch(s.pages, id)
+	}
 	s.bytes -= len(e.Intent)
 	delete(s.records, id)
 }
@@ -157,7 +164,15 @@ func (s *State) List() []Open {
 }
 
 // Freeze begins a checkpoint of the present state.
-func (s *State) Freeze() { page.Freeze(s.pages) }
+func (s *State) Freeze() {
+	for _, o := range s.List() {
+		if e := s.records[o.ID]; !e.paged {
+			page.Touch(s.pages, o.ID)
+			e.paged = true
+		}
+	}
+	page.Freeze(s.pages)
+}
 
 // EncodePages emits the pages captured by Freeze until more returns false or none are left, and reports whether all
 // were emitted. A nil value means that the page was deleted.
@@ -194,7 +209,7 @@ func (s *State) RestorePage(key, value []byte) error {
 		r.Fields(func(f *codec.Fields) { codec.Uint(f, &floor) })
 		s.floors[id.Sender] = floor
 	} else {
-		e := new(entry)
+		e := &entry{paged: true}
 		r.Fields(e.fields)
 		s.records[id], s.bytes = e, s.bytes+len(e.Intent)
 	}
