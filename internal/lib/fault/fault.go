@@ -371,6 +371,10 @@ const (
 	IntentClearedEarly
 	// LateRemovalUnbounded lets a finisher remove what was written after the transaction began (protocol/redis).
 	LateRemovalUnbounded
+	// AckPastGap finishes a commit when a later one has been written (store/wal).
+	AckPastGap
+	// DurableInFlight lets frames record as durable what is still being written (store/wal).
+	DurableInFlight
 	end
 
 	// The simulator does not speak Kafka's protocol, so their packages' tests plant the following bugs.
@@ -426,6 +430,7 @@ var names = [...]string{
 	"purge-counts-as-ack", "unroutable-counts-as-delivered",
 	"unsearched-means-absent", "evicted-means-acknowledged",
 	"step-applied-twice", "step-after-fence", "intent-cleared-early", "late-removal-unbounded",
+	"ack-past-gap", "durable-in-flight",
 	FollowerOutOfRange: "follower-out-of-range", RedirectToLagging: "redirect-to-lagging",
 }
 

@@ -22,7 +22,7 @@ type Options struct {
 	OffHeap bool
 }
 
-// Cache holds chunks. Its methods are safe for concurrent use, except that Begin, Trim,
+// Cache holds chunks. Its methods are safe for concurrent use, except that Begin, Trim, TrimBefore,
 // Clear and Close belong to the log's writer and must not overlap.
 type Cache struct {
 	o           Options
@@ -95,6 +95,21 @@ func (c *Cache) Trim() {
 	if open != nil {
 		open.evict()
 	}
+}
+
+// TrimBefore is Trim for a writer whose bytes from offset off of a WAL file on are still being written.
+// It keeps the chunks with those bytes, and the open chunk.
+func (c *Cache) TrimBefore(wal uint64, off int64) {
+	c.mu.Lock()
+	n := 0
+	for n < len(c.filled) && (c.filled[n].file.WAL < wal || c.filled[n].base+int64(c.filled[n].n) <= off) {
+		n++
+	}
+	c.insert(c.filled[:n]...)
+	c.filled = slices.Delete(c.filled, 0, n)
+	gone := c.cutOldest(c.budget)
+	c.mu.Unlock()
+	evictAll(gone)
 }
 
 // cutOldest removes and returns the oldest complete chunks until at most keep bytes remain. The

@@ -68,6 +68,21 @@ func (d directDisk) crash(rng *rand.Rand) crashFS {
 	return directDisk{d.tornDisk.crash(rng).(tornDisk)}
 }
 
+// overlappingDisk is directDisk with writes in flight.
+type overlappingDisk struct {
+	directDisk
+	rng *rand.Rand
+}
+
+func (d overlappingDisk) vfs() vfs.FS { return d.over(d.fs) }
+func (d overlappingDisk) over(fs vfs.FS) vfs.FS {
+	return crashfs.NewOverlapping(crashfs.Direct{FS: fs}, d.rng)
+}
+
+func (d overlappingDisk) crash(rng *rand.Rand) crashFS {
+	return overlappingDisk{d.directDisk.crash(rng).(directDisk), rng}
+}
+
 type memDisk struct{ fs *vfs.MemFS }
 
 func (d memDisk) vfs() vfs.FS { return d.fs }
@@ -308,9 +323,10 @@ func TestCrash(t *testing.T) {
 		t.Skip("long, and all in one goroutine")
 	}
 	disks := map[string]func() crashFS{
-		"torn":   func() crashFS { return tornDisk{crashfs.New()} },
-		"direct": func() crashFS { return directDisk{tornDisk{crashfs.New()}} },
-		"mem":    func() crashFS { return memDisk{vfs.NewCrashableMem()} },
+		"torn":        func() crashFS { return tornDisk{crashfs.New()} },
+		"direct":      func() crashFS { return directDisk{tornDisk{crashfs.New()}} },
+		"overlapping": func() crashFS { return overlappingDisk{directDisk{tornDisk{crashfs.New()}}, newRNG(1)} },
+		"mem":         func() crashFS { return memDisk{vfs.NewCrashableMem()} },
 	}
 	for name, disk := range disks {
 		t.Run(name, func(t *testing.T) {
@@ -369,7 +385,10 @@ func crashRepeatedly(t *testing.T, seed uint64, disk crashFS) (cases int) {
 
 // below returns the file system beneath a test disk's direct I/O layer.
 func below(d crashFS) vfs.FS {
-	if d, ok := d.(directDisk); ok {
+	switch d := d.(type) {
+	case directDisk:
+		return d.fs
+	case overlappingDisk:
 		return d.fs
 	}
 	return d.vfs()
@@ -382,8 +401,11 @@ type hooked struct {
 }
 
 func (h hooked) vfs() vfs.FS {
-	if _, ok := h.crashFS.(directDisk); ok {
-		return crashfs.Direct{FS: h.wrapped} // outermost, so that the hook sees each of its steps
+	switch d := h.crashFS.(type) { // outermost, so that the hook sees each of its steps
+	case directDisk:
+		return crashfs.Direct{FS: h.wrapped}
+	case overlappingDisk:
+		return d.over(h.wrapped)
 	}
 	return h.wrapped
 }

@@ -73,7 +73,10 @@ func (l *Log) probe() {
 		l.o.Logger.Info("the file system does not support direct I/O; the log goes through the page cache", "dir", l.o.Dir, "reason", err)
 		return
 	}
-	l.direct = fs
+	l.direct, l.writeQueue = fs, goroutineQueue{}
+	if q, ok := fs.(WriteQueue); ok {
+		l.writeQueue = q
+	}
 }
 
 // openActive opens a file for the writer, with retries on a full disk: on some file

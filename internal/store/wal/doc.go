@@ -3,7 +3,8 @@
 // shows the layout, ADR 2 has the reasons).
 //
 // Append queues a batch; Flush writes the queue and syncs once. Batches that arrive during a
-// flush wait for the next. There is no timer and no goroutine: Run is a thin driver around
+// flush wait for the next, except that the writes of a backlog overlap on a slow disk (overlap.go).
+// Only those writes have goroutines, and there is no timer: Run is a thin driver around
 // Flush and Fill, which a simulator calls directly. Free returns an unneeded file to a pool, to
 // be overwritten later.
 package wal

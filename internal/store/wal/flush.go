@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"time"
 
 	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/lib/osfs"
@@ -16,18 +17,33 @@ import (
 // Flush writes up to about StepBytes of queued batches, syncs once if any of them sets Sync, and
 // calls each batch's Done. It reports whether there were any batches. If there were none, it
 // writes any outstanding durability mark (see KindMark), without a sync.
+//
+// While commits overlap, Flush starts those that it can, and returns when a write has completed or
+// another batch has arrived. The rest is left to later calls; see Pending.
 func (l *Log) Flush() bool {
 	l.flushMu.Lock()
 	defer l.flushMu.Unlock()
-	if !l.gather() {
+	if !l.gather() && len(l.flying) == 0 {
 		l.mark()
 		return false
 	}
-	l.flushStep()
+	for l.mayOverlap() {
+		l.startCommit()
+	}
+	if len(l.flying) > 0 {
+		l.awaitCommits()
+	} else {
+		l.flushStep()
+	}
+	l.noteLeft()
+	return true
+}
+
+// noteLeft records for Pending whether batches that were taken from the queue are unfinished.
+func (l *Log) noteLeft() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.left = l.done < len(l.work)
-	return true
+	l.left = l.done < len(l.work) || len(l.flying) > 0
 }
 
 // gather appends the queue to l.work and reports whether there is work.
@@ -45,28 +61,58 @@ func (l *Log) gather() bool {
 	return len(l.work) > 0
 }
 
-// flushStep is one group commit.
+// groupCommit is the batches that are written together.
+type groupCommit struct {
+	batches     []outcome
+	pos         []Position
+	size        int
+	sync, small bool          // a batch asks for a sync; a batch is below smallBytes
+	began       time.Duration // monotonic
+}
+
+// outcome is the result of one batch of a commit.
+type outcome struct {
+	batch *Batch
+	first int // index of its first position in groupCommit.pos
+	err   error
+}
+
+// flushStep writes one commit in place. No other commit is in flight.
 func (l *Log) flushStep() {
-	l.steps.Add(1)
-	l.step, l.pos = l.step[:0], l.pos[:0]
-	sync, small, size, began := false, false, 0, l.o.Clock.Mono()
-	for ; l.done < len(l.work) && !l.pace.full(size, l.work[l.done].size); l.done++ {
-		b := l.work[l.done]
-		first := len(l.pos)
-		err := l.write(b)
-		l.step = append(l.step, outcome{b, first, err})
-		sync = sync || b.Sync && err == nil
-		size, small = size+b.size, small || b.size < smallBytes
-	}
+	c := &l.step
+	l.assemble(c, func(*Batch) bool { return true })
 	err := l.Err()
 	if err == nil {
-		err = l.commit(sync)
+		err = l.commit(c.sync)
 	}
-	if sync {
-		l.pace.flushed(size, small, began, l.o.Clock.Mono())
+	if c.sync {
+		l.pace.flushed(c.size, c.small, c.began, l.o.Clock.Mono())
 	}
-	for i := range l.step {
-		o := &l.step[i]
+	c.finish(err)
+	l.o.Cache.Trim()
+}
+
+// assemble buffers the next batch, and those after it while they fit.
+func (l *Log) assemble(c *groupCommit, fits func(*Batch) bool) {
+	l.steps.Add(1)
+	*c = groupCommit{batches: c.batches[:0], pos: c.pos[:0], began: l.o.Clock.Mono()}
+	for ; l.done < len(l.work); l.done++ {
+		b := l.work[l.done]
+		if len(c.batches) > 0 && (l.pace.full(c.size, b.size) || !fits(b)) {
+			return
+		}
+		first := len(c.pos)
+		err := l.write(c, b)
+		c.batches = append(c.batches, outcome{b, first, err})
+		c.sync = c.sync || b.Sync && err == nil
+		c.size, c.small = c.size+b.size, c.small || b.size < smallBytes
+	}
+}
+
+// finish calls the batches' Done, given the result of writing them.
+func (c *groupCommit) finish(err error) {
+	for i := range c.batches {
+		o := &c.batches[i]
 		switch {
 		case o.err != nil:
 			o.batch.Done(nil, o.err)
@@ -74,16 +120,15 @@ func (l *Log) flushStep() {
 			o.batch.Done(nil, err)
 		default:
 			end := o.first + len(o.batch.Frames)
-			o.batch.Done(l.pos[o.first:end:end], nil)
+			o.batch.Done(c.pos[o.first:end:end], nil)
 		}
 	}
-	clear(l.step)
-	l.o.Cache.Trim()
+	clear(c.batches)
 }
 
 // write buffers a batch's frames, rotating files as they fill. After an error either nothing
 // was written or the WAL has failed.
-func (l *Log) write(b *Batch) error {
+func (l *Log) write(c *groupCommit, b *Batch) error {
 	if err := l.Err(); err != nil {
 		return err
 	}
@@ -106,7 +151,7 @@ func (l *Log) write(b *Batch) error {
 		if err != nil {
 			return l.die(err)
 		}
-		l.pos = append(l.pos, Position{l.w.num, at, seed})
+		c.pos = append(c.pos, Position{l.w.num, at, seed})
 		if f.Kind == KindEntry {
 			l.max = raise(l.max, f)
 		} else {
@@ -194,16 +239,24 @@ func (l *Log) commit(sync bool) error {
 	if err := write(); err != nil {
 		return l.die(fmt.Errorf("write wal file %d: %w", l.w.num, err))
 	}
+	if sync {
+		l.durable = l.sequence
+	}
+	l.wroteUpTo(Position{File: l.w.num, Offset: l.w.offset()}, sync)
+	return nil
+}
+
+// wroteUpTo publishes the progress in the active file.
+func (l *Log) wroteUpTo(end Position, durable bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if sync {
-		l.durable, l.end = l.sequence, Position{File: l.w.num, Offset: l.w.offset()}
+	if durable {
+		l.end = end
 	}
 	l.room = max(0, l.w.size-endRoom-l.w.offset())
 	if l.active == 1 && l.room < l.w.size/2 {
 		signal(l.refill)
 	}
-	return nil
 }
 
 // mark writes an unsynced frame that records that all earlier frames are durable. Without it,

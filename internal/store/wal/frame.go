@@ -45,7 +45,7 @@ const (
 	// the WAL forget the group.
 	KindHardState Kind = 2
 	// KindMark is a durability mark: a frame that only records the sequence number up to which
-	// frames are durable. It is internal to the WAL.
+	// frames are durable. Its body, if any, is filler. It is internal to the WAL.
 	KindMark Kind = 3
 	// KindSeal ends a file and proves that the next one existed. It is internal to the WAL.
 	KindSeal Kind = 4

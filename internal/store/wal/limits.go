@@ -30,6 +30,16 @@ const (
 	stepLatencies  = 8
 	leastStepBytes = 256 << 10
 	stepBytes      = 4 << 20
+	// A disk is slow if stepBytes take it longer than stepTime. Speeds are in bytes per second, and count as
+	// at most fastDisk, so that it takes several slow commits to make a disk slow, whatever its speed.
+	slowDisk = stepBytes * int64(time.Second/stepTime)
+	fastDisk = 2 * slowDisk
+	// On a slow disk up to maxInFlight commits overlap. Their latencies overlap too, so overlapTime and
+	// overlapLatencies replace stepTime and stepLatencies. The mark that ends each takes up to maxFiller bytes.
+	maxInFlight      = 4
+	overlapTime      = 7 * time.Millisecond
+	overlapLatencies = 4
+	maxFiller        = pageSize + headerSize
 	// A batch below smallBytes is small, and may exceed that size. paceSpan is the window of the moving averages.
 	smallBytes = 64 << 10
 	paceSpan   = 8

@@ -103,21 +103,24 @@ func (o *Options) defaults() error {
 // Log is an open write-ahead log. All methods may be called from any
 // goroutine.
 type Log struct {
-	o      Options
-	direct DirectFS // nil: the files are written through the page cache
-	pool   pool
-	files  files
+	o          Options
+	direct     DirectFS // nil: the files are written through the page cache
+	writeQueue WriteQueue
+	pool       pool
+	files      files
 
 	// mu guards the queue and the fields of this block.
 	mu     sync.Mutex
 	queue  []*Batch
-	left   bool // the last flush left batches in l.work
+	left   bool // the last flush left batches unfinished
 	active FileNum
 	end    Position // the durable end
 	room   int64    // bytes left in the active file
 	cause  error    // why the WAL has failed or is closed
 	ready  chan struct{}
 	refill chan struct{} // tells Run's filler that the pool may lack files
+	// stirred wakes a flush that waits for writes in flight.
+	stirred chan struct{}
 
 	freeMu sync.Mutex // one Free at a time
 	steps  atomic.Uint64
@@ -125,10 +128,11 @@ type Log struct {
 
 	// flushMu serializes flushes and guards the fields below.
 	flushMu  sync.Mutex
-	work     []*Batch // batches taken from the queue; l.work[:l.done] are finished
+	work     []*Batch // batches taken from the queue; l.work[:l.done] are buffered or finished
 	done     int
-	step     []outcome
-	pos      []Position
+	step     groupCommit
+	flying   []*inFlight // oldest first
+	landed   []*inFlight // for reuse
 	w        writer
 	heads    heads
 	max      []GroupIndex // largest index per group in the active file
@@ -136,13 +140,6 @@ type Log struct {
 	sequence uint64       // number of the last frame written
 	durable  uint64       // number of the last frame synced
 	marked   uint64       // the largest durable sequence recorded in a frame
-}
-
-// outcome is the result of one batch in the current flush step.
-type outcome struct {
-	batch *Batch
-	first int // index of its first position in Log.pos
-	err   error
 }
 
 // Batch is the unit of Append. The WAL owns it until Done is called.
@@ -154,9 +151,9 @@ type Batch struct {
 	// Reserve lets the batch use the pool's reserve files. It is meant for writes that must
 	// succeed on a full disk: settles, hard states and writes needed by a checkpoint.
 	Reserve bool
-	// Done is called once, from Flush or Close, in the order of Append. pos
+	// Done is called once, from Flush, ClearCache or Close, in the order of Append. pos
 	// has one position per frame, is valid only during the call, and is nil on
-	// error. Done must call neither Flush nor Close; it may call Append.
+	// error. Done must call none of those three; it may call Append.
 	Done func(pos []Position, err error)
 
 	size int // of the frames, in bytes
@@ -178,9 +175,10 @@ func (l *Log) Append(b *Batch) {
 	l.queue = append(l.queue, b)
 	l.mu.Unlock()
 	signal(l.ready)
+	signal(l.stirred)
 }
 
-// Pending reports whether there is anything queued for Flush to write.
+// Pending reports whether there are batches for Flush to write or to finish.
 func (l *Log) Pending() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -312,10 +310,12 @@ func (l *Log) Prefetch(n FileNum, off, bytes int64) {
 	}
 }
 
-// ClearCache empties Options.Cache between two flushes; later reads use the files.
+// ClearCache empties Options.Cache between two commits; later reads use the files.
 func (l *Log) ClearCache() {
 	l.flushMu.Lock()
 	defer l.flushMu.Unlock()
+	l.drain()
+	l.noteLeft()
 	l.o.Cache.Clear()
 }
 
@@ -424,6 +424,7 @@ func (l *Log) die(err error) error {
 func (l *Log) Close() error {
 	l.flushMu.Lock()
 	defer l.flushMu.Unlock()
+	l.drain()
 	l.mu.Lock()
 	if errors.Is(l.cause, ErrClosed) {
 		l.mu.Unlock()
@@ -434,6 +435,7 @@ func (l *Log) Close() error {
 	for l.gather() {
 		l.flushStep()
 	}
+	l.noteLeft()
 	l.pool.close()
 	l.files.close()
 	l.o.Cache.Close()

@@ -23,12 +23,13 @@ func Open(o Options, visit func(pos Position, f Frame) error) (*Log, error) {
 		return nil, err
 	}
 	l := &Log{
-		o:      o,
-		pool:   pool{fs: o.FS, dir: o.Dir, size: o.FileSize, target: o.PoolTarget, reserve: o.PoolReserve, max: o.PoolMax},
-		files:  files{fs: o.FS, log: o.LogID, byNum: map[FileNum]*file{}},
-		ready:  make(chan struct{}, 1),
-		refill: make(chan struct{}, 1),
-		w:      writer{cache: o.Cache},
+		o:       o,
+		pool:    pool{fs: o.FS, dir: o.Dir, size: o.FileSize, target: o.PoolTarget, reserve: o.PoolReserve, max: o.PoolMax},
+		files:   files{fs: o.FS, log: o.LogID, byNum: map[FileNum]*file{}},
+		ready:   make(chan struct{}, 1),
+		refill:  make(chan struct{}, 1),
+		stirred: make(chan struct{}, 1),
+		w:       writer{cache: o.Cache},
 	}
 	if err := l.recover(visit); err != nil {
 		l.files.close()
@@ -53,8 +54,8 @@ func (l *Log) recover(visit func(pos Position, f Frame) error) error {
 	if len(named) == 0 && l.o.From+l.o.End.File > 0 {
 		return l.missing(max(l.o.From, l.o.End.File))
 	}
-	l.pace.reset()
 	l.probe()
+	l.pace.reset(l.direct != nil)
 	l.w.direct = l.direct != nil
 	if len(named) == 0 {
 		if err := l.accepted(); err != nil {
@@ -263,7 +264,7 @@ func (l *Log) resume(s *scan) error {
 	w := &l.w
 	w.f, w.num, w.size, w.log, w.salt, w.chain = f, s.h.num, s.h.size, s.h.log, s.h.salt, s.chain
 	w.grown = roundUp(max(s.off, s.torn))
-	w.enter(s.tail&^(pageSize-1), 0)
+	w.enter(s.unproven()&^(pageSize-1), 0)
 	for w.offset() < s.off {
 		b, err := s.r.bytes(w.offset(), int(min(int64(s.r.size), s.off-w.offset())))
 		if err != nil {

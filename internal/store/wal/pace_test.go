@@ -17,7 +17,7 @@ func TestStepFollowsTheDisk(t *testing.T) {
 		"a disk with a small bandwidth": {time.Millisecond, 10e6, leastStepBytes, leastStepBytes},
 	} {
 		var p pace
-		p.reset()
+		p.reset(false)
 		flush := func(bytes int64) {
 			p.flushed(int(bytes), true, 0, c.latency+time.Duration(bytes*int64(time.Second)/c.perSecond))
 		}
@@ -34,6 +34,41 @@ func TestStepFollowsTheDisk(t *testing.T) {
 		if p.flushed(1<<20, false, 2*smallMemory, 2*smallMemory+stepTime); p.bytes.Load() != stepBytes {
 			t.Errorf("%s: steps stay short without small batches", name)
 		}
+	}
+}
+
+// Overlapping commits finish in groups, and each waits for the others, so their own durations mislead.
+func TestOverlappingCommitsAreMeasuredTogether(t *testing.T) {
+	for name, c := range map[string]struct {
+		perSecond, least, most int64
+		slow                   bool
+	}{
+		"a cloud disk":            {125e6, 850e3, 900e3, true},
+		"a disk that became fast": {1200e6, stepBytes, stepBytes, false},
+	} {
+		var p pace
+		p.reset(true)
+		p.speed = 50e6
+		p.flushed(100, true, 0, time.Millisecond)
+		each := time.Duration(1 << 20 * int64(time.Second) / c.perSecond)
+		for i := range 4000 {
+			ended := time.Duration(i/2*2+2) * each
+			p.overlapped(1<<20, true, max(0, ended-3*each), ended)
+		}
+		if got := p.bytes.Load(); got < c.least || got > c.most || p.slow() != c.slow {
+			t.Errorf("%s: steps of %d bytes, want %d to %d; slow is %t", name, got, c.least, c.most, p.slow())
+		}
+	}
+}
+
+func TestAStallDoesNotMakeADiskSlow(t *testing.T) {
+	var p pace
+	p.reset(true)
+	for range 3 {
+		p.flushed(stepBytes, true, 0, time.Second)
+	}
+	if p.slow() {
+		t.Errorf("%d bytes per second", p.speed)
 	}
 }
 

@@ -63,16 +63,16 @@ type scan struct {
 	off      int64  // offset of the next frame; after the scan, the end of the log
 	sequence uint64 // sequence number of the next frame
 	chain    uint32
-	proof    uint64 // the largest durable sequence recorded in a frame
-	tail     int64  // offset of the first frame that records s.proof; later frames may not be durable
-	torn     int64  // frames of a torn tail begin before this offset
+	proof    uint64  // the largest durable sequence recorded in a frame
+	tail     []int64 // offsets of the frames after s.proof, which may not be durable
+	torn     int64   // frames of a torn tail begin before this offset
 	max      []GroupIndex
 }
 
 func newScan(f io.ReaderAt, path string, h fileHeader, next uint64) *scan {
 	return &scan{
 		r: reader{f: f, size: int(min(readAhead, h.size))}, path: path, h: h, next: next,
-		off: headerSize, sequence: h.first, chain: h.salt, tail: headerSize,
+		off: headerSize, sequence: h.first, chain: h.salt,
 	}
 }
 
@@ -96,8 +96,9 @@ func (s *scan) run(visit func(pos Position, f *Frame) error) error {
 		if h.kind == KindSeal { // reached in the newest file only
 			return s.unsealed()
 		}
-		if h.durable > s.proof {
-			s.proof, s.tail = h.durable, s.off
+		s.proof, s.tail = max(s.proof, h.durable), append(s.tail, s.off)
+		if after := s.sequence - min(s.proof, s.sequence); after < uint64(len(s.tail)) {
+			s.tail = s.tail[:copy(s.tail, s.tail[uint64(len(s.tail))-after:])]
 		}
 		at := Position{s.h.num, s.off + headerSize, s.chain}
 		s.off += FrameSize(len(body))
@@ -115,6 +116,14 @@ func (s *scan) run(visit func(pos Position, f *Frame) error) error {
 		}
 	}
 	return nil
+}
+
+// unproven returns the offset from which the frames are not known to be durable.
+func (s *scan) unproven() int64 {
+	if len(s.tail) == 0 {
+		return s.off
+	}
+	return s.tail[0]
 }
 
 // unsealed returns the error for a seal frame in the newest file, which proves that a later

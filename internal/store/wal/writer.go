@@ -29,7 +29,17 @@ type writer struct {
 	from  int          // page-aligned offset in chunk of the next write
 	dirty bool         // chunk has unwritten bytes
 
+	// While deferred is set, writes are only listed in extents, and the caller starts them.
+	deferred bool
+	extents  []extent
+
 	head [headerSize]byte // scratch
+}
+
+// extent is whole pages of a chunk, and their offset in the file.
+type extent struct {
+	pages []byte
+	at    int64
 }
 
 // offset is where the next frame begins.
@@ -38,6 +48,15 @@ func (w *writer) offset() int64 { return w.chunk.Base() + int64(w.chunk.Len()) }
 // fits reports whether a frame of n bytes, header included, fits before the space
 // reserved for mark and seal.
 func (w *writer) fits(n int64) bool { return w.offset()+n <= w.size-endRoom }
+
+// filler returns the body size of a frame that would end on a page boundary, or -1 if the last frame does.
+func (w *writer) filler() int {
+	at := w.offset()
+	if at%pageSize == 0 {
+		return -1
+	}
+	return int(roundUp(at+headerSize) - at - headerSize)
+}
 
 // start makes the writer begin at offset 0 of the file w.f.
 func (w *writer) start(h *fileHeader) error {
@@ -150,7 +169,10 @@ func (w *writer) flush() error {
 // write writes the chunk's pages up to end.
 func (w *writer) write(end int) error {
 	c := w.chunk
-	if _, err := w.f.WriteAt(c.Buffer()[w.from:end], c.Base()+int64(w.from)); err != nil {
+	e := extent{c.Buffer()[w.from:end], c.Base() + int64(w.from)}
+	if w.deferred {
+		w.extents = append(w.extents, e)
+	} else if _, err := w.f.WriteAt(e.pages, e.at); err != nil {
 		return err
 	}
 	w.grown = max(w.grown, c.Base()+int64(end))
@@ -162,7 +184,7 @@ func (w *writer) write(end int) error {
 // extent metadata update.
 func (w *writer) ahead(end int) int {
 	c := w.chunk
-	if at := c.Base() + int64(end); at > w.grown && c.Len()-w.from < aheadBelow {
+	if at := c.Base() + int64(end); at > w.grown && c.Len()-w.from < aheadBelow && !w.deferred {
 		to := min((at+aheadBytes-1)/aheadBytes*aheadBytes, w.size)
 		end = max(end, min(int(to-c.Base()), len(c.Buffer())))
 	}

@@ -239,6 +239,8 @@ func Plant(b fault.Bug, seeds uint64) (c Caught) {
 		focus = Options.OnlyAccounting
 	} else if slices.Contains(multiBugs, b) {
 		focus = Options.OnlyMulti
+	} else if b == fault.AckPastGap || b == fault.DurableInFlight {
+		focus = func(o Options) Options { o.Overlap = true; return o }
 	}
 	for seed := uint64(1); seed <= seeds; seed++ {
 		for _, nodes := range Sizes(0) {

@@ -44,6 +44,8 @@ type Mode struct {
 	Focus *Focus
 	// Tiers adds object storage; see Options.WithTiers.
 	Tiers bool
+	// Overlap sets Options.Overlap.
+	Overlap bool
 	// Gateways and Safety, if not 0, replace those of Options.
 	Gateways int
 	Safety   time.Duration
@@ -58,6 +60,7 @@ func (m Mode) Derive(seed uint64, nodes int) Options {
 	if m.Tiers {
 		o = o.WithTiers()
 	}
+	o.Overlap = o.Overlap || m.Overlap
 	o.Gateways, o.Safety = cmp.Or(m.Gateways, o.Gateways), cmp.Or(m.Safety, o.Safety)
 	return o
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"math/rand/v2"
 	"slices"
 	"sync/atomic"
 	"syscall"
@@ -147,6 +148,9 @@ func (n *node) storeOptions(ck clock.Clock, logger *slog.Logger) store.Options {
 		so.FS, so.Dir = osfs.New(), v.folder
 	case v.direct:
 		so.FS = crashfs.Direct{FS: n.disk}
+	}
+	if o.Overlap && n.w.variant.folder == "" {
+		so.FS = crashfs.NewOverlapping(crashfs.Direct{FS: so.FS}, rand.New(rand.NewPCG(n.w.disks.Uint64(), 0)))
 	}
 	if v := &n.w.variant; v.rewriting != (store.Rewriting{}) {
 		so.Rewriting = v.rewriting

@@ -78,6 +78,7 @@ type Options struct {
 	FaultEvery      time.Duration
 	Grows           bool // from one node to three, and back to one
 	UnequalDisks    bool // see varyDisks
+	Overlap         bool // the WAL uses direct I/O, and its writes overlap
 	// Racks is the number of racks, 0 if the nodes name none. RepairAfter and Manual are those of
 	// membership.Options.
 	Racks       int
@@ -140,6 +141,7 @@ func Derive(seed uint64, nodes int) Options {
 	if nodes > 1 && seed%5 == 0 {
 		o.Level, o.Upgrades = memberstate.OldestLevel, true
 	}
+	o.Overlap = seed%7 == 2 || seed%7 == 5
 	o.UnequalDisks = nodes > 1 && seed%17%3 == 2
 	if nodes > 1 && seed%6 == 4 {
 		o.Gateways = 1 + int(seed/6%2)
@@ -177,6 +179,9 @@ func (o Options) String() string {
 	if o.Multi {
 		text += " multi=true"
 	}
+	if o.Overlap {
+		text += " overlap=true"
+	}
 	if o.UnequalDisks {
 		text += " disks=unequal"
 	}
@@ -205,6 +210,9 @@ func (o Options) Command() string {
 	args += o.focusFlag()
 	if o.Tiers {
 		args += " -tiers"
+	}
+	if o.Overlap {
+		args += " -overlap"
 	}
 	if o.Mute {
 		args += " -mute"

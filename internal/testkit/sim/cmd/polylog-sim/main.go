@@ -72,6 +72,7 @@ func main() {
 			return err
 		})
 	}
+	flag.BoolVar(&f.mode.Overlap, "overlap", false, "let the log's writes overlap in every seed, not only 2 of 7")
 	flag.BoolVar(&f.mode.Tiers, "tiers", false, "run every seed with object storage, not only 3 of 13")
 	flag.BoolVar(&f.keepGoing, "keep-going", false, "print each failure and continue with the next seed")
 	flag.BoolVar(&f.shrink, "shrink", false, "look for a failure with fewer faults")
