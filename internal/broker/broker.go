@@ -318,6 +318,9 @@ func (b *Broker) AwaitAccepting(ctx context.Context) { b.node.AwaitAccepting(ctx
 // calling goroutine did the work. See replica.Host.Help.
 func (b *Broker) Help() (helped bool) { return b.opts.Host.Help() }
 
+// HelpWith is Help for the operations that start begins; see replica.Host.HelpWith.
+func (b *Broker) HelpWith(start func()) { b.opts.Host.HelpWith(start) }
+
 // Health returns the state of this node's store and memory.
 func (b *Broker) Health() shard.Health { return b.node.Health() }
 

@@ -25,6 +25,34 @@ func (h *Host) Help() (helped bool) {
 	return helped
 }
 
+// HelpWith calls propose and then Help. Meanwhile no proposal wakes an idle loop, so propose need not know of
+// ProposeQuietly. It must not block, because those loops stand still.
+func (h *Host) HelpWith(propose func()) {
+	held := make([]*loop, 0, 8)
+	for _, l := range h.loops {
+		if h.running.Load() && l.driver.TryLock() {
+			l.driven.Store(true)
+			held = append(held, l)
+		}
+	}
+	propose()
+	for _, l := range held {
+		if l.release() {
+			signal(l.wake)
+		}
+	}
+	h.Help()
+}
+
+// release ends a caller's hold on the loop, and reports whether the loop has work other than its inbox. The caller
+// must then wake the loop's goroutine: if that was woken earlier, it found the lock taken and went back to sleep.
+func (l *loop) release() (more bool) {
+	more = len(l.dirty) > 0 || l.unflushed > 0 || l.cuts.active
+	l.driven.Store(false)
+	l.driver.Unlock()
+	return more
+}
+
 // waiting returns the number of events in the inbox.
 func (l *loop) waiting() int {
 	l.inbox.Lock()
@@ -51,12 +79,7 @@ func (l *loop) help(waiting int) bool {
 	l.round.open = true
 	l.step()
 	l.round.open, l.round.answered = false, 0
-	more := len(l.dirty) > 0 || l.unflushed > 0 || l.cuts.active
-	l.driven.Store(false)
-	l.driver.Unlock()
-	// Signal only after unlocking: if the loop's goroutine was woken earlier, it found the lock
-	// taken and went back to sleep.
-	if more || l.waiting() > 0 {
+	if l.release() || l.waiting() > 0 {
 		signal(l.wake)
 	}
 	return true

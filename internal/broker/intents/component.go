@@ -16,6 +16,8 @@ type component struct {
 	intents *Intents
 	shard   *shard.Shard
 	state   *intent.State
+	// admitted is the step whose bundle is being applied.
+	admitted intent.Step
 	// watching is set while a timer for findOrphans runs. absent has the monotonic time since which each node with a
 	// record has had no connection.
 	watching bool
@@ -38,19 +40,17 @@ func (c *component) Apply(e *replica.Entry, _ shard.Kind, payload []byte, _ int,
 	return nil
 }
 
-func (c *component) ApplyStep(e *replica.Entry, header []byte, others func() (bool, error)) (refusal, err error) {
-	cmd, err := intent.Decode(header)
-	step, ok := cmd.(*intent.Step)
-	if !ok {
-		return nil, fmt.Errorf("%w: a bundle does not begin with a step: %w", shard.ErrBody, err)
+func (c *component) AdmitStep(header []byte) (refusal, err error) {
+	if c.admitted, err = intent.DecodeStep(header); err != nil {
+		return nil, fmt.Errorf("%w: %w", shard.ErrBody, err)
 	}
-	if refusal = c.state.Admit(step); refusal != nil {
-		return refusal, nil
-	}
-	if ok, err = others(); ok && err == nil {
-		_, err = c.state.Apply(e.Now, step)
-	}
-	return nil, err
+	return c.state.Admit(&c.admitted), nil
+}
+
+func (c *component) RecordStep(e *replica.Entry) error {
+	_, err := c.state.Apply(e.Now, &c.admitted)
+	c.admitted = intent.Step{} // an intent can be large
+	return err
 }
 
 func (*component) AppendResult(dst []byte, result any) []byte {

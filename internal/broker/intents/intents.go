@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// clearDelay is how long finished transactions gather for one command that clears them.
+	// clearDelay is the period in which finished transactions gather for one command that clears them.
 	clearDelay = 50 * time.Millisecond
 	// A shard with records looks for orphans every watchPeriod. A transaction is one once its node has been absent for absence.
 	watchPeriod = 250 * time.Millisecond

@@ -19,7 +19,7 @@ type takeover struct {
 	intents *Intents
 	id      intent.ID
 	home    record.ShardID
-	// progressed may be nil.
+	// progressed and finished may be nil.
 	progressed, finished func()
 	pause                time.Duration // before the latest attempt
 }
@@ -31,7 +31,7 @@ func (x *Intents) adopt(o intent.Open) {
 	x.active[o.ID] = struct{}{}
 	x.mu.Unlock()
 	if !active {
-		(&takeover{intents: x, id: o.ID, home: o.Home, finished: func() {}}).attempt()
+		(&takeover{intents: x, id: o.ID, home: o.Home}).attempt()
 	}
 }
 
@@ -108,7 +108,7 @@ func (k *takeover) end(err error) {
 	x := k.intents
 	switch {
 	case err == nil, errors.Is(err, intent.ErrFinished):
-		x.clear(k.id, k.home, k.otherShards(), k.finished)
+		x.clear(&clearing{id: k.id, home: k.home, others: k.otherShards(), cleared: k.finished})
 	case x.node.Closed():
 	case k.id.Node != x.node.ID && errors.Is(err, intent.ErrFenced):
 		x.node.Clock.AfterFunc(absence, func() { x.deactivate(k.id) })

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/lib/clock"
 	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
@@ -87,14 +88,17 @@ type step struct {
 
 func (s *step) Gone() bool { return s.client != nil && s.client.Gone() }
 
-func (s *step) Header(id record.ShardID) []byte {
+func (s *step) HeaderSize() int { return 32 + 3*len(s.progress.Steps) + len(s.remaining) }
+
+func (s *step) AppendHeader(dst []byte, id record.ShardID) []byte {
 	t := s.t
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.phase == Preparing {
 		t.home = id
 	}
-	return intent.Encode(&intent.Step{ID: t.id, Record: intent.Record{Home: t.home, Epoch: t.epoch, Progress: s.progress, Intent: s.remaining}})
+	c := intent.Step{ID: t.id, Record: intent.Record{Home: t.home, Epoch: t.epoch, Progress: s.progress, Intent: s.remaining}}
+	return c.AppendTo(dst)
 }
 
 func (s *step) Recorded(id record.ShardID) {
@@ -125,23 +129,20 @@ func (s *step) Failed(_ record.ShardID, err error) {
 }
 
 // End ends a transaction that has no step in flight, and has run all the given number of steps unless it is Preparing.
-// done runs on any goroutine, and must not block. It waits for a commit only if a step had nothing to commit and no
-// later one has recorded that, because a finisher would run it again.
-func (t *Transaction) End(steps uint32, done func()) {
+// It blocks for a commit only if a step had nothing to commit and no later one has recorded that, because a finisher
+// would run it again.
+func (t *Transaction) End(steps uint32) {
 	x := t.intents
-	switch {
-	case t.phase == Preparing:
+	if t.phase == Preparing {
 		x.deactivate(t.id)
-		done()
-	case t.recorded.Below+uint32(len(t.recorded.Steps)) == steps:
-		x.clear(t.id, t.home, t.others, func() {})
-		done()
-	default:
-		x.propose(t.home, &intent.Clear{IDs: []intent.ID{t.id}}, func(*intent.Record, error) {
-			x.clear(t.id, t.home, t.others, func() {})
-			done()
-		})
+		return
 	}
+	if t.recorded.Below+uint32(len(t.recorded.Steps)) != steps {
+		answered := make(chan struct{})
+		x.propose(t.home, &intent.Clear{IDs: []intent.ID{t.id}}, func(*intent.Record, error) { close(answered) })
+		clock.Receive(x.node.Clock, answered)
+	}
+	x.clear(&clearing{id: t.id, home: t.home, others: t.others})
 }
 
 // Abandon leaves a transaction that is not Preparing to this node's finisher. It calls release when that has finished

@@ -2,7 +2,6 @@ package items
 
 import (
 	"errors"
-	"maps"
 	"slices"
 	"strings"
 
@@ -45,19 +44,29 @@ func (x *Items) admitToSet(k item.Key, operations []item.Operation) (growth int6
 	return growth, err
 }
 
-// AdmitValues checks that the limits allow items that are spread by name to get the given sizes in bytes, and reserves
-// nothing. It blocks. Errors: ErrFull, ErrMemoryLow, ErrDiskFull, and those of shard.Node.Query.
-func (x *Items) AdmitValues(sizes map[item.Key]int64) error {
+// ValueSize is the bytes that a write gives an item.
+type ValueSize struct {
+	Key  item.Key
+	Size int64
+}
+
+// AdmitValues checks that the limits allow items that are spread by name to get the size of their last write, and reserves
+// nothing. It reorders writes, and blocks. Errors: ErrFull, ErrMemoryLow, ErrDiskFull, and those of shard.Node.Query.
+func (x *Items) AdmitValues(writes []ValueSize) error {
 	var reserved int64
 	defer func() { x.growing.Add(-reserved) }()
-	for _, k := range slices.SortedFunc(maps.Keys(sizes), func(a, b item.Key) int { return strings.Compare(a.Name, b.Name) }) {
+	slices.SortStableFunc(writes, func(a, b ValueSize) int { return strings.Compare(a.Key.Name, b.Key.Name) })
+	for i, w := range writes {
+		if i+1 < len(writes) && writes[i+1].Key == w.Key {
+			continue
+		}
 		var growth int64
 		var err error
-		if home := x.home(k, true); x.isLocal(home) {
-			growth, err = x.reserve(home, k, sizes[k])
+		if home := x.home(w.Key, true); x.isLocal(home) {
+			growth, err = x.reserve(home, w.Key, w.Size)
 		} else {
 			decided := make(chan error, 1)
-			x.askForRoom(home, k, sizes[k], func(err error) { decided <- err })
+			x.askForRoom(home, w.Key, w.Size, func(err error) { decided <- err })
 			err = clock.Receive(x.node.Clock, decided)
 		}
 		if reserved += growth; err != nil {

@@ -13,8 +13,9 @@ import (
 // so the parts of the broker need not know of transactions. Its methods are called on any goroutine.
 type Step interface {
 	Client
-	// Header returns the first part for a shard.
-	Header(record.ShardID) []byte
+	// AppendHeader appends the first part for a shard, which has about HeaderSize bytes.
+	AppendHeader(dst []byte, id record.ShardID) []byte
+	HeaderSize() int
 	// Recorded reports that the shard has recorded the step. Failed reports why it has not, or may not have.
 	Recorded(record.ShardID)
 	Failed(id record.ShardID, err error)
@@ -23,17 +24,18 @@ type Step interface {
 // StepRecorder is the component that applies the commands of KindIntent.
 type StepRecorder interface {
 	Component
-	// ApplyStep applies the first part of a bundle. Unless it returns a refusal, it has called others, which applies the
-	// other parts and reports whether they are to be recorded. err is as for Component.Apply.
-	ApplyStep(e *replica.Entry, header []byte, others func() (bool, error)) (refusal, err error)
+	// AdmitStep decodes the first part of a bundle, and returns why the other parts must not be applied, or nil.
+	// RecordStep records the step that was admitted last. err is as for Component.Apply.
+	AdmitStep(header []byte) (refusal, err error)
+	RecordStep(e *replica.Entry) (err error)
 }
 
 // proposeStep is Proposer.Propose for a Step.
 func (s proposer) proposeStep(step Step, kind Kind, body []byte, done func(result any, err error)) {
 	id := s.m.id
-	header := step.Header(id)
-	bundle := append(make([]byte, 0, 1+2*commandHeader+len(header)+len(body)), BodyVersion)
-	bundle = (&Command{kind: KindIntent, body: header}).AppendTo(bundle)
+	bundle := append(make([]byte, 0, 1+2*commandHeader+step.HeaderSize()+len(body)), BodyVersion)
+	bundle = step.AppendHeader(BeginCommand(bundle, KindIntent), id)
+	EndCommand(bundle, 1)
 	if kind == KindBundle {
 		bundle = append(bundle, body[1:]...)
 	} else {
@@ -65,12 +67,14 @@ func (s *Shard) applyStep(e *replica.Entry, header []byte, parts Body, start int
 	if !s.hasTargets(parts) { // so that the whole step can be repeated for a new stream of the same name
 		return nil, topic.ErrUnknownPartition, nil
 	}
-	refusal, err = s.owners[KindIntent].(StepRecorder).ApplyStep(e, header, func() (bool, error) {
-		var err error
-		results, err = s.applyParts(e, parts, start)
-		return isRecorded(results), err
-	})
-	return results, refusal, err
+	recorder := s.owners[KindIntent].(StepRecorder)
+	if refusal, err = recorder.AdmitStep(header); refusal != nil || err != nil {
+		return nil, refusal, err
+	}
+	if results, err = s.applyParts(e, parts, start); err == nil && isRecorded(results) {
+		err = recorder.RecordStep(e)
+	}
+	return results, nil, err
 }
 
 // hasTargets reports whether the shard has the partition of each append among the parts. Applying them reports

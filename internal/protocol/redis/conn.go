@@ -203,7 +203,7 @@ func (c *conn) write() error {
 		return errNoMemory
 	}
 	b := s.B
-	if s.polled() && len(b) <= maxPolledBytes {
+	if c.socket != nil && len(b) <= maxPolledBytes { // cheaper than writeAll, with its deadline and its call of the scheduler
 		n, err := c.socket.Write(b)
 		if err != nil {
 			return err

@@ -50,7 +50,7 @@ func (s *session) createStream(key []byte) (created bool, err error) {
 // item.ErrWrongType once the key has become a stream.
 func (s *session) awaitValue(key []byte, mayCreate bool, do func(done func(error))) error {
 	if !mayCreate {
-		return s.await(do)
+		return s.awaitStep(do)
 	}
 	if !s.server.inCluster() {
 		lock := s.creationLock(key)
@@ -62,5 +62,5 @@ func (s *session) awaitValue(key []byte, mayCreate bool, do func(done func(error
 			return cmp.Or(err, item.ErrWrongType)
 		}
 	}
-	return s.await(do)
+	return s.awaitStep(do)
 }

@@ -86,6 +86,10 @@ const (
 	// many bytes in all.
 	maxQueued      = 1 << 16
 	maxQueuedBytes = 64 << 20
+	// A transaction runs up to overlapWindow writes to strings at the same time, and all transactions together up to
+	// maxOverlapping. Each takes a goroutine.
+	overlapWindow  = 128
+	maxOverlapping = 2048
 	// maxChosenBytes bounds the members, as item.Member.Size counts them, that an intent names for its removals.
 	maxChosenBytes = 4 << 20
 	// A transaction of up to maxSnapshotCommands reads is run up to snapshotAttempts times, until no other client has

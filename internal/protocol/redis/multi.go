@@ -255,6 +255,9 @@ func (s *session) runCommands(queue []queued, locks *transactionLocks) (ran bool
 		if t.steps.delay == nil { // or else a finisher needs them
 			locks.releaseBefore(at)
 		}
+		if n = s.overlapStrings(queue[at:]); n > 0 {
+			continue
+		}
 		n, t.addsLater = max(setCommandsAt(queue[at:]), 1), at <= addition
 		t.holding, t.writesLater = at+n <= addition, at <= last
 		t.steps.enter(queue[at : at+n])
@@ -281,9 +284,7 @@ func (s *session) runCommands(queue []queued, locks *transactionLocks) (ran bool
 		case !c.isForValues():
 			t.keepsBundles = true
 		}
-		if !s.reserveAtOnce(0) {
-			_ = s.memory.Await(s.cost(0)) // the transaction runs to its end even if the client has gone
-		}
+		s.reserveWritten()
 	}
 	if t.steps.delay == nil {
 		locks.releaseBefore(len(queue))
@@ -296,6 +297,13 @@ func (s *session) runCommands(queue []queued, locks *transactionLocks) (ran bool
 	s.settleSplit()
 	ran, s.multi = !t.conflict, transaction{}
 	return ran
+}
+
+// reserveWritten reserves memory for the replies of a running transaction.
+func (s *session) reserveWritten() {
+	if !s.reserveAtOnce(0) {
+		_ = s.memory.Await(s.cost(0)) // the transaction runs to its end even if the client has gone
+	}
 }
 
 // runBriefly runs one command of a transaction after the EXEC reply has reached its size limit.

@@ -3,6 +3,7 @@ package redis
 import (
 	"slices"
 
+	"github.com/polylog-mq/polylog/internal/broker/items"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/item"
@@ -82,9 +83,9 @@ func (s *session) missingRight(t *transaction) (text string) {
 // stepsRefusal returns why the server would refuse one of a transaction's steps, or "". If the transaction has waited
 // for its locks, their holder may have deleted a stream through another node.
 func (s *session) stepsRefusal(queue []queued, waited bool) string {
-	// checked has the streams that have accepted an entry, and deleted the keys whose present state does not matter.
+	// checked has the streams that are up to date, and deleted the keys whose present state does not matter.
 	checked, deleted := map[*shard.Partition]bool{}, map[string]bool{}
-	sizes := map[item.Key]int64{}
+	sizes := make([]items.ValueSize, 0, 4)
 	for _, q := range queue {
 		if q.stepCount() == 0 {
 			continue
@@ -99,7 +100,7 @@ func (s *session) stepsRefusal(queue []queued, waited bool) string {
 			text = s.entryRefusal(q, checked, waited)
 		case c.group == stringGroup:
 			key, value := s.itemKey(q.args[1]), q.storedValue()
-			if sizes[key] = item.SizeOf(key, value); !fitsItem(q.args[1], value) {
+			if sizes = append(sizes, items.ValueSize{Key: key, Size: item.SizeOf(key, value)}); !fitsItem(q.args[1], value) {
 				text = errStringSize
 			}
 		}
@@ -164,5 +165,8 @@ func (s *session) entryRefusal(q queued, checked map[*shard.Partition]bool, wait
 	if err != nil {
 		return errorText(err)
 	}
-	return s.addRefusal(q, checked)
+	if is == isStream {
+		checked[st.part] = true
+	}
+	return s.addRefusal(q)
 }

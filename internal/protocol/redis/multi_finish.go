@@ -131,11 +131,7 @@ func (s *session) finishIntent(t *intents.Transaction, x *storedIntent) error {
 		s.server.log.Info("finishing a large interrupted transaction, for which Redis clients may wait", "writes", len(queue))
 	}
 	f := s.finishing
-	s.OnError = func(text string) {
-		if strings.HasPrefix(text, "NOPERM") || text == errNoAuth { // the user's rights have changed
-			s.multi.halt()
-		}
-	}
+	s.OnError = s.haltIfDenied
 	s.multi.steps, s.multi.admitted = steps{enabled: true, exec: 1, count: all[len(all)-1].step + 1, sender: t}, true
 	if s.runCommands(queue, nil); f.delay != nil {
 		return f.delay
@@ -148,6 +144,13 @@ func (s *session) finishIntent(t *intents.Transaction, x *storedIntent) error {
 	}
 	s.server.log.Warn("a write of an interrupted transaction cannot be done", "key", cut(f.skipped), "user", s.principal.String())
 	return s.await(func(done func(error)) { s.server.opts.Broker.Items.MarkSkippedStep(cut(f.skipped), done) })
+}
+
+// haltIfDenied receives a finisher's error replies, and halts it if the user's rights have changed.
+func (s *session) haltIfDenied(text string) {
+	if strings.HasPrefix(text, "NOPERM") || text == errNoAuth {
+		s.multi.halt()
+	}
 }
 
 // remainingSteps returns the steps that are to run, and makes the intent's bounds the reads of the transaction.

@@ -2,10 +2,12 @@ package redis
 
 import (
 	"bytes"
+	"fmt"
 	"log/slog"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -53,6 +55,7 @@ func TestACrashKeepsAllOfATransactionOrNothing(t *testing.T) {
 		"INCR n;XADD in 2-1 a job;DEL in value missing;SET in text",
 		"INCR n;SET value new NX;DEL value;SET other 1 NX;INCR other",
 		"XADD in 1-1 a low;INCR value;ZADD n 1 a;INCR n;XADD OUT 2-* a job",
+		"INCR n;SETNX other 1;INCR n;INCR other;SETNX value new;INCR n;SET value 1;INCR value;XADD in 2-1 a job",
 		"XADD OUT 2-1 a job;EXPIREAT value 9999999999;XTRIM in MAXLEN 0",
 		"XSETID in 7-1;XGROUP CREATE in h 0;XCLAIM in g d 0 1-1;XADD in 7-* a job;INCR n",
 	} {
@@ -73,6 +76,44 @@ func TestACrashKeepsAllOfATransactionOrNothing(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestWritesToStringsOverlap(t *testing.T) {
+	t.Parallel()
+	const keys = 2 * overlapWindow
+	disk := &crashingDisk{MemFS: vfs.NewCrashableMem()}
+	b, end := openBroker(t, disk)
+	t.Cleanup(end)
+	tasks := &countedTasks{}
+	address, _ := serveOver(t, b, b, func(s *Server) { s.opts.Tasks = tasks })
+	c := dial(t, address)
+	c.doAll("XADD s 1-1 a b")
+	commands, want, read := []string{"INCR first"}, fmt.Sprintf("*%d :1", 2*keys+3), []string{"MGET"}
+	for i := range keys {
+		commands = append(commands, fmt.Sprintf("INCRBY k%d %[1]d", i), fmt.Sprintf("INCR k%d", i))
+		want, read = want+fmt.Sprintf(" :%d :%d", i, i+1), append(read, fmt.Sprint("k", i))
+	}
+	disk.record(true)
+	c.transact(want+" -"+errWrongType+" $3 2-1", append(commands, "SET s text", "XADD s 2-1 a b")...)
+	crashes, after := disk.record(false), c.do(read...)
+	if n := tasks.started.Load(); n < keys {
+		t.Errorf("%d of %d keys were written by tasks", n, keys)
+	}
+	for _, at := range []int{len(crashes) / 4, len(crashes) / 2, 3 * len(crashes) / 4} {
+		if c := restart(t, crashes[at]); c.do("EXISTS", "first") == ":1" {
+			c.expect(after, read...)
+		}
+	}
+}
+
+type countedTasks struct {
+	clock.Goroutines
+	started atomic.Int64
+}
+
+func (c *countedTasks) Go(task func()) {
+	c.started.Add(1)
+	go task()
 }
 
 // interrupted returns a disk on which a transaction has only its first commit.
@@ -148,6 +189,7 @@ func TestALateStepTakesOnlyWhatWasThere(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ late, meanwhile, check, want, skipped string }{
 		{"SET value late", "SET value newer", "GET value", "$5 newer", ""},
+		{"SET other late;SET value late", "SET value newer", "MGET value other", "*2 $5 newer $4 late", ""},
 		{"DEL value", "SET value newer", "GET value", "$5 newer", ""},
 		{"DEL other", "ZADD other 1 newer", "ZCARD other", ":1", ""},
 		{"ZPOPMIN due", "ZADD due 0 newer", "ZRANGE due 0 -1", "*3 $5 newer $1 b $1 c", ""},

@@ -115,8 +115,11 @@ func (q queued) key() []byte {
 	return nil
 }
 
-// singleSteps returns a command for each step of a transaction.
+// singleSteps returns a command for each step of a transaction. The result may be queue itself.
 func singleSteps(queue []queued) []queued {
+	if !slices.ContainsFunc(queue, func(q queued) bool { return q.stepCount() != 1 }) {
+		return queue
+	}
 	list := make([]queued, 0, len(queue))
 	for _, q := range queue {
 		if n := q.stepCount(); n == 1 {
@@ -134,7 +137,7 @@ func singleSteps(queue []queued) []queued {
 func (s *session) intentAfter(done intent.Progress) ([]byte, error) {
 	x := &storedIntent{user: s.principal, tenant: s.tenant, at: s.now()}
 	all := singleSteps(s.multi.steps.queue)
-	remaining := slices.DeleteFunc(slices.Clone(all), func(q queued) bool { return done.Has(q.step) })
+	remaining := slices.DeleteFunc(append(make([]queued, 0, 8), all...), func(q queued) bool { return done.Has(q.step) })
 	values := stepsByKey(all, remaining, (*command).replacesValue)
 	streams := stepsByKey(all, remaining, func(c *command) bool { return c.emptiesStream() || c.name == "xadd" && len(s.multi.read.streams) > 0 })
 	chosen, err := s.boundValues(x, values, done)

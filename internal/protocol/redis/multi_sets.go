@@ -78,7 +78,7 @@ func (s *session) moveRefusal(queue []queued) string {
 			}
 			refreshed[string(key)] = true
 		}
-		if text := cmp.Or(s.commandDenial(q.command, q.args), s.addRefusal(q, map[*shard.Partition]bool{})); text != "" {
+		if text := cmp.Or(s.commandDenial(q.command, q.args), s.addRefusal(q)); text != "" {
 			return text
 		}
 	}
@@ -86,8 +86,8 @@ func (s *session) moveRefusal(queue []queued) string {
 }
 
 // addRefusal returns the permission or limit that an XADD would fail on, or "". It ignores the errors after which
-// Redis continues a transaction. checked has the streams that have accepted an entry, and so accept all small ones.
-func (s *session) addRefusal(q queued, checked map[*shard.Partition]bool) string {
+// Redis continues a transaction.
+func (s *session) addRefusal(q queued) string {
 	var a adds
 	at, malformed := a.parse(q.args, true)
 	key, fields := q.args[1], q.args[min(at+1, len(q.args)):]
@@ -101,7 +101,7 @@ func (s *session) addRefusal(q queued, checked map[*shard.Partition]bool) string
 	switch {
 	case err != nil:
 	case is == isStream:
-		err, checked[st.part] = s.checkEntry(st, fields, checked[st.part]), true
+		err = s.checkEntry(st, fields)
 	case is != nothing || a.dontMake:
 	case !s.allows(access.Create, access.Topic, string(key)):
 		return refusal(s.principal, "", true)
@@ -115,9 +115,9 @@ func (s *session) addRefusal(q queued, checked map[*shard.Partition]bool) string
 }
 
 // checkEntry returns why a stream would refuse an entry, or nil.
-func (s *session) checkEntry(st *stream, fields [][]byte, acceptsSmall bool) error {
-	r := s.packer.Pack(fields)
-	if acceptsSmall && !st.checksEntries() && 2*entrySize(&r, fields) < st.largest() {
+func (s *session) checkEntry(st *stream, fields [][]byte) error {
+	r, settings := s.packer.Pack(fields), st.part.Settings()
+	if settings == nil || settings == st.accepting && !st.checksEntries() && 2*entrySize(&r, fields) < st.largest() {
 		return nil
 	}
 	r.Timestamp = s.now()
@@ -127,11 +127,14 @@ func (s *session) checkEntry(st *stream, fields [][]byte, acceptsSmall bool) err
 	b.Reset(record.Template(record.None))
 	b.Add(r)
 	batch, err := b.Batch()
-	settings := st.part.Settings()
-	if err != nil || settings == nil {
+	if err != nil {
 		return err
 	}
-	return cmp.Or(st.part.MirrorRefusal(), settings.CheckSize(len(batch)), st.part.CheckWrite(batch), st.part.CheckSchemas(batch, shard.CurrentSchemas))
+	err = cmp.Or(st.part.MirrorRefusal(), settings.CheckSize(len(batch)), st.part.CheckWrite(batch), st.part.CheckSchemas(batch, shard.CurrentSchemas))
+	if err == nil {
+		st.accepting = settings
+	}
+	return err
 }
 
 // misfits are the errors of a command that does not fit its key's type, value or ids.

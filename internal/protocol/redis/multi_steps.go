@@ -28,6 +28,8 @@ type steps struct {
 	first, end uint32
 	// gathered has the steps in the transaction's bundles and open batches, ascending.
 	gathered []gatheredStep
+	// overlapped is what the running command's commit completes, if other steps run at the same time. Otherwise it is empty.
+	overlapped intent.Progress
 	// sender is nil until a commit needs an intent.
 	sender *intents.Transaction
 	// delay is the temporary error that has halted the transaction, or nil.
@@ -108,6 +110,9 @@ func (s *session) stepClient() (shard.Client, error) {
 	if !x.enabled || x.first == x.end {
 		return s.client(), nil
 	}
+	if len(x.overlapped.Steps) > 0 {
+		return s.clientFor(x.overlapped)
+	}
 	if len(s.multi.bundles) > 0 {
 		s.settle()
 	}
@@ -147,22 +152,54 @@ func (s *session) commitSteps(refusal error) {
 	if t.bundles = nil; refusal == nil && t.halted {
 		refusal = errSkipped
 	}
-	for i, b := range bundles {
-		var client shard.Client
-		if refusal == nil {
-			client, refusal = s.clientFor(x.withBundle(b.Shard()))
-		}
-		switch b.SetClient(client); {
-		case refusal != nil:
-			b.Abandon(refusal)
-		case x.begun() || i == len(bundles)-1:
-			b.Commit(func(error) {}) // its parts report an error
-		default:
-			refusal = s.await(b.Commit)
+	for ; len(bundles) > 1 && refusal == nil && !x.begun(); bundles = bundles[1:] {
+		b := bundles[0]
+		if refusal = s.prepareBundle(b, nil); refusal == nil {
+			refusal = s.awaitStep(b.Commit)
 			x.gathered = slices.DeleteFunc(x.gathered, func(g gatheredStep) bool { return g.shard == b.Shard() })
 		}
 	}
-	x.gathered = x.gathered[:0]
+	prepared := bundles[:0]
+	for _, b := range bundles {
+		if refusal = s.prepareBundle(b, refusal); refusal == nil {
+			prepared = append(prepared, b)
+		}
+	}
+	if x.gathered = x.gathered[:0]; len(prepared) == 0 {
+		return
+	}
+	s.startSteps(func() {
+		for _, b := range prepared {
+			b.Commit(func(error) {}) // its parts report an error
+		}
+	})
+}
+
+// prepareBundle makes a bundle ready for its commit, or abandons it and returns why. refusal is an earlier bundle's.
+func (s *session) prepareBundle(b *shard.Bundle, refusal error) error {
+	var client shard.Client
+	if refusal == nil {
+		client, refusal = s.clientFor(s.multi.steps.withBundle(b.Shard()))
+	}
+	if b.SetClient(client); refusal != nil {
+		b.Abandon(refusal)
+	}
+	return refusal
+}
+
+// startSteps calls start, which begins commits and must not block. A transaction with an intent waits for them at once,
+// so on a single node it steps an idle loop itself (ADR 15).
+func (s *session) startSteps(start func()) {
+	if s.multi.steps.sender == nil || s.server.inCluster() {
+		start()
+		return
+	}
+	s.server.opts.Broker.HelpWith(start)
+}
+
+// awaitStep is session.await with startSteps.
+func (s *session) awaitStep(do func(done func(error))) error {
+	return s.await(func(done func(error)) { s.startSteps(func() { do(done) }) })
 }
 
 // beforeUnrecordedStep precedes the deletion of a stream, which is a command of the metadata group and cannot carry
@@ -241,6 +278,6 @@ func (s *session) endSteps(locks *transactionLocks) {
 	case x.delay != nil && x.sender.Phase() != intents.Preparing:
 		x.sender.Abandon(locks.handOver())
 	default:
-		_ = s.await(func(done func(error)) { x.sender.End(x.count, func() { done(nil) }) })
+		x.sender.End(x.count)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/redisstream"
+	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
 // stream is a resolved key: a stream or single-partition topic addressed by its name, or one
@@ -18,6 +19,8 @@ type stream struct {
 	alone bool // the key is the name of the topic, which has no other partition
 	// unchecked means that a string may hide the stream: the string's shard was unavailable.
 	unchecked bool
+	// accepting is the settings under which the stream has passed checkEntry, and so accepts all small entries.
+	accepting *topic.Settings
 }
 
 // exists reports whether the key still names the partition, whose topic is now t. A topic that has been in the trash

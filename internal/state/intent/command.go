@@ -28,10 +28,14 @@ func (id ID) Compare(other ID) int {
 }
 
 // Fields describes the encoded form.
-func (id *ID) Fields(f *codec.Fields) {
-	codec.Uint(f, &id.Node)
-	codec.Uint(f, &id.Incarnation)
-	codec.Uint(f, &id.Number)
+func (id *ID) Fields(f *codec.Fields) { codec.Value(f, id, appendID, readID) }
+
+func appendID(dst []byte, id ID) []byte {
+	return codec.AppendUvarint(codec.AppendUvarint(codec.AppendUvarint(dst, id.Node), id.Incarnation), id.Number)
+}
+
+func readID(r *codec.Reader) ID {
+	return ID{Sender{record.NodeID(r.Uvarint(uint64(^record.NodeID(0)))), r.Uvarint(math.MaxUint64)}, r.Uvarint(math.MaxUint64)}
 }
 
 // Progress is a set of steps that must not run again.
@@ -48,17 +52,25 @@ func (p *Progress) Has(step uint32) bool {
 	return found || step < p.Below
 }
 
-// Add adds another set's steps. It changes neither set's slice.
+// Add adds another set's steps. It changes neither set's slice, but may share one.
 func (p *Progress) Add(other Progress) {
 	p.Below = max(p.Below, other.Below)
-	all := slices.DeleteFunc(slices.Concat(p.Steps, other.Steps), func(step uint32) bool { return step < p.Below })
-	slices.Sort(all)
-	p.Steps = slices.Compact(all)
+	own, added := stepsFrom(p.Steps, p.Below), stepsFrom(other.Steps, p.Below)
+	switch {
+	case len(added) == 0:
+		p.Steps = own
+	case len(own) == 0:
+		p.Steps = added
+	default:
+		all := slices.Concat(own, added)
+		slices.Sort(all)
+		p.Steps = slices.Compact(all)
+	}
 }
 
-func (p *Progress) fields(f *codec.Fields) {
-	codec.Uint(f, &p.Below)
-	codec.List(f, &p.Steps, math.MaxInt32, codec.Uint[uint32])
+func stepsFrom(steps []uint32, first uint32) []uint32 {
+	i, _ := slices.BinarySearch(steps, first)
+	return steps[i:]
 }
 
 // Record is what a shard knows of a transaction. Its slices are never changed.
@@ -72,13 +84,25 @@ type Record struct {
 }
 
 // Fields describes the encoded form. Reading copies the intent.
-func (r *Record) Fields(f *codec.Fields) {
-	codec.Uint(f, &r.Home)
-	codec.Uint(f, &r.Epoch)
-	r.Progress.fields(f)
-	if f.Bytes(&r.Intent); f.Reading() {
-		r.Intent = slices.Clone(r.Intent)
+func (r *Record) Fields(f *codec.Fields) { codec.Value(f, r, appendRecord, readRecord) }
+
+func appendRecord(dst []byte, r Record) []byte {
+	dst = codec.AppendUvarint(codec.AppendUvarint(dst, r.Home), r.Epoch)
+	dst = codec.AppendUvarint(codec.AppendUvarint(dst, r.Progress.Below), uint(len(r.Progress.Steps)))
+	for _, step := range r.Progress.Steps {
+		dst = codec.AppendUvarint(dst, step)
 	}
+	return codec.AppendBytes(dst, r.Intent)
+}
+
+func readRecord(in *codec.Reader) (r Record) {
+	r.Home, r.Epoch = record.ShardID(in.Uvarint(uint64(^record.ShardID(0)))), uint32(in.Uvarint(math.MaxUint32))
+	r.Progress.Below = uint32(in.Uvarint(math.MaxUint32))
+	for range in.Count(math.MaxInt32, 1) {
+		r.Progress.Steps = append(r.Progress.Steps, uint32(in.Uvarint(math.MaxUint32)))
+	}
+	r.Intent = slices.Clone(in.Bytes(math.MaxInt32))
+	return r
 }
 
 // Command is a logged command.
@@ -152,11 +176,25 @@ func (c *Clear) fields(f *codec.Fields) {
 
 // Encode returns the logged form of a command.
 func Encode(c Command) []byte {
-	size := 48
-	if step, ok := c.(*Step); ok {
-		size += len(step.Intent)
+	return codec.AppendFields(append(make([]byte, 0, 48), c.tag()), c.fields)
+}
+
+// AppendTo appends what Encode returns. Unlike Encode it does not allocate, which matters for every commit of a transaction.
+func (c *Step) AppendTo(dst []byte) []byte {
+	return appendRecord(appendID(append(dst, tagStep), c.ID), c.Record)
+}
+
+// DecodeStep is Decode for a Step, and allocates only the record's slices.
+func DecodeStep(b []byte) (Step, error) {
+	r := codec.NewReader(b)
+	if r.Byte() != tagStep {
+		r.Fail("another command")
 	}
-	return codec.AppendFields(append(make([]byte, 0, size), c.tag()), c.fields)
+	c := Step{readID(&r), readRecord(&r)}
+	if err := r.Close(); err != nil {
+		return Step{}, fmt.Errorf("decoding the step of a transaction: %w", err)
+	}
+	return c, nil
 }
 
 // Decode decodes what Encode has returned. It does not retain b.

@@ -127,6 +127,10 @@ func FuzzDecode(f *testing.F) {
 		if err != nil {
 			return
 		}
+		direct, err := DecodeStep(b)
+		if _, isStep := c.(*Step); isStep != (err == nil) || isStep && !bytes.Equal(direct.AppendTo(nil), Encode(c)) {
+			t.Errorf("%x is the step %v, %v", b, direct, err)
+		}
 		if again, err := Decode(Encode(c)); err != nil || !bytes.Equal(Encode(again), Encode(c)) {
 			t.Errorf("%x changes when it is decoded again: %v", b, err)
 		}
