@@ -2,6 +2,7 @@ package redisgroups
 
 import (
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/redisstream"
 )
 
@@ -11,6 +12,24 @@ type Keys struct {
 	IsRedisStream func(*shard.Topic) bool
 	// Expire starts the deletion of a topic whose TTL has passed.
 	Expire func(*shard.Topic)
+}
+
+// Expiry returns when a stream expires or has expired, as far as this node's replica knows, and otherwise 0. Unlike
+// Inspect, it does not wait.
+func (x *Groups) Expiry(p *shard.Partition) record.LogTime {
+	x.mu.RLock()
+	defer x.mu.RUnlock()
+	return x.expiries[p.ID()]
+}
+
+func (x *Groups) publishExpiry(id record.PartitionID, at record.LogTime) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if at == 0 {
+		delete(x.expiries, id)
+	} else {
+		x.expiries[id] = at
+	}
 }
 
 // expire deletes a topic whose TTL has passed, if this node leads the shard.

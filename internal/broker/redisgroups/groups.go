@@ -21,6 +21,8 @@ type Groups struct {
 
 	mu     sync.RWMutex
 	groups map[key]*Group
+	// expiries has the streams of local replicas that have a lifetime.
+	expiries map[record.PartitionID]record.LogTime
 	// sweepAt is the size of groups from which sweep has work to do.
 	sweepAt int
 }
@@ -32,7 +34,7 @@ type key struct {
 
 // New returns the groups of a node, and the constructor of each shard's component.
 func New(n *shard.Node, keys Keys) (*Groups, func(*shard.Shard) shard.Component) {
-	x := &Groups{node: n, keys: keys, groups: map[key]*Group{}}
+	x := &Groups{node: n, keys: keys, groups: map[key]*Group{}, expiries: map[record.PartitionID]record.LogTime{}}
 	n.RegisterQuery(func() shard.Query { return new(inspectQuery) })
 	n.RegisterQuery(func() shard.Query { return new(streamsQuery) })
 	return x, func(s *shard.Shard) shard.Component {
@@ -109,6 +111,10 @@ func (c *component) Apply(e *replica.Entry, _ shard.Kind, payload []byte, _ int,
 // publishChange updates a group's handle after a command.
 func (c *component) publishChange(p *shard.Partition, cmd redisstream.Command) {
 	switch x := cmd.(type) {
+	case *redisstream.Expire:
+		if st := c.state.Stream(p.ID()); !st.Expired {
+			c.x.publishExpiry(p.ID(), st.Expires)
+		}
 	case *redisstream.Destroy:
 		c.unpublish(key{x.Partition, x.Group})
 	case *redisstream.Read:
@@ -164,6 +170,7 @@ func (c *component) Forget(id record.PartitionID) {
 		c.unpublish(key{id, g.Name()})
 	}
 	c.state.Drop(id)
+	c.x.publishExpiry(id, 0)
 	delete(c.expiredAt, id)
 }
 
@@ -260,6 +267,9 @@ func (c *component) Reset() {
 			c.unpublish(key{id, g.Name()})
 		}
 	}
+	for id := range c.state.Expiries {
+		c.x.publishExpiry(id, 0)
+	}
 	c.state = redisstream.New()
 	clear(c.expiredAt)
 }
@@ -289,5 +299,8 @@ func (r section) Restored() error {
 func (c *component) publishAll() {
 	for id, g := range c.state.All {
 		c.publish(c.x.node.Handle(id, c.shard), g.Name())
+	}
+	for id, at := range c.state.Expiries {
+		c.x.publishExpiry(id, at)
 	}
 }

@@ -12,10 +12,10 @@ import (
 // A transaction can take several commits. Locks keep other clients from acting in between (ADR 29):
 //
 //   - A command outside a transaction takes shared locks on its strings and sorted sets, or on the stream whose entries
-//     it changes. A stream stays locked until the session has settled, because those writes are pipelined.
-//   - DEL of several keys locks them exclusively. So does a read of several keys that fails as a snapshot (snapshot.go).
+//     it changes or reads. A stream stays locked until the session has settled, because those writes are pipelined.
+//   - DEL of a stream or of several keys locks them exclusively. So does a read of several keys that fails as a snapshot (snapshot.go).
 //   - A transaction locks exclusively the strings and sorted sets that it uses, and the streams that it watches,
-//     or reads before a write. It shares the other streams that it writes, so that such transactions still share their commits.
+//     or reads before a write. It shares the other streams that it uses, so that such transactions still share their commits.
 //   - A transaction never takes a lock after it has released one, so the outcome is that of some serial order.
 
 // locksKeys reports whether a command can use a string or a sorted set.
@@ -28,6 +28,31 @@ func (c *command) changesEntries() bool {
 	return c.onlyForStreams() && c.has(prompt) && (c.needs == access.Produce || c.needs == access.Delete)
 }
 
+// readsStream reports whether a command reads a stream and never blocks.
+func (c *command) readsStream() bool {
+	return c.onlyForStreams() && c.has(readonly) && !c.has(blocking)
+}
+
+// runOnStream is session.run for a command outside a transaction for which readsStream is true.
+func (s *session) runOnStream(c *command, args [][]byte) {
+	s.settle()
+	for _, name := range c.keysOf(args) {
+		s.readKeys = append(s.readKeys, keylocks.KeyOf(s.tenant, name))
+	}
+	if s.failed(s.share(s.readKeys...)) {
+		s.readKeys = s.readKeys[:0]
+		return
+	}
+	s.run(c, args)
+	s.releaseReadKeys()
+}
+
+// releaseReadKeys ends the locks of runOnStream. A reply must call it before it waits for the client.
+func (s *session) releaseReadKeys() {
+	s.server.keyLocks.Unshare(s.readKeys...)
+	s.readKeys = s.readKeys[:0]
+}
+
 // runLocked is session.run for a command outside a transaction for which locksKeys is true.
 func (s *session) runLocked(c *command, args [][]byte) {
 	keys := make([]keylocks.Key, 0, 4)
@@ -35,7 +60,12 @@ func (s *session) runLocked(c *command, args [][]byte) {
 		keys = append(keys, keylocks.KeyOf(s.tenant, name))
 	}
 	several := len(keys) > 1
-	if several && c.has(write) || !s.runShared(c, args, keys, several && c.has(readonly)) {
+	exclusive := several && c.has(write)
+	if !several && c.deletesKeys() { // it must not fail the transactions that write to a stream
+		_, is := s.server.find(s.tenant, args[1])
+		exclusive = is == isStream
+	}
+	if exclusive || !s.runShared(c, args, keys, several && c.has(readonly)) {
 		s.runExclusively(c, args, slices.Clone(keys))
 	}
 }
@@ -68,7 +98,7 @@ func (s *session) runExclusively(c *command, args [][]byte, keys []keylocks.Key)
 	}
 	l := &transactionLocks{hold: hold}
 	defer s.unlockTransaction(l)
-	if c.deletesKeys() && s.server.hasIntents() {
+	if c.deletesKeys() && len(keys) > 1 && s.server.hasIntents() {
 		s.runAsTransaction(queued{command: c, args: args}, l)
 	} else {
 		s.run(c, args)
@@ -172,6 +202,10 @@ func (s *session) planLocks(t *transaction) *transactionLocks {
 				wrote && slices.ContainsFunc(t.queue[at:at+n], func(q queued) bool { return q.command.replacesValue() })
 			for _, name := range c.keysOf(q.args) {
 				uses = append(uses, keyUse{keylocks.KeyOf(s.tenant, name), at})
+			}
+		case c.onlyForStreams() && c.has(readonly):
+			for _, name := range c.keysOf(q.args) {
+				l.shared = append(l.shared, keylocks.KeyOf(s.tenant, name))
 			}
 		}
 		wrote = wrote || lastWrite(t.queue[at:at+n]) >= 0

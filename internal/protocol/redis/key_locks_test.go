@@ -51,14 +51,20 @@ func testIsolation(t *testing.T, first, second *broker.Broker) {
 		{"one step shares its key", "PING", "ZADD at 1 a;ZCARD at", "ZADD at 2 b", "*2 :1 :2", ":1 |"},
 		{"a stream is read and emptied", "XADD k 1-1 a b", "XLEN k;EXISTS at;XTRIM k MAXLEN 0", "XADD k 2-1 a b;XLEN k", "*3 :1 :0 :1", "| $3 2-1 :1"},
 		{"a stream is read and deleted", "XADD k 1-1 a b", "XLEN k;DEL at k", "XADD k 2-1 a b;XLEN k", "*2 :1 :1", "| $3 2-1 :1"},
+		{"a stream is replaced", "XADD k 1-1 a b", "DEL k;EXISTS at;XADD k 2-1 a b", "XLEN k", "*3 :1 :0 $3 2-1", "| :1"},
+		{
+			"a transaction reads a stream that is replaced", "XADD k 1-1 a b", "DEL k;EXISTS at;XADD k 2-1 a b", "MULTI;XLEN k;EXEC",
+			"*3 :1 :0 $3 2-1", "+OK +QUEUED | *1 :1",
+		},
+		{"a stream that is written is not deleted", "XADD k 1-1 a b", "EXISTS at;XADD k 1-* a b", "DEL k", "*2 :0 $3 1-2", "| :1"},
 		{"a watched stream is written", "XADD at 1-1 a b;WATCH at", "XADD at 1-* a b", "XADD at 1-* a b", "*1 $3 1-2", "| $3 1-3"},
 		{
 			"a transaction appends to a stream that is read", "XADD at 1-1 a b", "XLEN at;XDEL at 1-1", "MULTI;XADD at 2-1 a b;EXEC",
 			"*2 :1 :1", "+OK +QUEUED | *1 $3 2-1",
 		},
 		{"appends share their stream", "XADD k 1-1 a b", "EXISTS at;XADD k 1-* a b;EXPIRE k 100", "XADD k 1-* a b", "*3 :0 $3 1-3 :1", "$3 1-2 |"},
-		{"a read after the last write locks nothing", "XADD at 1-1 a b", "XADD k 1-1 a b;XLEN at", "XADD at 2-1 a b", "*2 $3 1-1 :2", "$3 2-1 |"},
-		{"reads alone lock no stream", "XADD k 1-1 a b", "XLEN k;XLEN at", "XADD k 2-1 a b", "*2 :1 :0", "$3 2-1 |"},
+		{"a read after the last write shares its stream", "XADD at 1-1 a b", "XADD k 1-1 a b;XLEN at", "XADD at 2-1 a b", "*2 $3 1-1 :2", "$3 2-1 |"},
+		{"reads alone share their streams", "XADD k 1-1 a b", "XLEN k;XLEN at", "XADD k 2-1 a b", "*2 :1 :0", "$3 2-1 |"},
 	} {
 		c.doAll(strings.Split("DEL k at;"+step.setup+";MULTI;"+step.transaction, ";")...)
 		replies, finished := make(chan string, 8), make(chan struct{})

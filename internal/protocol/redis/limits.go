@@ -90,6 +90,11 @@ const (
 	// maxOverlapping. Each takes a goroutine.
 	overlapWindow  = 128
 	maxOverlapping = 2048
+	// A transaction waits for the keys that expire within a margin: minExpiryMargin and twice the usual duration of
+	// transactions, but at most maxExpiryMargin. It waits for a stream's deletion until expiredStreamWait after that time.
+	minExpiryMargin   = 5 * time.Millisecond
+	maxExpiryMargin   = 50 * time.Millisecond
+	expiredStreamWait = time.Second
 	// maxChosenBytes bounds the members, as item.Member.Size counts them, that an intent names for its removals.
 	maxChosenBytes = 4 << 20
 	// A transaction of up to maxSnapshotCommands reads is run up to snapshotAttempts times, until no other client has

@@ -113,8 +113,9 @@ type state struct {
 	logStart, high record.Offset
 	stable         record.Offset
 	length         int64
-	version        uint64 // of a value
-	revision       uint64 // of a sorted set
+	expires        record.LogTime // of a stream
+	version        uint64         // of a value
+	revision       uint64         // of a sorted set
 }
 
 func (s *session) stateOf(key []byte) (state, error) {
@@ -133,7 +134,8 @@ func (s *session) stateOf(key []byte) (state, error) {
 		return state{}, err
 	}
 	b := log.Bounds()
-	return state{part: st.part, logStart: b.Start, high: b.High, stable: b.Stable, length: b.Len}, nil
+	expires, _, err := s.expiry(key)
+	return state{part: st.part, logStart: b.Start, high: b.High, stable: b.Stable, length: b.Len, expires: expires}, err
 }
 
 func multi(s *session, _ [][]byte) {
@@ -188,6 +190,7 @@ func execCommand(s *session, _ [][]byte) {
 		return
 	}
 	defer s.unlockTransaction(locks)
+	s.awaitExpiries(t.queue)
 	if len(t.watched) > 0 {
 		unlock, err := s.lockWatchers()
 		if s.failed(err) {
@@ -223,7 +226,9 @@ func execCommand(s *session, _ [][]byte) {
 		s.multi.read.noteStream(w.was.part, w.key, w.was.stable)
 	}
 	s.multi.guard = t.firstGuard()
+	began := s.server.opts.Clock.Mono()
 	s.runTransaction(t.queue, locks)
+	s.server.noteDuration(s.server.opts.Clock.Mono() - began)
 }
 
 // abortTransaction answers a refused EXEC, and discards the transaction and its watched keys.

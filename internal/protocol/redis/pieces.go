@@ -128,6 +128,7 @@ func (s *session) writePlanned(r *plannedRange) bool {
 	if s.writeWhole(r) {
 		return true
 	}
+	s.releaseReadKeys() // the view has fixed the entries
 	s.Array(int(r.entries))
 	for _, p := range r.pieces {
 		if !s.peer.flush() || !s.writePiece(r, p) {

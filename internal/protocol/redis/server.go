@@ -73,13 +73,15 @@ type Server struct {
 
 	ids      atomic.Int64 // last client ID assigned
 	accepted atomic.Int64 // connections so far
-	open     atomic.Int64 // connections now
-	batches  sync.Pool    // of *adding
-	errors   tally        // error replies, by code
-	tuning   tuning
-	watchers sync.Mutex      // see lockWatchers
-	keyLocks *keylocks.Locks // the broker's; tests replace it
-	splits   *items.SplitMarks
+	// transactionTime is the usual duration of a transaction, a time.Duration.
+	transactionTime atomic.Int64
+	open            atomic.Int64 // connections now
+	batches         sync.Pool    // of *adding
+	errors          tally        // error replies, by code
+	tuning          tuning
+	watchers        sync.Mutex      // see lockWatchers
+	keyLocks        *keylocks.Locks // the broker's; tests replace it
+	splits          *items.SplitMarks
 	// creations are shared by the keys with the same hash; see creationLock.
 	creations [creationLocks]sync.RWMutex
 

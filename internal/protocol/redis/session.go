@@ -53,6 +53,8 @@ type session struct {
 
 	// sharedKeys are locked until the writes in flight have completed; see key_locks.go.
 	sharedKeys []keylocks.Key
+	// readKeys are locked while a command reads a stream.
+	readKeys []keylocks.Key
 
 	// snapshot is set while a read of several keys runs without exclusive locks.
 	snapshot *snapshot
@@ -198,6 +200,8 @@ func (s *session) dispatch(args [][]byte) {
 	case s.failed(s.awaitResumed(c)):
 	case c.changesEntries():
 		s.runOnEntries(c, args)
+	case c.readsStream():
+		s.runOnStream(c, args)
 	case c.locksKeys():
 		s.runLocked(c, args)
 	default:

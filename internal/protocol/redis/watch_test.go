@@ -33,6 +33,16 @@ func TestWatchSeesAKeyThatCameAndWent(t *testing.T) {
 	}
 }
 
+func TestWatchSeesAStreamsLifetime(t *testing.T) {
+	for _, start := range []func(testing.TB) (string, *Server){serveAlone, serveAtGateway} {
+		address, _ := start(t)
+		c := dial(t, address)
+		c.doAll("XADD w * a b", "WATCH w")
+		dial(t, address).expect(":1", "EXPIRE", "w", "1000")
+		c.transact("*-1", "PING")
+	}
+}
+
 func TestWatchSeesAPartitionThatCameAndWent(t *testing.T) {
 	address, server := serveAlone(t)
 	b, c := server.opts.Broker, dial(t, address)

@@ -59,6 +59,15 @@ func (s *State) Configured() (all []record.PartitionID) {
 	return all
 }
 
+// Expiries returns the partitions that have an expiry time, in no order.
+func (s *State) Expiries(yield func(record.PartitionID, record.LogTime) bool) {
+	for p, x := range s.streams {
+		if x.Expires != 0 && !yield(p, x.Expires) {
+			return
+		}
+	}
+}
+
 // stream returns the stream of a partition, and creates it if need be.
 func (s *State) stream(p record.PartitionID) *stream {
 	if s.streams[p] == nil {
