@@ -24,9 +24,9 @@ func TestNoKeyExpiresInsideATransaction(t *testing.T) {
 		{"XADD k 1-1 a old", "INCR n;XADD k 1-* a new;EXISTS at;XLEN k", "*4 :1 $3 1-0 :0 :1"},
 	} {
 		c.doAll(strings.Split("DEL k;"+step.setup+";MULTI;"+step.transaction, ";")...)
-		stream := b.Metadata.TopicOf("/", "k")
+		stream := b.Metadata.TopicOf("", "k")
 		other.expect(":1", "PEXPIRE", "k", "40")
-		key := item.Key{Tenant: "/", Table: itemTable, Name: "k"}
+		key := item.Key{Table: itemTable, Name: "k"}
 		was, _ := b.Items.Item(key, true)
 		x.run.Store(new(func() {
 			for was != nil && int64(was.Ends) >= server.opts.Clock.Now().UnixMilli() || stream != nil && !stream.Partitions[0].Deleted() {
