@@ -37,6 +37,7 @@ type loads struct {
 }
 
 func main() {
+	readIfNeighbor()
 	l := &loads{Options: runner.Flags(), buckets: map[*peer.Server]*peer.Bucket{}, streams: map[*peer.Server][]load.Numbered{}}
 	flag.Int64Var(&l.backlogMB, "backlog-mb", 20_000, "size of the backlog that passes through the small disk")
 	flag.Int64Var(&l.diskMB, "disk-mb", 2_000, "size of the small disk, and of the queue that SQS reads from the bucket in each round")

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"sync/atomic"
 	"time"
 
 	"github.com/polylog-mq/polylog/bench/aws"
@@ -30,6 +31,7 @@ func (l *loads) reading() *runner.Comparison {
 			"So the rounds of a line together write or read all of it, with one client. The producer has no rate limit, and a refused batch "+
 			"fails its line. Every record is read from the bucket, and a skipped or repeated one fails the line. SQS reads only queues: in "+
 			"each round, eight clients receive, count and delete a new queue of %[1]d MB, or an untiered one of a fifth of that. "+
+			"Beside the open loop, the Kafka reader has a process of its own, and its speed is that of the downloads. "+
 			"In the line about joining, a new node replaces one of three, and latency is the time until any node can be lost.",
 			l.diskMB, l.backlogMB, valueBytes),
 		Start: l.startOnSmallDisk,
@@ -44,6 +46,7 @@ func (l *loads) reading() *runner.Comparison {
 			{Name: "read with SQS, from the local disk", NoWarmup: true, Load: l.readQueue(false)},
 			{Name: quietTail, Load: l.tail},
 			{Name: quietTail + ", while Kafka reads the backlog", Setup: l.eachStream(l.tailWhileReading)},
+			{Name: "read with Kafka, beside 1k records/s", NoWarmup: true, Setup: l.eachStream(l.readingBesideTail)},
 			{Name: "a node joins", NoWarmup: true, Setup: l.join},
 		},
 	}
@@ -188,21 +191,20 @@ func (l *loads) tail(ctx context.Context, t runner.Target, count, end func()) (r
 }
 
 func (l *loads) tailWhileReading(ctx context.Context, t runner.Target, stream load.Numbered, count, end func()) (load.Result, error) {
-	reading, stop := context.WithCancel(ctx)
-	failed := make(chan error, 1)
-	go func() {
-		var err error
-		for err == nil {
-			err = readKafka(reading, t.Server, stream.Topic, stream.Checker())
-		}
-		if reading.Err() != nil {
-			err = nil
-		}
-		failed <- err
-	}()
+	stop, err := startNeighbor(stream)
+	if err != nil {
+		return load.Result{}, err
+	}
 	r, err := l.tail(ctx, t, count, end)
-	stop()
-	return r, errors.Join(err, <-failed)
+	return r, errors.Join(err, stop())
+}
+
+// readingBesideTail has the load of tailWhileReading, and returns the speed of the downloads.
+func (l *loads) readingBesideTail(ctx context.Context, t runner.Target, stream load.Numbered, count, end func()) (load.Result, error) {
+	downloaded := &l.buckets[t.Server].Downloaded
+	var bytes atomic.Int64
+	r, err := l.tailWhileReading(ctx, t, stream, func() { count(); bytes.Add(-downloaded.Load()) }, func() { bytes.Add(downloaded.Load()); end() })
+	return load.Result{Records: bytes.Load() / valueBytes, Bytes: bytes.Load(), Seconds: r.Seconds}, err
 }
 
 // join grows the server to three nodes, and so must be the last line. Each round replaces the third.
