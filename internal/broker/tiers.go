@@ -17,7 +17,7 @@ func (b *Broker) openTiers() {
 	if o.FS == nil {
 		return
 	}
-	o.Clock, o.Logger = b.opts.Clock, b.node.Log
+	o.Clock, o.Logger, o.Written = b.opts.Clock, b.node.Log, b.opts.Store.Stats().RecordBytes.Load
 	o.Bucket = func() bucket.Bucket {
 		if current, _, ok := b.Tiers.Bucket(); ok {
 			return current

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"runtime"
 
 	"github.com/polylog-mq/polylog/internal/broker/tiers"
 	"github.com/polylog-mq/polylog/internal/lib/textfile"
@@ -60,5 +61,5 @@ func tierOptions(c *config.Tier) (tiers.Options, error) {
 func (s *Server) coldOptions() store.ColdOptions {
 	c := &s.opts.Config
 	size, _ := c.Tier.CacheBytes.Of(cmp.Or(s.store.Health().Total, assumedDisk)) // the setting was checked when it was read
-	return store.ColdOptions{FS: s.opts.FS, Dir: s.opts.FS.PathJoin(c.Data.Dir, coldFolder), CacheBytes: int64(size)}
+	return store.ColdOptions{FS: s.opts.FS, Dir: s.opts.FS.PathJoin(c.Data.Dir, coldFolder), CacheBytes: int64(size), Cores: runtime.GOMAXPROCS(0)}
 }

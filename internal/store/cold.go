@@ -26,7 +26,7 @@ var (
 	ErrBucket = errors.New("the records cannot be read from the bucket")
 )
 
-// ColdOptions configures a Cold. All but Logger and Background are required.
+// ColdOptions configures a Cold. Bucket, FS, Dir and Clock are required.
 type ColdOptions struct {
 	// Bucket returns the cluster's current bucket, or nil if there is none. It must not block.
 	Bucket func() bucket.Bucket
@@ -41,6 +41,10 @@ type ColdOptions struct {
 	Logger *slog.Logger
 	// Background runs a function that waits for the bucket; if nil, a new goroutine does.
 	Background func(func())
+	// Cores is the number of the node's cores, and Written returns the bytes of records that the node
+	// has applied so far. Loads give way to those records (cold_pace.go), unless Cores is 0.
+	Cores   int
+	Written func() uint64
 }
 
 // ColdStatus describes a node's reads from the bucket. The counts are totals since the start.
@@ -70,7 +74,7 @@ type Cold struct {
 	mu     sync.Mutex
 	closed bool
 	tables *blockcache.LRU[string, *objectTable]
-	blocks *blockcache.LRU[blockcache.Key, *objectBlock]
+	blocks *blockcache.LRU[blockcache.Key, *coldBlock]
 	// blocksUsedAt is the monotonic time at which a block was last requested or added.
 	blocksUsedAt time.Duration
 	// loads has the load of each table and block that is queued, running, or has just failed.
@@ -80,6 +84,7 @@ type Cold struct {
 	// ahead has the blocks that were read ahead and are still unused, and aheadBytes their size.
 	ahead      map[blockcache.Key]aheadBlock
 	aheadBytes int64
+	pace       pace
 	status     ColdStatus
 	nextLogAt  time.Duration
 }
@@ -98,7 +103,7 @@ func NewCold(o ColdOptions) *Cold {
 	return &Cold{
 		o: o, disk: blockcache.New(o.FS, o.Dir, o.CacheBytes),
 		tables: blockcache.NewLRU[string, *objectTable](coldTableMemory),
-		blocks: blockcache.NewLRU[blockcache.Key, *objectBlock](coldBlockMemory),
+		blocks: blockcache.NewLRU[blockcache.Key, *coldBlock](coldBlockMemory),
 		loads:  map[blockcache.Key]*load{}, ahead: map[blockcache.Key]aheadBlock{},
 	}
 }
@@ -133,15 +138,6 @@ func (c *Cold) LimitCache(growth int64) {
 	c.disk.SetLimit(min(max(c.disk.Size()+growth, 0), c.o.CacheBytes))
 }
 
-// EvictIdle frees the blocks in memory if none was used for a while. The cache on disk keeps its copies.
-func (c *Cold) EvictIdle() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.o.Clock.Mono()-c.blocksUsedAt >= coldIdleTimeout {
-		c.blocks.Shrink(0)
-	}
-}
-
 // Status returns the current status.
 func (c *Cold) Status() ColdStatus {
 	c.mu.Lock()
@@ -165,46 +161,6 @@ func (c *Cold) table(o *Object, noWait bool) (*objectTable, error) {
 		return nil, err
 	}
 	return l.table, nil
-}
-
-// block returns block i of an object. It may read the disk. Errors: those of obtain.
-func (c *Cold) block(o *Object, t *objectTable, i int, noWait bool) (*objectBlock, error) {
-	key := blockcache.Key{Object: o.Key, Block: i}
-	for tried := false; ; tried = true {
-		c.mu.Lock()
-		c.blocksUsedAt = c.o.Clock.Mono()
-		c.forgetAhead(key)
-		if b, ok := c.blocks.Get(key); ok {
-			c.mu.Unlock()
-			return b, nil
-		}
-		if tried || !c.disk.Has(key) {
-			break
-		}
-		c.mu.Unlock()
-		if b, err := o.decodeBlock(&t.blocks[i], c.disk.Get(key)); err == nil {
-			c.keep(key, b)
-			return b, nil
-		}
-		c.disk.Remove(key) // the cached copy is damaged, so the bucket's replaces it
-	}
-	l := c.need(o, t, i)
-	c.mu.Unlock()
-	if err := c.obtain(l, noWait); err != nil {
-		return nil, err
-	}
-	if b := l.blocks[i-l.first]; b != nil {
-		return b, nil
-	}
-	return c.block(o, t, i, noWait) // read-ahead found it damaged, which a load of its own will report
-}
-
-// keep adds a block to the cache in memory.
-func (c *Cold) keep(key blockcache.Key, b *objectBlock) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.blocksUsedAt = c.o.Clock.Mono()
-	c.blocks.Put(key, b, int64(cap(b.data)+cap(b.runs)*int(unsafe.Sizeof(Run{}))))
 }
 
 // keepTable adds a table to the cache in memory.

@@ -22,6 +22,16 @@ const (
 	// blocksPerLoad is how many blocks one request of read-ahead fetches.
 	blocksPerLoad = 4
 
+	// While producers write, loads get pacedBytesPerCore a second for each core, and catchUpFactor bytes for
+	// each byte that is written, of which at most maxPaceCredit are saved up.
+	pacedBytesPerCore = 48 << 20
+	catchUpFactor     = 2
+	maxPaceCredit     = 8 << 20
+	// producerPause is the time without a new record after which loads have their full speed again.
+	producerPause = 100 * time.Millisecond
+	// maxPacedWait bounds how long the pace delays a load that a reader needs.
+	maxPacedWait = 2 * time.Second
+
 	// coldBlockMemory and coldTableMemory bound the decoded blocks and tables, in bytes.
 	coldBlockMemory = 24 << 20
 	coldTableMemory = 8 << 20

@@ -9,6 +9,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/lib/clock"
 	"github.com/polylog-mq/polylog/internal/store/blockcache"
+	"github.com/polylog-mq/polylog/internal/store/bucket"
 )
 
 // load fetches the table of an object, or some consecutive blocks. It is queued, then runs, then
@@ -22,6 +23,8 @@ type load struct {
 	table      *objectTable
 	first, end int
 	timer      clock.Timer
+	// inMemory marks read-ahead that avoids the cache on disk.
+	inMemory bool
 
 	// Cold.mu guards these fields. needed means that a reader has asked for the load, and
 	// scheduled that a worker was started for it. cancel is set when the load starts to run.
@@ -29,17 +32,36 @@ type load struct {
 	cancel            context.CancelFunc
 	callbacks         []func()
 	finished          bool
+	// readers counts the readers that may still take one of the blocks.
+	readers int
 	// interrupted is the cause that was given to Cold.Interrupt, or nil.
 	interrupted error
 
 	// The results are valid once done is closed. An element of blocks is nil if it is damaged.
 	done   chan struct{}
-	blocks []*objectBlock
+	blocks []*coldBlock
 	err    error
 }
 
 func (l *load) key(block int) blockcache.Key {
 	return blockcache.Key{Object: l.object.Key, Block: block}
+}
+
+// size returns the bytes that the load fetches. For a table it is an estimate.
+func (l *load) size() int64 {
+	if l.first == tableBlock {
+		return objectTailBytes
+	}
+	last := &l.table.blocks[l.end-1]
+	return int64(last.pos + last.size - l.table.blocks[l.first].pos)
+}
+
+// releaseBlocks drops the load's references to its blocks once nobody can take them. Cold.mu is held.
+func (l *load) releaseBlocks() {
+	if l.finished && l.readers == 0 {
+		unref(l.blocks...)
+		l.blocks = nil
+	}
 }
 
 // need returns the load for a table or a block that a reader needs now. c.mu is held.
@@ -93,7 +115,7 @@ func (c *Cold) work() {
 	for {
 		c.mu.Lock()
 		l := c.next()
-		if l == nil {
+		if l == nil || !c.admit(l) {
 			c.mu.Unlock()
 			return
 		}
@@ -101,7 +123,7 @@ func (c *Cold) work() {
 	}
 }
 
-// next returns the queued load that may start now, or nil. c.mu is held.
+// next returns the queued load whose turn it is, or nil if none has a free slot. c.mu is held.
 func (c *Cold) next() *load {
 	switch {
 	case c.closed:
@@ -117,7 +139,7 @@ func (c *Cold) next() *load {
 func (l *load) await() error {
 	c := l.cold
 	c.mu.Lock()
-	if !c.closed && len(c.active) < maxLoads && slices.Contains(c.needed, l) {
+	if !c.closed && len(c.active) < maxLoads && slices.Contains(c.needed, l) && c.admit(l) {
 		l.run()
 		c.mu.Lock()
 		more := c.next() != nil // a load may be waiting for the slot
@@ -193,28 +215,21 @@ func (l *load) fetchTable(ctx context.Context) (bytes int, err error) {
 // that a damaged block does not make its neighbors unreadable.
 func (l *load) fetchBlocks(ctx context.Context) (bytes int, err error) {
 	c, infos := l.cold, l.table.blocks[l.first:l.end]
-	start, last := infos[0].pos, &infos[len(infos)-1]
-	data, err := c.fetch(ctx, &l.object, int64(start), int64(last.pos+last.size-start))
+	start := infos[0].pos
+	data, err := c.fetch(ctx, &l.object, int64(start), l.size())
 	if err != nil {
 		return 0, err
 	}
-	l.blocks = make([]*objectBlock, len(infos))
+	defer bucket.Recycle(data)
+	l.blocks = make([]*coldBlock, len(infos))
 	for i := range infos {
-		key, encoded := l.key(l.first+i), data[infos[i].pos-start:][:infos[i].size]
-		b, err := l.object.decodeBlock(&infos[i], encoded)
-		switch {
-		case err != nil && len(infos) == 1:
+		// Each block gets a buffer of its own, because the blocks are evicted one by one.
+		encoded := append(bucket.Buffer(int(infos[i].size)), data[infos[i].pos-start:][:infos[i].size]...)
+		if l.blocks[i], err = newColdBlock(&l.object, l.table, l.first+i, encoded); err == nil {
+			c.cache(l.blocks[i], l)
+		} else if len(infos) == 1 {
 			return 0, err
-		case err != nil:
-			continue
-		case len(infos) == 1:
-			c.disk.Put(key, encoded)
-			c.keep(key, b)
-		case !c.disk.Put(key, encoded):
-			b.data = slices.Clone(b.data) // must not keep the other blocks alive
-			c.keep(key, b)
 		}
-		l.blocks[i] = b
 	}
 	return len(data), nil
 }
@@ -244,6 +259,7 @@ func (l *load) finish(bytes int, err error) {
 	default:
 		l.forget()
 	}
+	l.releaseBlocks()
 	close(l.done)
 	c.mu.Unlock()
 	if report {
@@ -313,7 +329,7 @@ func (c *Cold) readAhead(objects []Object, finished int, filter uint64) {
 // queueAhead is readAhead with c.mu held. It skips the blocks that have none of the priorities in
 // filter.
 func (c *Cold) queueAhead(objects []Object, finished int, filter uint64) {
-	left := int64(minReaderAhead)
+	left, group := int64(minReaderAhead), c.aheadGroup()
 	for i := finished - 1; left < maxReaderAhead && i >= 0 && c.cached(blockcache.Key{Object: objects[0].Key, Block: i}); i-- {
 		left += 2 * objectBlockBytes
 	}
@@ -329,7 +345,7 @@ func (c *Cold) queueAhead(objects []Object, finished int, filter uint64) {
 		}
 		// Groups are aligned and are never cut short, so that each request is of full size.
 		for from < len(t.blocks) && left > 0 {
-			end := min(from-from%blocksPerLoad+blocksPerLoad, len(t.blocks))
+			end := min(from-from%group+group, len(t.blocks))
 			left -= int64(t.blocks[end-1].pos + t.blocks[end-1].size - t.blocks[from].pos)
 			if !c.queueGroup(o, t, from, end, filter) {
 				return
@@ -364,7 +380,7 @@ func (c *Cold) queueGroup(o *Object, t *objectTable, first, end int, filter uint
 		c.ahead[blockcache.Key{Object: o.Key, Block: i}] = aheadBlock{int64(t.blocks[i].size), c.o.Clock.Mono()}
 	}
 	c.aheadBytes += bytes
-	c.queue(o, t, first, last)
+	c.queue(o, t, first, last).inMemory = c.givingWay()
 	return true
 }
 

@@ -83,7 +83,8 @@ func (t *Tiered) open(i int, noWait bool) (o *openObject, err error) {
 	return o, err
 }
 
-func (o *openObject) block(i int) (*objectBlock, error) {
+// block returns a block, which the caller must release.
+func (o *openObject) block(i int) (*coldBlock, error) {
 	return o.cold.block(&o.Object, o.objectTable, i, o.noWait)
 }
 
@@ -142,7 +143,9 @@ func (r *coldRead) readObject(n int, _ Object) (more bool, err error) {
 		if err != nil {
 			return false, err
 		}
-		if r.readBlock(b); !r.full && info.last+1 < r.LocalStart {
+		r.readBlock(b.objectBlock)
+		r.Cold.release(b, !r.full && !r.dst.OnePriority)
+		if !r.full && info.last+1 < r.LocalStart {
 			r.Cold.readAhead(r.following(n, &o.Object), i, r.filter)
 		}
 	}
@@ -200,6 +203,7 @@ func (t *Tiered) FindID(from, limit record.Offset, id record.EntryID) (record.Of
 		if err != nil {
 			return false, err
 		}
+		defer t.Cold.release(b, false)
 		run := &b.runs[sort.Search(len(b.runs)-1, func(i int) bool { return b.runs[i].IDOf(b.runs[i].Last).Compare(id) >= 0 })]
 		at := run.Base
 		if run.FirstID.Compare(id) < 0 {
@@ -308,6 +312,7 @@ func (o *openObject) records(q *query, i int, ts int64, yield func(Found) bool) 
 	if err != nil {
 		return err
 	}
+	defer o.cold.release(b, false)
 	more, runs := true, b.runsFrom(q.from)
 	for j := 0; j < len(runs) && more && runs[j].Base < q.limit; j++ {
 		if runs[j].MaxTimestamp < ts {

@@ -25,6 +25,7 @@ func (s *Store) AddRuns(g record.ShardID, i record.Index, runs []Run) {
 	if l.runFile == nil || l.runFile.num != uint64(e.at.File) {
 		l.runFile = s.files.wal(e.at.File)
 	}
+	var bytes uint64
 	for n := range runs {
 		r := memRun{Run: runs[n], e: e}
 		if uint64(r.Pos)+uint64(r.Len) > uint64(e.size) || r.Len == 0 {
@@ -35,7 +36,9 @@ func (s *Store) AddRuns(g record.ShardID, i record.Index, runs []Run) {
 		}
 		r.Pos += uint32(e.at.Offset)
 		s.partitions.make(r.Partition).add(l.runFile, &r)
+		bytes += uint64(r.Len)
 	}
+	s.stats.RecordBytes.Add(bytes)
 }
 
 // shared reports whether a run adjacent to runs[n] points to the same body.

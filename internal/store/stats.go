@@ -7,6 +7,8 @@ type Stats struct {
 	// Appends counts calls of Append, Appended the bytes that they wrote to the WAL, and
 	// Flushes the group commits, each with one sync.
 	Appends, Appended, Flushes atomic.Uint64
+	// RecordBytes is the bytes of the records that AddRuns has made readable.
+	RecordBytes atomic.Uint64
 	// TailReads and FileReads are the bytes that Read served from memory and
 	// from files.
 	TailReads, FileReads atomic.Uint64

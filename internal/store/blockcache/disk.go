@@ -78,30 +78,30 @@ func (d *Disk) Has(key Key) bool {
 	return d.files.Has(key)
 }
 
-// Get returns a block's bytes, which the caller owns, or nil.
-func (d *Disk) Get(key Key) []byte {
+// Get returns a block's bytes, which the caller owns, or nil. It reads them into the result of buffer,
+// which must have at least the given capacity.
+func (d *Disk) Get(key Key, buffer func(capacity int) []byte) []byte {
 	d.mu.Lock()
 	f, ok := d.files.Get(key)
 	d.mu.Unlock()
 	if !ok {
 		return nil
 	}
-	data, err := d.read(f)
-	if err != nil {
+	data := buffer(f.size)[:f.size]
+	if err := d.read(f, data); err != nil {
 		d.Remove(key)
 		return nil
 	}
 	return data
 }
 
-func (d *Disk) read(f file) ([]byte, error) {
+func (d *Disk) read(f file, data []byte) error {
 	r, err := d.fs.Open(d.path(f))
 	if err != nil {
-		return nil, err
+		return err
 	}
-	data := make([]byte, f.size)
 	_, err = io.ReadFull(r, data)
-	return data, errors.Join(err, r.Close())
+	return errors.Join(err, r.Close())
 }
 
 // Put adds a block, and reports whether it could. If the write fails, the disk may be full, so

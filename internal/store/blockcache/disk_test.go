@@ -23,13 +23,13 @@ func TestEvictsLeastRecentlyUsed(t *testing.T) {
 	d := New(fs, "cache", 10)
 	d.Put(Key{"a", 0}, []byte("zero"))
 	d.Put(Key{"a", 1}, []byte("one"))
-	d.Get(Key{"a", 0})
+	d.Get(Key{"a", 0}, newBuffer)
 	d.Put(Key{"b", 0}, []byte("other"))
 	if d.Put(Key{"c", 0}, make([]byte, 11)) {
 		t.Error("a block above the limit was cached")
 	}
 	for key, want := range map[Key]string{{"a", 0}: "zero", {"a", 1}: "", {"b", 0}: "other", {"c", 0}: ""} {
-		if got := d.Get(key); string(got) != want {
+		if got := d.Get(key, newBuffer); string(got) != want {
 			t.Errorf("%v: %q, want %q", key, got, want)
 		}
 	}
@@ -51,7 +51,7 @@ func TestDeletesOnlyItsOwnOldFiles(t *testing.T) {
 	if got := files(t, fs); !slices.Equal(got, []string{"1.block", "notes.txt"}) {
 		t.Errorf("the folder has %q", got)
 	}
-	if got := old.Get(Key{"a", 1}); got != nil || old.Has(Key{"a", 1}) {
+	if got := old.Get(Key{"a", 1}, newBuffer); got != nil || old.Has(Key{"a", 1}) {
 		t.Errorf("a block whose file is gone: %q", got)
 	}
 }
@@ -94,3 +94,5 @@ func TestSetLimitFreesSpace(t *testing.T) {
 		t.Errorf("after a restart the folder has %q", files(t, fs))
 	}
 }
+
+func newBuffer(capacity int) []byte { return make([]byte, 0, capacity) }

@@ -171,7 +171,7 @@ func (f *folder) read(name string, offset, length int64) ([]byte, error) {
 	if rest := max(info.Size()-offset, 0); length < 0 || length > rest {
 		length = rest
 	}
-	data := make([]byte, length)
+	data := Buffer(int(length))[:length]
 	_, err = io.ReadFull(io.NewSectionReader(file, offset, length), data)
 	return data, err
 }

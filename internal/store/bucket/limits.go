@@ -15,8 +15,9 @@ const (
 	lastRetryPause  = 5 * time.Second
 	// maxReservedBytes bounds the memory that a response's stated length alone can allocate.
 	maxReservedBytes = 256 << 20
-	// minRecycledBytes is the size from which the memory of an object is reused.
-	minRecycledBytes = 16 << 20
+	// Buffers are reused by size, in multiples of bufferStep. From largeBufferBytes on they share one pool.
+	bufferStep       = 128 << 10
+	largeBufferBytes = 16 << 20
 	// roleTimeout bounds a request for the keys of a role.
 	roleTimeout = 10 * time.Second
 )

@@ -217,7 +217,7 @@ func (b *s3) Get(ctx context.Context, key string, offset, length int64) ([]byte,
 		return nil, b.explain("reading", key, errors.New("the store did not return the requested range"))
 	}
 	// The HTTP client fails the read if the body is shorter than its Content-Length.
-	data := bytes.NewBuffer(make([]byte, 0, min(max(info.Size, 0), length, maxReservedBytes)+bytes.MinRead))
+	data := bytes.NewBuffer(Buffer(int(min(max(info.Size, 0), length, maxReservedBytes)) + bytes.MinRead))
 	if _, err := data.ReadFrom(io.LimitReader(body, length)); err != nil {
 		return nil, b.explain("reading", key, err)
 	}
