@@ -48,14 +48,14 @@ func (f *flush) end(err error) {
 	}
 }
 
-// retry calls next with a longer delay than the last, after that delay, unless the flush has ended.
-func (f *flush) retry(last time.Duration, next func(delay time.Duration)) {
-	delay := nextDelay(last)
+// retry calls next after a pause, unless the flush has ended. waited is the sum of the pauses so far.
+func (f *flush) retry(waited time.Duration, next func(waited time.Duration)) {
+	delay := min(max(waited/flushPollDivisor, firstRetryDelay), retryDelay)
 	f.rt.opts.Clock.AfterFunc(delay, func() {
 		if f.rt.closed.Load() {
 			f.end(broker.ErrClosed)
 		} else if !f.ended.Load() {
-			next(delay)
+			next(waited + delay)
 		}
 	})
 }
@@ -79,10 +79,10 @@ func (f *flush) job() *Job {
 }
 
 // begin waits until the job has a task for every partition that exists now.
-func (f *flush) begin(delay time.Duration) {
+func (f *flush) begin(waited time.Duration) {
 	f.rt.Ask(CurrentDefinitions{}, func(_ Answer, err error) {
 		if err != nil {
-			f.retry(delay, f.begin)
+			f.retry(waited, f.begin)
 			return
 		}
 		j := f.job()
@@ -96,7 +96,7 @@ func (f *flush) begin(delay time.Duration) {
 			return nil
 		})
 		if err != nil {
-			f.retry(delay, f.begin)
+			f.retry(waited, f.begin)
 			return
 		}
 		f.flushFrom(j, 0)
@@ -132,7 +132,7 @@ type shardFlush struct {
 	outboxEnds map[record.PartitionID]record.Offset
 }
 
-func (s *shardFlush) poll(delay time.Duration) {
+func (s *shardFlush) poll(waited time.Duration) {
 	if s.job() == nil {
 		return
 	}
@@ -144,7 +144,7 @@ func (s *shardFlush) poll(delay time.Duration) {
 		if err == nil && s.complete(a.Tasks) {
 			s.flushed()
 		} else {
-			s.retry(delay, s.poll)
+			s.retry(waited, s.poll)
 		}
 	})
 }

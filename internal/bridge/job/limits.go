@@ -59,6 +59,9 @@ const (
 	// A retry waits for firstRetryDelay, then twice as long each time, up to retryDelay.
 	firstRetryDelay = 2 * time.Millisecond
 	retryDelay      = 100 * time.Millisecond
+	// The pause between two polls of a flush is the time that it has waited, divided by flushPollDivisor,
+	// within the same bounds. With doubling pauses a flush could take twice as long as its work.
+	flushPollDivisor = 16
 	// errorDelay is the pause after an error that is unlikely to pass soon.
 	errorDelay = 2 * time.Second
 	// recheckDelay gathers changes of topics and permissions into one check by each task.

@@ -228,11 +228,7 @@ func (a *attempt) end(r *runner, err error) {
 		a.delay = 0
 		return
 	}
-	a.delay = nextDelay(a.delay)
+	a.delay = min(max(2*a.delay, firstRetryDelay), retryDelay)
 	a.notBefore = r.now + a.delay
 	r.reached(a.notBefore)
-}
-
-func nextDelay(last time.Duration) time.Duration {
-	return min(max(2*last, firstRetryDelay), retryDelay)
 }
