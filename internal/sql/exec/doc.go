@@ -27,6 +27,7 @@
 //
 // What a task emits for a given order of input rows does not depend on the size of batches or on
 // where commits fall, except that a sink merges a table's changes to one key within a commit.
+// An aggregation may skip the results that would be merged away, and so does not count their errors.
 //
 // The bytes of rows, marks and positions are specified in docs/format/sql-exchange.md.
 package exec

@@ -20,8 +20,10 @@ type aggregateCall struct {
 	*function.Aggregate
 	nodes    []*expr.Node
 	distinct bool
-	args     []types.Value
-	state    []byte
+	// counted is the column that a COUNT over a stream counts, or -1. A row with NULL there is skipped early.
+	counted int
+	args    []types.Value
+	state   []byte
 }
 
 // group holds the group that an aggregation is working on, and is what the aggregations with and
@@ -79,13 +81,18 @@ func bindAggregate(call plan.Call, ofTable bool, settings *plan.Settings) (aggre
 	if err != nil {
 		return aggregateCall{}, err
 	}
+	counted := -1
 	switch call.Function {
+	case "COUNT":
+		if !ofTable && len(args) == 1 && args[0].Const == nil {
+			counted = call.Args[0].Index
+		}
 	case "COLLECT_LIST":
 		bound.Limit = settings.CollectListLimit
 	case "COLLECT_SET":
 		bound.Limit = settings.CollectSetLimit
 	}
-	return aggregateCall{Aggregate: bound, nodes: call.Args, distinct: call.Distinct, args: make([]types.Value, len(args))}, nil
+	return aggregateCall{Aggregate: bound, nodes: call.Args, distinct: call.Distinct, counted: counted, args: make([]types.Value, len(args))}, nil
 }
 
 // appendPosition stores the number of rows so far, which orders them for LATEST_BY_OFFSET.
@@ -164,6 +171,9 @@ func (g *group) apply(b *batch, row, change int, seen distinctValues) {
 	g.time = max(g.time, b.time[row])
 	for i := range g.calls {
 		call := &g.calls[i]
+		if call.counted >= 0 && b.columns[call.counted].Null[row] {
+			continue
+		}
 		for j, n := range call.nodes {
 			if n.Op == expr.OpColumn {
 				b.columns[n.Index].Load(&call.args[j], row)

@@ -34,12 +34,16 @@ type groupBy struct {
 	// and until is 0 unless that is a correction.
 	pastCounts  *timelines
 	from, until int64
+	// mayHold is the result of mayHoldChanges. held is nil until it is needed, and has no rows between batches.
+	mayHold bool
+	held    *heldChanges
 
 	groupKey, distinctKey []byte
 }
 
 func newGroupBy(g *group, position []byte) *groupBy {
 	o := &groupBy{group: g, groups: g.c.state.Space(groupsSpace), distinct: g.c.state.Space(distinctSpace)}
+	o.mayHold = mayHoldChanges(g.c, g.step)
 	if g.step.Corrections {
 		o.past, position = newTimelines(g.c, pastGroupsSpace, position)
 		o.pastCounts, _ = newTimelines(g.c, pastCountsSpace, position)
@@ -79,6 +83,7 @@ func (o *groupBy) process(_ int, b *batch) (taken int, err error) {
 			o.update(b, retracted, added)
 		}
 	}
+	o.emitHeld(b)
 	return taken, nil
 }
 
@@ -104,6 +109,10 @@ func (o *groupBy) change(b *batch, retracted, added int, before []byte, time int
 	if before == nil && added < 0 {
 		return nil
 	}
+	holds := o.holds(before)
+	if !holds {
+		o.emitHeld(b)
+	}
 	o.load(before)
 	o.time = max(o.time, time)
 	o.c.checkOrder(b.time[max(retracted, added)], o.time)
@@ -114,7 +123,9 @@ func (o *groupBy) change(b *batch, retracted, added int, before []byte, time int
 		o.apply(b, added, +1, o)
 	}
 	after, ok := o.encode()
-	if ok {
+	if ok && holds {
+		o.hold(b, added)
+	} else if ok {
 		o.setKey(o.groupKey)
 		o.emitPut(before, b.headers[max(retracted, added)])
 	}
@@ -160,7 +171,11 @@ func (o *groupBy) resume() (more bool, err error) {
 
 func (o *groupBy) bufferBytes(free bool) int {
 	if free {
-		o.groupKey = nil // it points into an inbox's buffer
+		o.groupKey, o.held = nil, nil // the key points into an inbox's buffer
 	}
-	return o.group.bufferBytes(free) + release(free, &o.distinctKey)
+	n := o.group.bufferBytes(free) + release(free, &o.distinctKey)
+	if o.held != nil {
+		n += 2*heldSlots + 8*cap(o.held.rows)
+	}
+	return n
 }

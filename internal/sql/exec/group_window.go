@@ -123,7 +123,9 @@ func (o *windows) process(_ int, b *batch) (taken int, err error) {
 
 // updateRest adds a row to the windows of o.rest until the step is full, and reports whether none is left.
 func (o *windows) updateRest(b *batch, row int) (done bool) {
-	o.setKey(b.key[row])
+	if !o.step.Final {
+		o.setKey(b.key[row])
+	}
 	for o.rest.count > 0 {
 		o.rest.count--
 		if o.update(b, row, o.rest.last-o.rest.count*o.window.Advance); o.c.full() {

@@ -9,7 +9,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/codec"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/sql/plan"
-	"github.com/polylog-mq/polylog/internal/sql/types"
 )
 
 // inbox holds the rows and marks of one sender.
@@ -363,15 +362,12 @@ func (in *inbox) take(b *batch, keys int) {
 func (b *batch) addEncoded(kind rowKind, r *record.Record, keys int, src []byte) (rest []byte) {
 	b.add(kind, r.Timestamp, r.Headers)
 	b.key = append(b.key, r.Key)
-	var v types.Value
 	key := r.Key
 	for _, column := range b.columns[:keys] {
-		v, key = types.ReadValue(key)
-		column.Append(v)
+		key = column.AppendDecoded(key)
 	}
 	for _, column := range b.columns[keys:] {
-		v, src = types.ReadValue(src)
-		column.Append(v)
+		src = column.AppendDecoded(src)
 	}
 	return src
 }

@@ -72,6 +72,9 @@ const (
 	scansPerRead  = 64
 	// mergeBytes is the size at which a sink writes the changes that it holds back for merging.
 	mergeBytes = 1 << 20
+	// heldGroupBytes is the largest group whose result waits for the end of its batch, and heldSlots the size of their index.
+	heldGroupBytes = 1 << 10
+	heldSlots      = 1 << 10
 )
 
 // Intervals, in ms.

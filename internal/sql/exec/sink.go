@@ -34,7 +34,7 @@ func newSinkWriter(c *taskContext) (w *sinkWriter, err error) {
 	if s.KeyFormat.Window != "" {
 		w.firstValue += 2
 	}
-	if s.Table && !c.plan.Settings.EveryChange {
+	if mergesChanges(c.plan) {
 		w.changes = &changeBuffer{latest: map[uint32]int{}}
 	}
 	if w.key, err = newKeyEncoder(c); err != nil {
@@ -47,6 +47,11 @@ func newSinkWriter(c *taskContext) (w *sinkWriter, err error) {
 	}
 	w.timestamp, err = newTimestampColumn(s.Timestamp, c.stage.Output())
 	return w, err
+}
+
+// mergesChanges reports whether a query has a sink that merges the changes of a key within a commit.
+func mergesChanges(p *plan.Plan) bool {
+	return p.Sink != nil && p.Sink.Table && !p.Settings.EveryChange
 }
 
 // newKeyEncoder returns the encoder of the sink's keys, or nil if it has no key columns.

@@ -1,7 +1,6 @@
 package store
 
 import (
-	"cmp"
 	"math"
 	"slices"
 )
@@ -20,8 +19,18 @@ type Buckets struct {
 	expiry  int64    // buckets before this time have expired
 }
 
+// search is a binary search for a bucket. It runs for each window of each row, where the calls of
+// slices.BinarySearchFunc would cost more than the comparisons.
 func (b *Buckets) search(time int64) (int, bool) {
-	return slices.BinarySearchFunc(b.buckets, time, func(s *Space, time int64) int { return cmp.Compare(s.time, time) })
+	low, high := 0, len(b.buckets)
+	for low < high {
+		if middle := (low + high) / 2; b.buckets[middle].time < time {
+			low = middle + 1
+		} else {
+			high = middle
+		}
+	}
+	return low, low < len(b.buckets) && b.buckets[low].time == time
 }
 
 // bucket returns a bucket, or nil if it does not exist.

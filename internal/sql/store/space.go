@@ -11,6 +11,9 @@ type Space struct {
 	prefix []byte // what precedes a key in the changelog
 	time   int64  // of a bucket
 
+	// found is the slot of the last Get, which a Put of the same key usually follows. It may be out of date.
+	found int
+
 	dirty []ref
 	// oldest is a changelog offset at or before the first record that the Space still needs.
 	oldest int64
@@ -32,8 +35,8 @@ const spaceOverhead = 320
 // is next put or deleted.
 func (s *Space) Get(key []byte) (value []byte, found bool) {
 	hash := s.hash(key)
-	_, e := s.find(key, hash)
-	if e == nil {
+	slot, e := s.find(key, hash)
+	if s.found = slot; e == nil {
 		if !s.mayBeInCopy(key) {
 			return nil, false
 		}
@@ -47,8 +50,11 @@ func (s *Space) Get(key []byte) (value []byte, found bool) {
 
 // Put sets a key's value, in place if it fits.
 func (s *Space) Put(key, value []byte) {
-	hash := s.hash(key)
-	slot, e := s.find(key, hash)
+	slot, e, hash := s.found, s.entryIn(s.found, key), uint64(0) // only a new entry needs the hash
+	if e == nil {
+		hash = s.hash(key)
+		slot, e = s.find(key, hash)
+	}
 	if s.order != nil && (e == nil || e.has(flagDeleted)) {
 		s.order.add(key)
 	}

@@ -121,6 +121,16 @@ func (t *table) find(key []byte, hash uint64) (int, entry) {
 	}
 }
 
+// entryIn returns a key's entry if the given slot exists and holds it, and otherwise nil.
+func (t *table) entryIn(slot int, key []byte) entry {
+	if slot < len(t.slots) && t.slots[slot] != 0 {
+		if e := t.entry(t.refAt(slot)); bytes.Equal(e.key(), key) {
+			return e
+		}
+	}
+	return nil
+}
+
 // insert adds a key that the table does not have, without flags and with stamp 0.
 func (t *table) insert(key, value []byte, hash uint64) (int, entry) {
 	if t.count++; t.count > len(t.slots)/4*3 {

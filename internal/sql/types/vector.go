@@ -1,6 +1,9 @@
 package types
 
-import "slices"
+import (
+	"encoding/binary"
+	"slices"
+)
 
 // BatchRows is the most rows that operators pass on at a time.
 const BatchRows = 1024
@@ -95,6 +98,19 @@ func (v *Vector) Append(x Value) {
 	} else {
 		v.Ints = append(v.Ints, x.Int)
 	}
+}
+
+// AppendDecoded adds a row with the value that ReadValue finds in src, and returns the bytes after it.
+func (v *Vector) AppendDecoded(src []byte) (rest []byte) {
+	if len(src) > 0 && src[0] == tagVarint && !v.holdsBytes { // the common case needs no Value: see Load
+		if i, n := binary.Varint(src[1:]); n > 0 {
+			v.Null, v.Ints = append(v.Null, false), append(v.Ints, i)
+			return src[1+n:]
+		}
+	}
+	x, rest := ReadValue(src)
+	v.Append(x)
+	return rest
 }
 
 // AppendCopy adds a row whose bytes are copied into an arena.
