@@ -321,6 +321,12 @@ func (b *Broker) Help() (helped bool) { return b.opts.Host.Help() }
 // HelpWith is Help for the operations that start begins; see replica.Host.HelpWith.
 func (b *Broker) HelpWith(start func()) { b.opts.Host.HelpWith(start) }
 
+// NoteRequest records that a client has sent a request, so that jobs return the cores that they have borrowed.
+func (b *Broker) NoteRequest() { b.node.NoteRequest() }
+
+// TakeRequested reports whether a client has sent a request, or a producer's records were applied, since the last call.
+func (b *Broker) TakeRequested() bool { return b.node.TakeRequested() }
+
 // Health returns the state of this node's store and memory.
 func (b *Broker) Health() shard.Health { return b.node.Health() }
 

@@ -38,7 +38,7 @@ func (s *Server) newHTTPServer(h http.Handler) *http.Server {
 	versions.SetHTTP2(true)
 	versions.SetUnencryptedHTTP2(true)
 	server := &http.Server{
-		Handler: listen.Recover(paced(budgeted(h, s.Budget()), httpBodyTime), s.log), ConnContext: listen.WithConn,
+		Handler: listen.Recover(paced(budgeted(s.noted(h), s.Budget()), httpBodyTime), s.log), ConnContext: listen.WithConn,
 		Protocols:         versions,
 		HTTP2:             &http.HTTP2Config{WriteByteTimeout: httpWriteTime},
 		ReadHeaderTimeout: httpHeaderTime, IdleTimeout: httpIdleTime, MaxHeaderBytes: httpHeaderBytes,
@@ -46,6 +46,16 @@ func (s *Server) newHTTPServer(h http.Handler) *http.Server {
 	}
 	listen.LogErrors(server, s.log)
 	return server
+}
+
+// noted reports each request to the broker, once there is one.
+func (s *Server) noted(h http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if b := s.Broker(); b != nil {
+			b.NoteRequest()
+		}
+		h.ServeHTTP(w, r)
+	})
 }
 
 // httpService adapts an HTTP server to the service interface.

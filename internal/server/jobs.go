@@ -2,6 +2,7 @@ package server
 
 import (
 	"cmp"
+	"runtime"
 
 	"github.com/polylog-mq/polylog/internal/bridge/connect"
 	"github.com/polylog-mq/polylog/internal/bridge/job"
@@ -46,7 +47,7 @@ func (s *Server) runJobs() {
 	paused := s.Broker().Metadata.Backup().Paused
 	jobs := job.Start(job.Options{
 		Broker: s.Broker(), Kinds: s.jobKinds(), Clock: s.opts.Clock, Logger: s.log, Memory: s.jobMemory, Peers: s.Calls(),
-		Workers: c.Workers, Paused: c.Paused, Deferred: paused,
+		Workers: c.Workers, Cores: runtime.GOMAXPROCS(0), Paused: c.Paused, Deferred: paused,
 	})
 	s.connectors.Load().Start(jobs)
 	s.jobs.Store(jobs)

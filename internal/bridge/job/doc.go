@@ -20,7 +20,7 @@
 // A node has a runner for a task for as long as it has a voting replica of the task's home shard.
 // Sinks may be in any shard. So may sources, but those of the home shard are read fastest (foreign.go).
 //
-// Tasks are passive. They run in turns on a few workers, which exist only while there is work. All
-// time comes from Options.Clock and all concurrency from Options.Go, so the simulator can run the
-// runtime on one goroutine.
+// Tasks are passive. They run in turns on a few workers, which exist only while there is work, and
+// on more while clients are idle (borrow.go). All time comes from Options.Clock and, without
+// Options.Cores, all concurrency from Options.Go, so the simulator can run the runtime on one goroutine.
 package job

@@ -18,6 +18,8 @@ const (
 	statelessCommitBytes = 256 << 10
 	// stepTime is how long a task may run before it yields its worker.
 	stepTime = 2 * time.Millisecond
+	// clientPause is how long clients must have sent nothing before jobs borrow their cores.
+	clientPause = 10 * time.Millisecond
 	// commitInterval is how long a busy task gathers a commit.
 	commitInterval = 100 * time.Millisecond
 	// batchBytes is the size at which an output starts a new batch.

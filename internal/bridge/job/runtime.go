@@ -28,6 +28,8 @@ type Options struct {
 	Peers Peers
 	// Workers bounds the tasks that run at once. Default: half the cores, at least one.
 	Workers int
+	// Cores replaces that bound while clients are idle (borrow.go). It is ignored if Workers is set.
+	Cores int
 	// Paused makes this node run no task or standby, and forward no outbox.
 	Paused bool
 	// Deferred has the same effect as Paused until Begin is called.
@@ -54,6 +56,7 @@ type Runtime struct {
 	// recheck is the timer of a pending DefinitionsChanged, or nil.
 	recheck clock.Timer
 	workers
+	borrowing
 	pool pool
 	// suspensions has the jobs that are suspended at this node, or recently were.
 	suspensions map[ID]*suspension
@@ -62,6 +65,9 @@ type Runtime struct {
 // Start returns a running runtime. A broker can have only one. Without jobs it has no goroutine
 // and no timer.
 func Start(o Options) *Runtime {
+	if o.Workers != 0 {
+		o.Cores = 0
+	}
 	o.Workers = cmp.Or(o.Workers, max(runtime.GOMAXPROCS(0)/2, 1))
 	o.CommitBytes = cmp.Or(o.CommitBytes, DefaultCommitBytes)
 	o.InboxBytes = cmp.Or(o.InboxBytes, DefaultInboxBytes)

@@ -11,7 +11,7 @@ type workers struct {
 	// ready lists the jobs that have a waiting runner, next first. queues has the same by id.
 	ready  []*jobQueue
 	queues map[ID]*jobQueue
-	// started counts the workers, and turns the workers that are inside a turn.
+	// started counts the workers except borrowers, and turns all workers that are inside a turn.
 	started, turns int
 	turnEnded      sync.Cond
 }
@@ -28,10 +28,19 @@ func (rt *Runtime) schedule(r *runner) {
 		return // endTurn queues it
 	}
 	rt.enqueue(r)
-	if rt.started < rt.opts.Workers {
-		rt.started++
-		rt.opts.Go(rt.work)
+	if !rt.startWorker() {
+		rt.startBorrower()
 	}
+}
+
+// startWorker starts a worker unless all are running, and reports whether it did. mu is held.
+func (rt *Runtime) startWorker() bool {
+	if rt.started == rt.opts.Workers {
+		return false
+	}
+	rt.started++
+	rt.opts.Go(rt.work)
+	return true
 }
 
 func (rt *Runtime) enqueue(r *runner) {
@@ -45,25 +54,34 @@ func (rt *Runtime) enqueue(r *runner) {
 
 // work runs turns until no runner waits.
 func (rt *Runtime) work() {
-	for {
-		r, events := rt.beginTurn()
-		if r == nil {
-			return
-		}
-		unused := r.turn(events)
-		rt.Allocated(r.memory.grown) // within the turn, so that Close waits for it
-		if rt.endTurn(r, unused) {
-			r.close()
-		}
+	for rt.runTurn(false) {
 		runtime.Gosched() // the shards' loops may be waiting for this core
 	}
 }
 
+// runTurn runs the next turn. If it returns false, there was none and the worker ends.
+func (rt *Runtime) runTurn(borrower bool) bool {
+	r, events := rt.beginTurn(borrower)
+	if r == nil {
+		return false
+	}
+	unused := r.turn(events)
+	rt.Allocated(r.memory.grown) // within the turn, so that Close waits for it
+	if rt.endTurn(r, unused, borrower) {
+		r.close()
+	}
+	return true
+}
+
 // beginTurn returns the next runner with its pending events. If it returns nil, the worker ends.
-func (rt *Runtime) beginTurn() (*runner, []func()) {
+func (rt *Runtime) beginTurn(borrower bool) (*runner, []func()) {
 	rt.mu.Lock()
 	defer rt.mu.Unlock()
-	if rt.closed.Load() || len(rt.ready) == 0 {
+	switch idle := rt.closed.Load() || len(rt.ready) == 0; {
+	case borrower && (idle || !rt.mayBorrow()):
+		rt.borrowers--
+		return nil, nil
+	case idle:
 		rt.started--
 		return nil, nil
 	}
@@ -78,12 +96,15 @@ func (rt *Runtime) beginTurn() (*runner, []func()) {
 	r.events, r.wanted, r.inTurn = nil, false, true
 	rt.turns++
 	rt.beginMemory(r)
+	if len(rt.ready) > 0 {
+		rt.startBorrower()
+	}
 	return r, events
 }
 
 // endTurn queues the runner again if it is wanted. Otherwise it removes an unused runner, and
 // reports that.
-func (rt *Runtime) endTurn(r *runner, unused bool) (removed bool) {
+func (rt *Runtime) endTurn(r *runner, unused, borrower bool) (removed bool) {
 	rt.mu.Lock()
 	defer rt.mu.Unlock()
 	r.inTurn = false
@@ -94,6 +115,9 @@ func (rt *Runtime) endTurn(r *runner, unused bool) (removed bool) {
 	case r.wanted || r.again:
 		r.wanted = true
 		rt.enqueue(r)
+		if borrower { // it may end, and the other workers may have ended during its turn
+			rt.startWorker()
+		}
 	case unused:
 		r.removed = true
 		delete(rt.runners, r.key)

@@ -21,6 +21,7 @@ func (s *Shard) applyAppend(e *replica.Entry, payload []byte, end int) error {
 	if err != nil {
 		return err
 	}
+	s.node.NoteRequest() // producers also wait for followers, which never see their requests
 	if targets.len() == 0 {
 		s.locals.nextAppend()
 	}

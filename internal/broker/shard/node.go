@@ -72,6 +72,7 @@ type Node struct {
 	budget      *budget
 	health      *healthCache
 	closed      atomic.Bool
+	requested   atomic.Bool // see NoteRequest
 	links       atomicptr.Pointer[Links]
 	connected   sync.Map // record.NodeID to the monotonic time at which it connected
 	stalledAt   sync.Map // record.NodeID to the monotonic time at which its latest stall ended
@@ -242,6 +243,17 @@ func (n *Node) Admit(bytes int) error {
 
 // Release returns the bytes that Admit charged.
 func (n *Node) Release(bytes int) { n.budget.release(bytes) }
+
+// NoteRequest records that the node is working for a client. It is called for every request, so it
+// writes the shared flag only if that changes.
+func (n *Node) NoteRequest() {
+	if !n.requested.Load() {
+		n.requested.Store(true)
+	}
+}
+
+// TakeRequested reports whether NoteRequest was called since the last call.
+func (n *Node) TakeRequested() bool { return n.requested.Load() && n.requested.Swap(false) }
 
 // Explain translates an error of the store or the replica for clients.
 func (n *Node) Explain(err error) error {

@@ -34,6 +34,9 @@ type exchange struct {
 
 // ServeHTTP implements http.Handler.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if s.opts.OnRequest != nil {
+		s.opts.OnRequest()
+	}
 	memory := listen.OpenRequest(s.opts.Budget, r)
 	defer memory.Close()
 	x := &exchange{s: s, w: w, r: r, memory: memory, in: s.buffers.get(&memory.Requests), out: s.buffers.get(&memory.Answers)}

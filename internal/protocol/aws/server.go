@@ -20,6 +20,8 @@ type Options struct {
 	// Budget bounds the memory of requests and responses. If it is nil, the server creates its
 	// own budget.
 	Budget *budget.Budget
+	// OnRequest, if not nil, is called at the start of each request.
+	OnRequest func()
 	// Keys, if not nil, knows the access keys.
 	Keys Keys
 	// LocalHosts are further host names under which a client counts as local; see listen.Caller.

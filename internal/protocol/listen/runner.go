@@ -58,6 +58,8 @@ type Helper interface {
 	// without being woken, and reports whether it did. Responses may be produced before it
 	// returns.
 	Help() bool
+	// NoteRequest records that a client has sent something.
+	NoteRequest()
 }
 
 // NewRunner returns a Runner. A client that sends more than largeRead bytes at a time is
@@ -88,6 +90,7 @@ func (r *Runner) Close() {
 
 // onPoll is called by the poller.
 func (r *Runner) onPoll(b []byte, alone bool) bool {
+	r.broker.NoteRequest()
 	r.Polled = true
 	n, more := r.handle(b, alone)
 	r.Polled = false
@@ -100,6 +103,7 @@ func (r *Runner) onPoll(b []byte, alone bool) bool {
 
 // Read notes that the connection's own goroutine has read n bytes at a time.
 func (r *Runner) Read(n int) {
+	r.broker.NoteRequest()
 	if n > r.largeRead {
 		r.readsLeft = keepReads
 	} else if r.readsLeft > 0 {

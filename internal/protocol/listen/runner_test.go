@@ -9,7 +9,8 @@ import (
 // stepper is a Helper whose Help returns false while busy is set.
 type stepper struct{ busy bool }
 
-func (s *stepper) Help() bool { return !s.busy }
+func (s *stepper) Help() bool   { return !s.busy }
+func (s *stepper) NoteRequest() {}
 
 // lentOnce hands the socket to the poller, and returns the bytes that the poller read but did
 // not handle.

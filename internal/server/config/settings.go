@@ -122,7 +122,7 @@ var nodeSettings = []setting{
 		func(c *Config) any { return &c.Jobs.Memory }, amount,
 	},
 	{
-		"jobs.workers", "threads that run jobs, such as persistent SQL queries; 0: half the cores, at least one",
+		"jobs.workers", "threads that run jobs, such as persistent SQL queries; 0: half the cores, at least one, and all while clients are idle",
 		func(c *Config) any { return &c.Jobs.Workers }, between(0, 1024),
 	},
 	{
