@@ -103,7 +103,7 @@ func (p *Partition) appendInSequence(a *Append) bool {
 		x.onlyTarget[0] = Target{Partition: p.id}
 		x.targets, x.info = x.onlyTarget[:], BatchInfo{TTL: -1, Bytes: int64(len(x.batch))}
 	}
-	s.proposalQueue.submit(&sequencedCommand{pub: x, shard: s, local: x, client: client})
+	s.proposalQueue.submit(sequencedCommand{pub: x, shard: s, local: x, client: client})
 	return true
 }
 
@@ -186,7 +186,8 @@ type appendProposal struct {
 // publish: the Gate may refuse the batch, and the size of the records' bodies counts toward the
 // limit.
 func (p *appendProposal) targetQueue() error {
-	p.toQueue, p.targets, p.info = true, []Target{{Partition: p.partition.id}}, BatchInfo{TTL: -1}
+	p.onlyTarget[0] = Target{Partition: p.partition.id}
+	p.toQueue, p.targets, p.info = true, p.onlyTarget[:], BatchInfo{TTL: -1}
 	return record.Records(p.batch, func(r record.Record) error {
 		p.info.Bytes += int64(len(r.Value))
 		return nil

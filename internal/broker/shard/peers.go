@@ -113,21 +113,30 @@ func (n *Node) Received(from record.NodeID, body []byte) error {
 	if err != nil {
 		return fmt.Errorf("message from node %d: %w", from, err)
 	}
-	m := n.member(id)
-	switch {
+	switch m := n.member(id); {
 	case m == nil: // the sender retries
-	case x.typ >= msgLeader:
-		if s := n.Shard(id); s != nil {
-			s.Post(func() { s.handleRemoteMessage(from, x) })
-		}
-	case x.typ == msgProposalQueueNext:
-		m.Post(func() { m.proposalQueue.handleNext(from, x) })
-	case x.typ == msgAwaitApplied || x.typ == msgApplied:
-		m.Post(func() { m.handleAwaitMessage(from, x) })
+	case x.typ == msgProposalQueueCommand:
+		m.postCommand(from, &x)
 	default:
-		m.Post(func() { m.handleProposalQueueMessage(from, x) })
+		m.postMessage(from, new(x))
 	}
 	return nil
+}
+
+// postMessage passes any message but a command to the group's loop.
+func (m *Member) postMessage(from record.NodeID, x *peerMessage) {
+	switch x.typ {
+	case msgProposalQueueOpen:
+		m.Post(func() { m.handleOpen(from, x) })
+	case msgProposalQueueNext:
+		m.Post(func() { m.proposalQueue.handleNext(from, x) })
+	case msgAwaitApplied, msgApplied:
+		m.Post(func() { m.handleAwaitMessage(from, x) })
+	default:
+		if s := m.node.Shard(m.id); s != nil {
+			s.Post(func() { s.handleRemoteMessage(from, x) })
+		}
+	}
 }
 
 // forwardToPeerHandler hands a message to a PeerHandler.
@@ -167,12 +176,20 @@ func (n *Node) members() (all []*Member) {
 
 // send hands a message to another node.
 func (n *Node) send(to record.NodeID, id record.ShardID, x *peerMessage) bool {
-	l := atomicptr.Load(&n.links)
-	return l != nil && (*l).Work(to, 0, uint32(id), x.appendTo(make([]byte, 0, peerHeaderBytes+len(x.body)), id))
+	return n.sendEncoded(to, id, x.appendTo(make([]byte, 0, peerHeaderBytes+len(x.body)), id))
 }
 
-// peerHeaderBytes is the usual size of an encoded peerMessage without its body.
-const peerHeaderBytes = 24
+func (n *Node) sendEncoded(to record.NodeID, id record.ShardID, message []byte) bool {
+	l := atomicptr.Load(&n.links)
+	return l != nil && (*l).Work(to, 0, uint32(id), message)
+}
+
+// peerHeaderBytes is the usual size of an encoded peerMessage without its body, and
+// publishHeaderBytes that of an append command without its targets, conditions and batch.
+const (
+	peerHeaderBytes    = 24
+	publishHeaderBytes = 24
+)
 
 // peerMessage is a message between two members of a group: between a proposal queue and the
 // leader, or for AwaitMembers.
@@ -226,9 +243,9 @@ func (x *peerMessage) appendTo(dst []byte, id record.ShardID) []byte {
 	return append(dst, x.body...)
 }
 
-func parsePeerMessage(b []byte) (id record.ShardID, x *peerMessage, err error) {
+func parsePeerMessage(b []byte) (id record.ShardID, x peerMessage, err error) {
 	r := codec.NewReader(b)
-	x = &peerMessage{typ: r.Byte()}
+	x.typ = r.Byte()
 	id = record.ShardID(r.Uvarint(math.MaxUint32))
 	x.incarnation, x.attachment, x.number = r.Uvarint(math.MaxUint64), r.Uvarint(math.MaxUint64), r.Uvarint(math.MaxUint64)
 	switch x.typ {
@@ -250,18 +267,20 @@ func parsePeerMessage(b []byte) (id record.ShardID, x *peerMessage, err error) {
 	return id, x, err
 }
 
-// commandMessage returns the message that forwards a command to the leader.
-func (l *proposalQueue) commandMessage(p *sequencedCommand) *peerMessage {
-	x := &peerMessage{typ: msgProposalQueueCommand, incarnation: p.incarnation, attachment: l.attachment, number: p.seq, refusal: p.refusal, kind: p.kind, body: p.body}
-	if pub := p.pub; pub != nil {
-		var conds []byte
-		if pub.conds != (Conditions{}) {
-			conds = pub.conds.appendTo(nil, pub.info.Bytes)
-		}
-		x.kind = KindAppend
-		x.body = append(appendPublish(make([]byte, 0, len(pub.batch)+64), pub.targets, &pub.info, conds), pub.batch...)
+// commandMessage returns the encoded message that forwards a command to the leader.
+func (l *proposalQueue) commandMessage(p *sequencedCommand) []byte {
+	x := peerMessage{typ: msgProposalQueueCommand, incarnation: p.incarnation, attachment: l.attachment, number: p.seq, refusal: p.refusal, kind: p.kind, body: p.body}
+	pub := p.pub
+	if pub == nil {
+		return x.appendTo(make([]byte, 0, peerHeaderBytes+len(x.body)), l.m.id)
 	}
-	return x
+	conds := make([]byte, 0, 64)
+	if pub.conds != (Conditions{}) {
+		conds = pub.conds.appendTo(conds, pub.info.Bytes)
+	}
+	x.kind = KindAppend
+	size := peerHeaderBytes + publishHeaderBytes + len(pub.targets)*TargetSize + len(conds) + len(pub.batch)
+	return append(appendPublish(x.appendTo(make([]byte, 0, size), l.m.id), pub.targets, &pub.info, conds), pub.batch...)
 }
 
 // Offline reports whether this node has no connection to the given replica's node.

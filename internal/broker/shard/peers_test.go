@@ -20,7 +20,7 @@ func TestPeerMessages(t *testing.T) {
 		{typ: msgAwaitApplied, attachment: 7, number: 9},
 	} {
 		id, got, err := parsePeerMessage(x.appendTo(nil, 12))
-		if err != nil || id != 12 || !reflect.DeepEqual(*got, x) {
+		if err != nil || id != 12 || !reflect.DeepEqual(got, x) {
 			t.Errorf("%+v became %+v of group %d: %v", x, got, id, err)
 		}
 	}
@@ -32,18 +32,17 @@ func TestForwardedPublishRoundTrip(t *testing.T) {
 	pub := &appendProposal{batch: batch, publishState: publishState{
 		targets: []Target{{7, 2}, {9, 0}}, info: BatchInfo{TTL: 5, Delay: 6, Bytes: 7}, conds: Conditions{DedupKey: dedup.Key{1, 2, 3}},
 	}}
-	l := &proposalQueue{attachment: 4}
-	x := l.commandMessage(&sequencedCommand{seq: 3, incarnation: 2, pub: pub})
-	_, x, err := parsePeerMessage(x.appendTo(nil, 1))
+	l := &proposalQueue{m: &Member{id: 1}, attachment: 4}
+	_, x, err := parsePeerMessage(l.commandMessage(&sequencedCommand{seq: 3, incarnation: 2, pub: pub}))
 	if err != nil {
 		t.Fatal(err)
 	}
 	p := &sequencedCommand{kind: x.kind, body: x.body}
-	if !p.decodePublish() || !bytes.Equal(p.pub.batch, batch) || !slices.Equal(p.pub.targets, pub.targets) || p.pub.info != pub.info || p.pub.conds != pub.conds {
+	if !p.decodePublish(new(appendProposal)) || !bytes.Equal(p.pub.batch, batch) || !slices.Equal(p.pub.targets, pub.targets) || p.pub.info != pub.info || p.pub.conds != pub.conds {
 		t.Fatalf("%+v became %+v", pub, p.pub)
 	}
 	for _, bad := range [][]byte{nil, x.body[:len(x.body)-1], append(x.body, 0)} {
-		if p := (&sequencedCommand{kind: KindAppend, body: bad}); p.decodePublish() {
+		if p := (&sequencedCommand{kind: KindAppend, body: bad}); p.decodePublish(new(appendProposal)) {
 			t.Errorf("%d bytes were taken, of %d", len(bad), len(x.body))
 		}
 	}
@@ -85,7 +84,7 @@ func FuzzPeerMessage(f *testing.F) {
 			t.Fatalf("%+v became %+v: %v", x, again, err)
 		}
 		if x.typ == msgProposalQueueCommand && x.kind == KindAppend {
-			(&sequencedCommand{kind: x.kind, body: x.body}).decodePublish()
+			(&sequencedCommand{kind: x.kind, body: x.body}).decodePublish(new(appendProposal))
 		}
 	})
 }

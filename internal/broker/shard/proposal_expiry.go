@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"slices"
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/replica"
@@ -69,7 +70,7 @@ func (l *proposalQueue) withdraw(i int, err error) func() {
 		// the proposal's memory. The copy has no gates, because answering the caller releases
 		// their in-flight counts.
 		own := *p.pub
-		own.countedBy, own.refusedBy = nil, nil
+		own.targets, own.countedBy, own.refusedBy = slices.Clone(own.targets), nil, nil
 		p.pub = &own
 	}
 	local := p.local

@@ -26,6 +26,7 @@ type proposalQueue struct {
 	// sequence number to assign.
 	pending []*sequencedCommand
 	next    uint64
+	room    []*sequencedCommand // the array of l.pending
 	// leader is the group's leader, 0 if unknown. l.requested is set while the leader is being
 	// asked which sequence number it expects, and l.open is set once it has answered. l.sent
 	// counts the pending commands sent to the leader, and l.sentBytes is their size.
@@ -59,7 +60,9 @@ type proposalQueueWaiter struct {
 }
 
 // submit sends a command. A client's command fails at once while the group is unavailable.
-func (l *proposalQueue) submit(p *sequencedCommand) {
+func (l *proposalQueue) submit(command sequencedCommand) {
+	p := spareCommands.Get().(*sequencedCommand)
+	*p = command
 	if !p.own && l.m.Unavailable() {
 		p.complete(l.m.UnavailableError(false))
 		return
@@ -70,11 +73,24 @@ func (l *proposalQueue) submit(p *sequencedCommand) {
 	p.since = l.m.node.Clock.Mono()
 	l.next++
 	l.used.Store(true)
-	l.pending = append(l.pending, p)
+	l.push(p)
 	if l.flush(); !l.open && !l.requested {
 		l.requestOpen()
 	}
 	l.arm()
+}
+
+// push adds a pending command; mu is held. Removing commands moves l.pending toward the end of its
+// array, so it moves back to the start there, instead of to a new array.
+func (l *proposalQueue) push(p *sequencedCommand) {
+	if n := len(l.pending); n == cap(l.pending) {
+		if size := max(2*n, leastPendingRoom); len(l.room) < size || len(l.room) > 4*size {
+			l.room = make([]*sequencedCommand, size)
+		}
+		l.pending = append(l.room[:0], l.pending...)
+		clear(l.room[n:])
+	}
+	l.pending = append(l.pending, p)
 }
 
 // hasPending reports whether some command is not known to be applied.
@@ -96,8 +112,9 @@ func (l *proposalQueue) flush() {
 		l.sentBytes += p.Size()
 		if l.leader == l.m.node.ID {
 			l.inFlight++
+			p.proposals++
 			l.m.Group().Propose(p)
-		} else if !l.m.node.send(l.leader, l.m.id, l.commandMessage(p)) {
+		} else if !l.m.node.sendEncoded(l.leader, l.m.id, l.commandMessage(p)) {
 			l.open = false // reopened by l.check or by a new connection
 		}
 	}
@@ -208,11 +225,15 @@ func (l *proposalQueue) proposalDone(p *sequencedCommand, err error) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if p.local == nil && p.pub != nil {
-		p.pub.releaseInFlight() // no local proposal is left to do this
+	// A withdrawn command has no local proposal left to do this. The proposal of an applied one has done
+	// it, and belongs to its caller again.
+	if p.local == nil && p.pub != nil && !p.applied {
+		p.pub.releaseInFlight()
 	}
 	l.inFlight--
 	l.failed = l.failed || err != nil || p.skipped
+	p.proposals--
+	p.recycle()
 	if l.inFlight > 0 || !l.failed || l.leader != l.m.node.ID {
 		return
 	}
@@ -338,7 +359,7 @@ func (l *proposalQueue) check() {
 func (l *proposalQueue) close(err error) {
 	l.mu.Lock()
 	items, waiters := l.pending, l.waiters
-	l.pending, l.waiters, l.open = nil, nil, false
+	l.pending, l.room, l.waiters, l.open = nil, nil, nil, false
 	l.mu.Unlock()
 	for _, p := range items {
 		if p.sent {
@@ -360,4 +381,6 @@ const (
 	// proposalQueueTimeout is its callers' timeout while the leader can be reached.
 	proposalQueueCheckInterval = 250 * time.Millisecond
 	proposalQueueTimeout       = 30 * time.Second
+	// leastPendingRoom is the length of the smallest array for pending commands.
+	leastPendingRoom = 32
 )

@@ -2,6 +2,7 @@ package shard
 
 import (
 	"math"
+	"sync"
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/lib/codec"
@@ -41,28 +42,63 @@ const nextAfterStall = math.MaxUint64
 // queue.
 func (m *Member) nextSenderSeq() uint64 { return m.senders.Next(m.node.ID, m.node.incarnation.Load()) }
 
-// handleProposalQueueMessage handles a message from another node's proposal queue.
-func (m *Member) handleProposalQueueMessage(from record.NodeID, x *peerMessage) {
+// handleOpen handles another node's request to open its proposal queue.
+func (m *Member) handleOpen(from record.NodeID, x *peerMessage) {
 	v := m.remoteSenders[from]
 	if v == nil || v.incarnation != x.incarnation {
-		if x.typ != msgProposalQueueOpen {
-			return
-		}
 		v = &remoteProposalQueue{from: from, incarnation: x.incarnation}
 		m.remoteSenders[from] = v
 	}
+	v.attachment, v.replyDue, v.resultsFrom = x.attachment, true, x.number
+	v.openedAt, v.stalled = m.node.Clock.Mono(), false
+	m.sendNext(v)
+}
+
+// forwardedCommand is all the memory that a leader needs for another node's command, except for the
+// message's bytes. The group's loop owns it from when it is posted, and recycles it once the proposal
+// has its outcome. A command that is not proposed is left to the garbage collector.
+type forwardedCommand struct {
+	m       *Member
+	from    record.NodeID
+	message peerMessage
+	sender  *remoteProposalQueue
+	command sequencedCommand
+	pub     appendProposal
+	// onLoop is f.handle. It is bound only once, because a method value allocates.
+	onLoop func()
+}
+
+var spareForwarded sync.Pool
+
+// postCommand passes a msgProposalQueueCommand to the group's loop. Any goroutine may call it.
+func (m *Member) postCommand(from record.NodeID, x *peerMessage) {
+	f, ok := spareForwarded.Get().(*forwardedCommand)
+	if !ok {
+		f = new(forwardedCommand)
+		f.onLoop = f.handle
+	}
+	f.m, f.from, f.message = m, from, *x
+	m.Post(f.onLoop)
+}
+
+func (f *forwardedCommand) recycle() {
+	*f = forwardedCommand{onLoop: f.onLoop}
+	spareForwarded.Put(f)
+}
+
+// handle proposes the command if it is the next one of its sender.
+func (f *forwardedCommand) handle() {
+	m, x, v := f.m, &f.message, f.m.remoteSenders[f.from]
 	switch {
-	case x.typ == msgProposalQueueOpen:
-		v.attachment, v.replyDue, v.resultsFrom = x.attachment, true, x.number
-		v.openedAt, v.stalled = m.node.Clock.Mono(), false
-		m.sendNext(v)
+	case v == nil || v.incarnation != x.incarnation:
+		// The sender has not opened its queue here.
 	case !m.Leads() || x.attachment != v.attachment || x.number != v.next || v.failed || v.replyDue || v.stalled:
 		// The command is stale; its sender will resend it.
-	case m.RecentStall(from) > v.openedAt:
+	case m.RecentStall(f.from) > v.openedAt:
 		v.stalled, v.replyDue = true, true
 		m.sendNext(v)
 	default:
-		m.proposeRemote(v, x)
+		m.proposeRemote(v, f)
 	}
 }
 
@@ -96,13 +132,15 @@ func (m *Member) repeatNext(node record.NodeID) {
 }
 
 // proposeRemote proposes a command of another node.
-func (m *Member) proposeRemote(v *remoteProposalQueue, x *peerMessage) {
-	p := &sequencedCommand{m: m, from: v.from, incarnation: v.incarnation, seq: x.number, refusal: x.refusal, kind: x.kind, body: x.body, remote: v}
+func (m *Member) proposeRemote(v *remoteProposalQueue, f *forwardedCommand) {
+	p, x := &f.command, &f.message
+	*p = sequencedCommand{m: m, from: v.from, incarnation: v.incarnation, seq: x.number, refusal: x.refusal, kind: x.kind, body: x.body, forwarded: f}
+	f.sender = v
 	if p.refusal == accepted && !m.takes(p.kind) {
 		p.refusal = refusedLate
 	}
 	if p.refusal == accepted && p.kind == KindAppend {
-		if p.shard = m.node.Shard(m.id); !p.decodePublish() {
+		if p.shard = m.node.Shard(m.id); !p.decodePublish(&f.pub) {
 			return
 		}
 		if err := m.appendRefusal(); err != nil {
@@ -129,8 +167,9 @@ func (m *Member) proposeRemote(v *remoteProposalQueue, x *peerMessage) {
 	m.Group().Propose(p)
 }
 
-// decodePublish decodes the body, an append command in its logged form, into p.pub.
-func (p *sequencedCommand) decodePublish() bool {
+// decodePublish decodes the body, an append command in its logged form, into the given proposal,
+// which becomes p.pub.
+func (p *sequencedCommand) decodePublish(into *appendProposal) bool {
 	targets, info, conds, batch, err := splitAppend(p.body)
 	if err != nil || targets.len() == 0 {
 		return false
@@ -138,7 +177,8 @@ func (p *sequencedCommand) decodePublish() bool {
 	if n, err := record.Size(batch); err != nil || n != len(batch) {
 		return false
 	}
-	p.pub = &appendProposal{batch: batch, publishState: publishState{info: info}}
+	*into = appendProposal{batch: batch, publishState: publishState{info: info}}
+	p.pub = into
 	p.pub.targets = p.pub.onlyTarget[:0]
 	for i := range targets.len() {
 		p.pub.targets = append(p.pub.targets, targets.at(i))
@@ -152,10 +192,9 @@ func (p *sequencedCommand) decodePublish() bool {
 }
 
 // remoteProposalDone handles the outcome of a command from another node's proposal queue.
-func (m *Member) remoteProposalDone(p *sequencedCommand, err error) {
-	v := p.remote
+func (m *Member) remoteProposalDone(v *remoteProposalQueue, failed bool) {
 	v.inFlight--
-	v.failed = v.failed || err != nil || p.skipped
+	v.failed = v.failed || failed
 	if v.inFlight > 0 || !v.failed || m.remoteSenders[v.from] != v || !m.Leads() {
 		return
 	}

@@ -58,7 +58,7 @@ func (s proposer) propose(client Client, kind Kind, body []byte, done func(resul
 		done(nil, err)
 		return
 	}
-	s.m.proposalQueue.submit(&sequencedCommand{kind: kind, body: body, local: c, client: client})
+	s.m.proposalQueue.submit(sequencedCommand{kind: kind, body: body, local: c, client: client})
 }
 
 // ProposeOwn implements Proposer.
@@ -85,7 +85,7 @@ func (m *Member) forward(client Client, kind Kind, body []byte, own bool, done f
 	}
 	c := &Command{node: m.node, done: done}
 	m.node.budget.used.Add(int64(c.Size()))
-	m.proposalQueue.submit(&sequencedCommand{kind: kind, body: body, local: c, own: own, client: client})
+	m.proposalQueue.submit(sequencedCommand{kind: kind, body: body, local: c, own: own, client: client})
 }
 
 // Shared reports whether commands go through the proposal queue: other nodes can lead the group

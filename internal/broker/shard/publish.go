@@ -129,7 +129,7 @@ func (a *Publication) Publish(by Publisher, f BatchInfo, quiet bool) error {
 		return err
 	}
 	if shared {
-		s.proposalQueue.submit(&sequencedCommand{pub: x, shard: s, local: x, client: a.Client})
+		s.proposalQueue.submit(sequencedCommand{pub: x, shard: s, local: x, client: a.Client})
 		return nil
 	}
 	if quiet {

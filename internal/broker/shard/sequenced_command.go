@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"sync"
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/lib/codec"
@@ -38,11 +39,26 @@ type sequencedCommand struct {
 	own   bool
 	// client is nil if the command should be applied even after its client has disconnected.
 	client Client
-	// remote is the leader's state for the originating proposal queue, nil on the originating
-	// node.
-	remote *remoteProposalQueue
+	// proposals counts the times that it was proposed on the originating node and has no outcome yet.
+	// p.applied is set once that node has applied it and answered its caller.
+	proposals int
+	applied   bool
+	// forwarded holds this command on a leader that has received it. It is nil on the originating node.
+	forwarded *forwardedCommand
 	// skipped is set if apply skipped it as out of sequence; it is then resent.
 	skipped bool
+}
+
+var spareCommands = sync.Pool{New: func() any { return new(sequencedCommand) }}
+
+// recycle frees a command of this node for reuse, if neither its proposal queue nor the Raft group
+// holds it any longer. A command that ends in any other way is left to the garbage collector. It is
+// called on the group's loop.
+func (p *sequencedCommand) recycle() {
+	if p.applied && p.proposals == 0 {
+		*p = sequencedCommand{}
+		spareCommands.Put(p)
+	}
 }
 
 // refusal is why a command was replaced by a placeholder, which keeps the sequence numbers in
@@ -125,14 +141,15 @@ func (s *Shard) encodeSequencedPublish(dst []byte, p *appendProposal) []byte {
 // originating node.
 func (p *sequencedCommand) Done(err error) {
 	p.gated.finish(err)
-	if p.remote == nil {
+	if p.forwarded == nil {
 		p.m.proposalQueue.proposalDone(p, err)
 		return
 	}
 	if p.pub != nil {
 		p.pub.notifyGates(err)
 	}
-	p.m.remoteProposalDone(p, err)
+	p.m.remoteProposalDone(p.forwarded.sender, err != nil || p.skipped)
+	p.forwarded.recycle()
 }
 
 // origin is the header that precedes a sequenced command in the log.
@@ -201,10 +218,9 @@ func (m *Member) EndEntry(i record.Index, l *Locals) {
 	}
 	for i, p := range l.applied {
 		l.applied[i] = nil
-		if local := p.local; local != nil {
-			p.local = nil
-			local.Done(p.refusal.err())
-		}
+		p.complete(p.refusal.err())
+		p.applied = true
+		p.recycle()
 	}
 	l.applied = l.applied[:0]
 	m.proposalQueue.advance()
