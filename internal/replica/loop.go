@@ -71,18 +71,21 @@ const (
 // event is something for the loop to do.
 type event struct {
 	kind eventKind
-	g    *Group   // the group to advance afterwards
-	p    Proposal // evPropose, evRefuse
-	err  error    // evRefuse
-	fn   func()   // evCall
-	msg  *envelope
-	w    *write // evAppended
+	g    *Group    // the group to advance afterwards
+	p    Proposal  // evPropose, evRefuse
+	err  error     // evRefuse
+	fn   func()    // evCall
+	msg  *envelope // evMessage
+	w    *write    // evAppended
 }
 
+// envelope is a received message. It belongs to the inbox until the loop has handled it.
 type envelope struct {
 	from record.NodeID
 	m    Message
 }
+
+var envelopes = sync.Pool{New: func() any { return new(envelope) }}
 
 func newLoop(h *Host, i int) *loop {
 	l := &loop{host: h, index: i, wake: make(chan struct{}, 1)}
@@ -139,7 +142,9 @@ func (l *loop) hasPlace(m *Message) bool {
 func (l *loop) call(g *Group, fn func()) bool { return l.put(event{kind: evCall, g: g, fn: fn}) }
 
 func (l *loop) receive(g *Group, from record.NodeID, m Message) {
-	l.put(event{kind: evMessage, g: g, msg: &envelope{from, m}})
+	e := envelopes.Get().(*envelope)
+	*e = envelope{from, m}
+	l.put(event{kind: evMessage, g: g, msg: e})
 }
 
 // step handles all pending events once.
@@ -182,6 +187,8 @@ func (l *loop) handle(e *event) {
 		e.p.Done(e.err)
 	case evMessage:
 		e.g.receive(e.msg.from, e.msg.m)
+		*e.msg = envelope{}
+		envelopes.Put(e.msg)
 	case evAppended:
 		l.appended(e.w)
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/polylog-mq/polylog/internal/lib/clock"
 	"github.com/polylog-mq/polylog/internal/record"
@@ -37,6 +38,9 @@ type leading struct {
 	spare    []*batch
 	// postponed has the proposals that wait for Host.Upgraded.
 	postponed []Proposal
+
+	// proposal is the message that gives Raft each entry. Raft keeps nothing of it.
+	proposal *raftpb.Message
 
 	// See backlog.
 	awaitsTurn, hasTurn bool
@@ -309,7 +313,12 @@ func (g *Group) proposeBatch(b *batch) bool {
 
 // proposeToRaft returns false if Raft dropped the entry. Raft copies the data.
 func (g *Group) proposeToRaft(data []byte) bool {
-	err := g.node.Propose(data)
+	if g.proposal == nil {
+		g.proposal = &raftpb.Message{Type: raftpb.MsgProp.Enum(), From: new(uint64), Entries: []*raftpb.Entry{{}}}
+	}
+	*g.proposal.From, g.proposal.Entries[0].Data = uint64(g.self), data
+	err := g.node.Step(g.proposal)
+	g.proposal.Entries[0].Data = nil
 	if err != nil && !errors.Is(err, raft.ErrProposalDropped) {
 		panic(&raftPanic{"proposing: " + err.Error()})
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"sync/atomic"
 
 	"go.etcd.io/raft/v3"
@@ -86,12 +87,19 @@ func (l *raftLog) keep(ents []*raftpb.Entry) {
 	l.recent = append(l.recent, ents...)
 }
 
+// fewEntries is how many cached entries are cheaper to move than to allocate room for.
+const fewEntries = 16
+
 // forget drops the entries up to i.
 func (l *raftLog) forget(i uint64) {
 	if len(l.recent) == 0 || i < l.recent[0].GetIndex() {
 		return
 	}
 	n := min(i-l.recent[0].GetIndex()+1, uint64(len(l.recent)))
+	if uint64(len(l.recent))-n <= fewEntries { // keep the array's start, or keep would soon need a new one
+		l.recent = slices.Delete(l.recent, 0, int(n))
+		return
+	}
 	clear(l.recent[:n])
 	l.recent = l.recent[n:]
 }

@@ -23,12 +23,12 @@ func (g *Group) ready(rd raft.Ready) error {
 		return err
 	}
 	g.observe(&rd)
-	var responses []*raftpb.Message
+	var appended, applied []*raftpb.Message // a Ready has at most one message for each
 	for _, m := range rd.Messages {
 		switch m.GetTo() {
 		case raft.LocalAppendThread:
 			var err error
-			if responses, err = g.storeAppend(m); err != nil {
+			if appended, err = g.storeAppend(m); err != nil {
 				return err
 			}
 		case raft.LocalApplyThread:
@@ -37,12 +37,13 @@ func (g *Group) ready(rd raft.Ready) error {
 					return err
 				}
 			}
-			responses = append(responses, m.GetResponses()...)
+			applied = m.GetResponses()
 		default:
 			g.sendRaft(m)
 		}
 	}
-	g.respond(responses)
+	g.respond(appended)
+	g.respond(applied)
 	g.reads.states(rd.ReadStates)
 	g.reads.answer(g.Applied())
 	return nil
