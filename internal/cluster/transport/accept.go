@@ -126,7 +126,7 @@ func (p *Peers) serveConn(raw net.Conn) {
 		return
 	}
 	known()
-	socket.from = watched{raw}
+	socket.from = watched{bypassScheduler(raw)}
 	if v.hello.class == work {
 		v.guard = p.newStallGuard(v.hello.from, socket.from)
 		socket.from = v.guard

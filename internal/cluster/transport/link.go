@@ -162,10 +162,12 @@ func (l *link) carry(ctx context.Context, conn *gathered) error {
 			out.small = append(out.small, framePong)
 		case <-beat.C:
 			beat.Reset(l.untilBeat(time.Now()))
-			// Release the buffers only at a heartbeat, not whenever the queue is empty: a busy
-			// link would reallocate them for every entry.
-			out = output{small: []byte{frameBeat}}
-			conn.raw.dropBuffer()
+			// Release a large buffer only at a heartbeat, not whenever the queue is empty: a busy
+			// link would reallocate it for every entry.
+			if cap(out.small) > plainBuffer {
+				out = output{}
+			}
+			out.small = append(out.small, frameBeat)
 		case <-ctx.Done():
 		}
 	}
@@ -225,41 +227,41 @@ type gathered struct {
 
 type gatherer struct {
 	net.Conn
-	mu        sync.Mutex
-	gathering bool
-	buffer    []byte
+	mu sync.Mutex
+	// records is from recordBuffers. It is set from gather until the socket has taken its bytes.
+	records *[]byte
 }
+
+// recordBuffers is shared by all links, so that an idle link holds no buffer and a busy one finds a
+// large one.
+var recordBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
 // Write implements net.Conn. TLS calls it for each record.
 func (g *gatherer) Write(b []byte) (int, error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if !g.gathering {
+	if g.records == nil {
 		return g.Conn.Write(b)
 	}
-	g.buffer = append(g.buffer, b...)
+	*g.records = append(*g.records, b...)
 	return len(b), nil
 }
 
 func (g *gatherer) gather() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.gathering = true
+	g.records = recordBuffers.Get().(*[]byte)
 }
 
 // flush writes the buffered TLS records to the socket.
 func (g *gatherer) flush() error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	_, err := g.Conn.Write(g.buffer)
-	g.gathering, g.buffer = false, g.buffer[:0]
+	_, err := g.Conn.Write(*g.records)
+	*g.records = (*g.records)[:0]
+	recordBuffers.Put(g.records)
+	g.records = nil
 	return err
-}
-
-func (g *gatherer) dropBuffer() {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.buffer = nil
 }
 
 // send writes and resets the output, and fails if that takes longer than progressTime. Only one goroutine may call
@@ -285,7 +287,7 @@ func dial(ctx context.Context, address string, config *tls.Config) (*gathered, e
 	if err != nil {
 		return nil, fmt.Errorf("connecting: %w", err)
 	}
-	g := &gatherer{Conn: raw}
+	g := &gatherer{Conn: bypassScheduler(raw)}
 	conn := tls.Client(g, config)
 	if err := conn.HandshakeContext(ctx); err != nil {
 		return nil, fmt.Errorf("connecting to %s: %w", address, errors.Join(err, raw.Close()))
