@@ -12,7 +12,7 @@ import (
 // On three nodes an append allocates only the message that forwards it. The rest is the cost of the
 // entries, mostly in Raft. The race detector would make pools forget.
 func TestReplicatedAppendsAllocateLittle(t *testing.T) {
-	const forEntries = 415 // two entries take 390; one more allocation for each forwarded append exceeds it
+	const forEntries = 415 // two entries take about 400; one more allocation for each forwarded append exceeds it
 	c := &spread{t: t, nodes: map[record.NodeID]*Node{1: Start(t, Options{})}}
 	for range 2 { // with a fourth node, the replicas would also keep each other's results
 		n := c.nodes[1].addNode(false)
