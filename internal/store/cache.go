@@ -3,11 +3,13 @@ package store
 import (
 	"context"
 	"time"
+
+	"github.com/polylog-mq/polylog/internal/store/wal"
 )
 
 // SetCache sets the memory limit of the cache of recent records; the limit is never below
 // Options.TailBytes. Memory above the limit is freed before SetCache returns. Below the limit,
-// the cache grows through GrowCache and when consumers have to read from files.
+// the cache grows through GrowCache and KeepUnread, and when consumers have to read from files.
 func (s *Store) SetCache(bytes int64) { s.cache.SetLimit(bytes) }
 
 // Cached returns the bytes allocated for recent records, including buffers awaiting reuse.
@@ -24,52 +26,52 @@ func (s *Store) GrowCache() bool { return s.cache.Grow() }
 // enough to cover a file of that age, even if allocating the memory is slow, because the
 // consumer will probably lag as far again.
 func (s *Store) missed(f *file) {
-	if f.cached.WAL == 0 {
-		return // a level 1 file of unknown age
+	if d, ok := s.distance(f, 0, wal.Position{File: s.wal.Active(), Offset: s.o.WALFileSize}); ok {
+		s.cacheLast(d)
 	}
-	files := s.filesFrom(f.cached.WAL)
-	if f.level > 0 {
-		files += int64(s.o.Rewriting.MaxFiles) // f.cached.WAL is only the newest WAL file rewritten into f
+}
+
+// distance estimates how many bytes of the WAL lie between the records at position pos of a file
+// and end. It returns false for a level 1 file of unknown age.
+func (s *Store) distance(f *file, pos int64, end wal.Position) (bytes int64, ok bool) {
+	files := int64(end.File) - int64(f.cached.WAL)
+	if f.level > 0 { // f.cached.WAL is only the newest WAL file rewritten into f
+		files, pos = files+int64(s.o.Rewriting.MaxFiles), 0
 	}
-	s.cacheFiles(files)
+	return files*s.o.WALFileSize + end.Offset - pos, f.cached.WAL != 0
 }
 
 // missedByUpload is missed for a WAL file that was read for the bucket. Each record is uploaded
 // twice, and reading it back twice would take most of the disk's bandwidth from producers. An old
 // file says nothing about the next upload, and is ignored.
 func (s *Store) missedByUpload(num uint64) {
-	if files := s.filesFrom(num); files <= maxUploadLagFiles {
-		s.cacheFiles(files)
+	if files := int64(uint64(s.wal.Active())-num) + 1; files <= maxUploadLagFiles {
+		s.cacheLast(files * s.o.WALFileSize)
 	}
 }
 
-// filesFrom counts the WAL files from the given one to the active one.
-func (s *Store) filesFrom(num uint64) int64 { return int64(uint64(s.wal.Active())-num) + 1 }
+// cacheLast raises the cache budget enough to cover the last bytes of the WAL.
+func (s *Store) cacheLast(bytes int64) { s.cache.Want(bytes + bytes/missedSlack) }
 
-// cacheFiles raises the cache budget enough to cover the given number of WAL files.
-func (s *Store) cacheFiles(files int64) {
-	bytes := files * s.o.WALFileSize
-	s.cache.Want(bytes + bytes/missedSlack)
-}
-
-// runCacheGrowth calls GrowCache until ctx is done. Fresh memory costs fifty times more where a
-// hypervisor has to back it first, so growth is limited by the time that it takes, not by
-// bytes. Where memory is cheap the cache grows as fast as the disk writes; where it is
-// expensive, growth does not slow producers.
+// runCacheGrowth calls KeepUnread and GrowCache until ctx is done. Fresh memory costs fifty times
+// more where a hypervisor has to back it first, so GrowCache is limited by the time that it takes,
+// not by bytes. Where memory is cheap the cache grows as fast as the disk writes; where it is
+// expensive, only growth that a reader needs slows producers.
 func (s *Store) runCacheGrowth(ctx context.Context) {
 	var pace dutyCycle
+	var rested <-chan struct{} // not nil while GrowCache must wait
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-s.cache.Crowded():
+			s.KeepUnread()
+		case <-rested:
+			rested = nil
 		}
-		for began := s.o.Clock.Mono(); ctx.Err() == nil && s.GrowCache(); began = s.o.Clock.Mono() {
+		for began := s.o.Clock.Mono(); rested == nil && ctx.Err() == nil && s.GrowCache(); began = s.o.Clock.Mono() {
 			if wait := pace.worked(began, s.o.Clock.Mono()); wait > 0 {
-				select {
-				case <-ctx.Done():
-				case <-s.after(wait):
-				}
+				rested = s.after(wait)
 			}
 		}
 	}

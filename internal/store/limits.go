@@ -80,6 +80,16 @@ const (
 	// To cover n bytes of the WAL, the cache needs an extra n/missedSlack, because frames do
 	// not fill chunks completely.
 	missedSlack = 3
+	// A reader that has stopped is expected back for readerPatience times as long as it had been
+	// reading, but at most for readerTimeout. A partition tracks up to maxCursors readers.
+	readerPatience = 10
+	readerTimeout  = time.Minute
+	maxCursors     = 32
+	// The cache grows for readers only if they need 1/unreadShare of what it would have to keep.
+	unreadShare = 16
+	// The budget stays Options.TailBytes/tailMargin ahead of readers' lag, because the WAL's
+	// writer continues while KeepUnread waits for a processor.
+	tailMargin = 3
 	// maxUploadLagFiles is how many WAL files the cache grows to cover for the sake of uploads.
 	maxUploadLagFiles = 12
 

@@ -43,6 +43,7 @@ type partition struct {
 	hasSettled atomic.Bool
 
 	resumes resumes
+	cursors cursors
 }
 
 // chain holds the spans of one priority of a partition, in offset order. They do not overlap.
@@ -272,12 +273,15 @@ type partitionTable struct {
 	compacted map[record.PartitionID]*partition
 	// settling holds the partitions whose settled records may be dropped.
 	settling map[record.PartitionID]*partition
+	// followed holds the partitions that may have an expected reader.
+	followed map[record.PartitionID]*partition
 }
 
 func newPartitionTable() partitionTable {
 	return partitionTable{
 		byID: map[record.PartitionID]*partition{}, deleted: map[record.PartitionID]record.ShardID{},
 		compacted: map[record.PartitionID]*partition{}, settling: map[record.PartitionID]*partition{},
+		followed: map[record.PartitionID]*partition{},
 	}
 }
 
@@ -307,6 +311,7 @@ func (t *partitionTable) markDeleted(p *partition) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	delete(t.byID, p.id)
+	delete(t.followed, p.id)
 	t.deleted[p.id] = g
 }
 

@@ -30,6 +30,7 @@ func (s *Store) Read(dst *Result, p record.PartitionID, from, limit record.Offse
 	for range maxRetries {
 		err := s.readGuarded(dst, part, from, limit, maxBytes, minOne)
 		if err == nil {
+			s.noteRead(part, dst, from)
 			return nil
 		}
 		dst.rewind(m)

@@ -39,8 +39,10 @@ type Result struct {
 	// Held, set by a caller that has a Hold, allows reads below the log start offset.
 	Held bool
 	// Once is set by a caller that will not read as far back again, such as the copy of a replica.
-	// A read from a file then does not enlarge the cache of recent records.
+	// Its reads then do not enlarge the cache of recent records.
 	Once bool
+	// Reader is set by a consumer that may share its partition with others; see Store.KeepUnread.
+	Reader ReaderID
 	// Mapped, set by the caller, lets Buffers point into mapped files. The caller must pass them only
 	// to system calls, or touch them inside mapped.Guard.
 	Mapped bool

@@ -40,12 +40,15 @@ type Reader struct {
 // The reader counts as a consumer of the queue until Leave or Close.
 func (q *Queue) Read(from record.Offset) *Reader {
 	q.readers.Add(1)
-	return &Reader{q: q, next: from, recoveries: q.part.Recoveries()}
+	r := &Reader{q: q, next: from, recoveries: q.part.Recoveries()}
+	r.buffer.res.Reader = shard.NewReaderID()
+	return r
 }
 
-// Browse is like Read, but counts neither as a consumer nor as deliveries.
+// Browse is like Read, but counts neither as a consumer nor as deliveries, and does not enlarge the cache.
 func (q *Queue) Browse(from record.Offset) *Reader {
 	r := &Reader{q: q, next: from, recoveries: q.part.Recoveries(), browsing: true}
+	r.buffer.res.Once = true
 	r.left.Store(true)
 	return r
 }

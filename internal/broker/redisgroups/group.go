@@ -72,6 +72,7 @@ func (g *Group) forgetPolls(consumer string) {
 func newGroup(c *component, p *shard.Partition, name string) *Group {
 	g := &Group{in: redisstream.In{Partition: p.ID(), Group: name}, component: c, part: p}
 	g.waiters.init(c.x.node, p)
+	g.distributor.result.Reader = shard.NewReaderID()
 	return g
 }
 

@@ -179,6 +179,12 @@ func (p *Partition) Settings() *topic.Settings {
 // Result holds the batches that Read returns; see store.Result.
 type Result = store.Result
 
+// ReaderID identifies a consumer in Result.Reader; see store.ReaderID.
+type ReaderID = store.ReaderID
+
+// NewReaderID returns an id that is unique in this process.
+func NewReaderID() ReaderID { return store.NewReaderID() }
+
 // Read adds whole batches to dst until maxBytes are gathered. It starts with the batch that
 // holds the offset "from", and stays below the offset "limit" (pass HighWatermark or
 // LastStable). With minOne the first batch is added even if it exceeds maxBytes. Base offsets

@@ -18,6 +18,8 @@ type handle struct {
 	id    lease.ShareID
 	group string
 	part  *shard.Partition
+	// reader identifies the share's reads to the cache of recent records.
+	reader shard.ReaderID
 	// queue is nil before the first request.
 	queue atomicptr.Pointer[queueSettings]
 
@@ -48,7 +50,7 @@ type queueSettings struct {
 }
 
 func newHandle(c *component, x *lease.Share) *handle {
-	h := &handle{c: c, id: x.ID(), group: x.Key().Group, part: c.shard.Partition(x.Key().Partition), share: x}
+	h := &handle{c: c, id: x.ID(), group: x.Key().Group, part: c.shard.Partition(x.Key().Partition), share: x, reader: shard.NewReaderID()}
 	h.appends = c.Node.NewWaiter(func() { h.waiting.wakeFirst() })
 	return h
 }

@@ -152,6 +152,7 @@ func (p *Part) plan(cmd *lease.Exchange, rules rules, left *quota) error {
 		return err
 	}
 	p.Records = results.Get().(*shard.Result)
+	p.Records.Reader = h.reader
 	if r.dst = p.Records; left.exact {
 		r.most = r.want
 	}

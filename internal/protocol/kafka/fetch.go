@@ -322,7 +322,7 @@ func (f *fetchCall) readRecords(p *fetchPart, left int, first bool) {
 	if from >= limit || maxBytes <= 0 && !first {
 		return
 	}
-	a.result.NoWait, a.result.Mapped = true, true
+	a.result.NoWait, a.result.Mapped, a.result.Reader = true, true, f.fetcher
 	switch err := p.partition.LastReplica().Read(&a.result, from, limit, maxBytes, first); {
 	case err == nil:
 		if f.committed() && a.result.Size > 0 {

@@ -46,6 +46,8 @@ type session struct {
 	about atomic.Pointer[ConnectionInfo]
 	// crossRack counts the record bytes that were fetched from another rack.
 	crossRack atomic.Int64
+	// fetcher identifies the connection's fetches to the cache of recent records.
+	fetcher shard.ReaderID
 
 	// names are topic names that were seen in requests; nameMu lets the reader
 	// and the writer share them.
@@ -82,6 +84,7 @@ type session struct {
 func newSession(s *Server, remote, local netip.AddrPort) *session {
 	x := &session{
 		server:    s,
+		fetcher:   shard.NewReaderID(),
 		hungUp:    func() bool { return false },
 		run:       listen.NewRunner(s.opts.Broker, maxLent),
 		principal: access.Principal{Loopback: remote.Addr().Unmap().IsLoopback(), Host: remote.Addr().Unmap().String()},

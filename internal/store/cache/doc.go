@@ -8,5 +8,5 @@
 // Three sizes bound the cache: Options.Least ≤ budget ≤ limit. The caller sets the limit
 // according to free memory (SetLimit). The budget is how much memory may be in use now. Grow
 // raises the budget after faulting the memory in, so that writers do not wait for page faults;
-// Want raises it after a cache miss. The package has no goroutine and no clock.
+// Want raises it for a reader that is behind. The package has no goroutine and no clock.
 package cache
