@@ -25,6 +25,7 @@ type Fetch struct {
 	MaxBytes    int // per request
 	Size        int // bytes of value per record, to count the same bytes as Produce
 	Once        bool
+	From        []int64 // if not nil, the offset at which the first pass over each partition starts
 	Warmup      time.Duration
 	Duration    time.Duration
 }
@@ -89,6 +90,9 @@ func (w *fetcher) run(ctx context.Context) error {
 	defer stop()
 	frame, offsetAt := w.request()
 	next := int64(0)
+	if w.load.From != nil {
+		next = w.load.From[w.partition]
+	}
 	for time.Now().Before(w.end) {
 		binary.BigEndian.PutUint64(frame[offsetAt:], uint64(next))
 		t := time.Now()

@@ -33,6 +33,12 @@ var (
 	records1KB  = load.Produce{Connections: 6, InFlight: 5, Records: 64, Size: 1000}
 )
 
+// backlogRequests is how many requests of records100B per connection make a backlog of about 1 GB.
+const backlogRequests = 2500
+
+// onePass reads each partition to its end.
+var onePass = load.Fetch{Connections: 6, MaxBytes: mib, Size: 100, Once: true}
+
 // The report's column names for Apache Kafka.
 const (
 	unsynced = "kafka"
@@ -41,7 +47,7 @@ const (
 
 func (o options) lines() (rows []runner.Line) {
 	// The first line of each kind has many requests a second, so that the JVM compiles its code.
-	backlog, catchUp := fill(records100B, 2500), fetch(load.Fetch{Connections: 6, MaxBytes: mib, Size: 100, Once: true})
+	backlog, catchUp := fill(records100B, backlogRequests), fetch(onePass)
 	for _, l := range []line{
 		{name: "produce, 64 connections, one at a time, 100 B", alsoSynced: true, load: produce(load.Produce{Connections: 64, InFlight: 1, Records: 1, Size: 100})},
 		{name: "produce, 1 connection, one at a time, 100 B", alsoSynced: true, limit: report.SyncLatency, load: produce(load.Produce{Connections: 1, InFlight: 1, Records: 1, Size: 100})},
@@ -61,9 +67,11 @@ func (o options) lines() (rows []runner.Line) {
 		{name: "open loop, end to end, 50k records/s", load: endToEnd(10, 312.5)},
 		{name: "fetch the tail, 6 connections, 1 MiB", limit: report.Loopback, prepare: []preparation{fill(records100B, 75)}, load: fetch(load.Fetch{Connections: 6, MaxBytes: mib, Size: 100})},
 		{name: "fetch, 6 connections, 1 MiB", limit: report.Loopback, prepare: []preparation{fill(records100B, 2000)}, load: fetch(load.Fetch{Connections: 6, MaxBytes: mib, Size: 100})},
-		// Polylog's cache grows after a consumer has lagged, so the first lagging consumer has its own line.
+		// Polylog's cache grows for consumers that it knows, so one that it has never seen has its own line.
 		{name: "catch up from level 0, first lagging consumer", limit: report.Loopback, noWarmup: true, prepare: []preparation{resetCache, backlog}, load: catchUp},
 		{name: "catch up from level 0, later lagging consumers", limit: report.Loopback, prepare: []preparation{backlog}, load: catchUp},
+		{name: "catch up after a group's first pause", limit: report.Loopback, noWarmup: true, prepare: []preparation{resetCache}, load: withPausedGroup(resume)},
+		{name: "produce during a group's first pause, 650 x 100 B", limit: report.DiskWrite, noWarmup: true, prepare: []preparation{resetCache}, load: withPausedGroup(writeBacklog)},
 		{name: "second pass over 1.5 GB", limit: report.Loopback, noWarmup: true, prepare: []preparation{resetCache, fill(records100B, 3850), unmeasured(catchUp)}, load: catchUp},
 		{name: "catch up from level 1, 32 partitions of 5 KB batches", limit: report.Loopback, partitions: 32, prepare: []preparation{fill(small, 2500), awaitRewrite}, load: fetch(load.Fetch{Connections: 32, MaxBytes: mib, Size: 1000, Once: true})},
 		{name: "produce and consume at once, 650 x 100 B", limit: report.DiskWrite, load: flow(records100B, 1)},
