@@ -182,6 +182,8 @@ func (s *Store) loadFiles(st *checkpoint.State) error {
 			if err := s.checkData(f); err != nil {
 				return err
 			}
+		} else {
+			f.cached.WAL = f.num
 		}
 		path := s.indexPath(info.FileID, info.Gen)
 		x, spans, err := s.reader.Open(path, info.Digest)

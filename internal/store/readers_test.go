@@ -24,6 +24,18 @@ func openLagging(t *testing.T) lagging {
 	return x
 }
 
+func (x lagging) restart() {
+	x.tb.Helper()
+	err := x.s.Close()
+	if err == nil {
+		x.s, err = Open(x.s.o)
+	}
+	if err != nil {
+		x.tb.Fatal(err)
+	}
+	x.s.SetCache(4 << 20)
+}
+
 // write appends n records of 1 KB to a partition. Each of the readers reads each record at once.
 func (x lagging) write(p record.PartitionID, n int, readers ...Result) {
 	for range n {
@@ -62,6 +74,12 @@ func TestCacheGrowsForExpectedReaders(t *testing.T) {
 		{name: "a reader keeps up", before: func(x lagging) { x.follow(time.Second, a) }, during: []Result{a}},
 		{name: "a reader pauses", before: func(x lagging) { x.follow(time.Second, a) }, grows: true},
 		{name: "a reader without an id pauses", before: func(x lagging) { x.follow(time.Second, Result{}) }, grows: true},
+		{name: "a pause in a file from before a restart", grows: true, before: func(x lagging) {
+			x.write(1, 1)
+			x.checkpoint()
+			x.restart()
+			x.follow(time.Second, a)
+		}},
 		{name: "one of two pauses", before: func(x lagging) { x.follow(time.Second, a, b) }, during: []Result{b}, grows: true},
 		{name: "a successor keeps up", during: []Result{b}, before: func(x lagging) { x.follow(time.Second, a) }},
 		{name: "a single read", before: func(x lagging) { x.write(1, 1, a) }},
@@ -101,7 +119,7 @@ func TestCacheGrowsForExpectedReaders(t *testing.T) {
 			if cached := x.s.Usage().Tail; !c.grows && cached > 200<<10 {
 				t.Errorf("the cache has grown to %d bytes", cached)
 			}
-			x.readAll(t, 1, 40<<10)
+			x.read(1, x.next[1]-1500)
 			if n := x.s.stats.FileReads.Load(); c.grows && n > 0 {
 				t.Errorf("%d bytes were read from files", n)
 			}
