@@ -86,10 +86,11 @@ const (
 	// many bytes in all.
 	maxQueued      = 1 << 16
 	maxQueuedBytes = 64 << 20
-	// A transaction runs up to overlapWindow writes to strings at the same time, and all transactions together up to
-	// maxOverlapping. Each takes a goroutine.
-	overlapWindow  = 128
-	maxOverlapping = 2048
+	// A transaction runs from leastOverlapped to overlapWindow writes to strings at the same time, and all transactions
+	// together up to maxOverlapping. Each takes a goroutine, which costs a busy server more than a few writes save.
+	leastOverlapped = 8
+	overlapWindow   = 128
+	maxOverlapping  = 2048
 	// A transaction waits for the keys that expire within a margin: minExpiryMargin and twice the usual duration of
 	// transactions, but at most maxExpiryMargin. It waits for a stream's deletion until expiredStreamWait after that time.
 	minExpiryMargin   = 5 * time.Millisecond

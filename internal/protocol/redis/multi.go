@@ -254,6 +254,8 @@ func (s *session) runCommands(queue []queued, locks *transactionLocks) (ran bool
 	if !t.steps.enabled {
 		addition = lastAddition(queue)
 	}
+	s.server.transactions.Add(1)
+	defer s.server.transactions.Add(-1)
 	t.running, t.started = true, s.server.opts.Clock.Mono()
 	var n int // commands in the present step
 	for at := 0; at < len(queue); at += n {

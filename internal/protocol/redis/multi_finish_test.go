@@ -55,7 +55,7 @@ func TestACrashKeepsAllOfATransactionOrNothing(t *testing.T) {
 		"INCR n;XADD in 2-1 a job;DEL in value missing;SET in text",
 		"INCR n;SET value new NX;DEL value;SET other 1 NX;INCR other",
 		"XADD in 1-1 a low;INCR value;ZADD n 1 a;INCR n;XADD OUT 2-* a job",
-		"INCR n;SETNX other 1;INCR n;INCR other;SETNX value new;INCR n;SET value 1;INCR value;XADD in 2-1 a job",
+		"INCR n;SETNX other 1;INCR n;INCR other;SETNX value new;INCR n;SET value 1;INCR value;DECRBY other 5;XADD in 2-1 a job",
 		"XADD OUT 2-1 a job;EXPIREAT value 9999999999;XTRIM in MAXLEN 0",
 		"XSETID in 7-1;XGROUP CREATE in h 0;XCLAIM in g d 0 1-1;XADD in 7-* a job;INCR n",
 	} {
@@ -189,7 +189,7 @@ func TestALateStepTakesOnlyWhatWasThere(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ late, meanwhile, check, want, skipped string }{
 		{"SET value late", "SET value newer", "GET value", "$5 newer", ""},
-		{"SET other late;SET value late", "SET value newer", "MGET value other", "*2 $5 newer $4 late", ""},
+		{strings.Repeat("SET other late;INCR third;", leastOverlapped/2) + "SET value late", "SET value newer", "MGET value other", "*2 $5 newer $4 late", ""},
 		{"DEL value", "SET value newer", "GET value", "$5 newer", ""},
 		{"DEL other", "ZADD other 1 newer", "ZCARD other", ":1", ""},
 		{"ZPOPMIN due", "ZADD due 0 newer", "ZRANGE due 0 -1", "*3 $5 newer $1 b $1 c", ""},

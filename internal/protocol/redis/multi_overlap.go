@@ -20,10 +20,16 @@ func (q queued) overlaps() bool {
 		(c.name != "set" || !slices.ContainsFunc(q.args[3:], func(option []byte) bool { return is(option, "get") }))
 }
 
+// worthOverlapping reports whether a queue begins with enough such commands, and not with two for the same key.
+func worthOverlapping(queue []queued) bool {
+	return len(queue) >= leastOverlapped && !slices.ContainsFunc(queue[:leastOverlapped], func(q queued) bool { return !q.overlaps() }) &&
+		!bytes.Equal(queue[0].args[1], queue[1].args[1])
+}
+
 // overlapStrings runs the leading commands of a queue if they can overlap, and returns how many it has run.
 func (s *session) overlapStrings(queue []queued) (n int) {
 	t := &s.multi
-	if !t.steps.enabled || len(queue) < 2 || !queue[0].overlaps() || !queue[1].overlaps() || bytes.Equal(queue[0].args[1], queue[1].args[1]) {
+	if !t.steps.enabled || !worthOverlapping(queue) {
 		return 0
 	}
 	t.steps.enter(queue[:1])

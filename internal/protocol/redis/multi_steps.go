@@ -188,9 +188,9 @@ func (s *session) prepareBundle(b *shard.Bundle, refusal error) error {
 }
 
 // startSteps calls start, which begins commits and must not block. A transaction with an intent waits for them at once,
-// so on a single node it steps an idle loop itself (ADR 15).
+// so on a single node it steps an idle loop itself (ADR 15), unless other transactions could share the commits.
 func (s *session) startSteps(start func()) {
-	if s.multi.steps.sender == nil || s.server.inCluster() {
+	if s.multi.steps.sender == nil || s.server.transactions.Load() > 1 || s.server.inCluster() {
 		start()
 		return
 	}

@@ -68,8 +68,8 @@ type Server struct {
 	// hasIntents reports whether transactions can be rolled forward. Tests replace it.
 	hasIntents func() bool
 	finishers  finishers
-	// overlapping counts the commands of all transactions that overlapStrings is running.
-	overlapping atomic.Int64
+	// transactions counts those that are running, and overlapping their commands in overlapStrings.
+	transactions, overlapping atomic.Int64
 
 	ids      atomic.Int64 // last client ID assigned
 	accepted atomic.Int64 // connections so far
