@@ -49,6 +49,9 @@ func (w *world) makeMultiClients() *multiClients {
 	for i := range 3 {
 		m.clients = append(m.clients, newIncrementer(w, fmt.Sprint("incrementer-", i)))
 	}
+	if w.o.MultiOnly {
+		m.clients = append(m.clients, newIncrementer(w, "incrementer-wide").withManyStrings())
+	}
 	for i := range drainKinds {
 		d := newDrainer(w, i)
 		m.clients = append(m.clients, d, &drainProducer{redisClient: redisClient{w: w}, d: d})

@@ -45,7 +45,7 @@ func fateOf(exec reply) fate {
 	return inDoubt
 }
 
-// incrementer records each transaction in two to five keys of its own. At rest all keys must have the same transactions,
+// incrementer records each transaction in several keys of its own. At rest all keys must have the same transactions,
 // each once, among them all that were acknowledged.
 type incrementer struct {
 	redisClient
@@ -59,6 +59,17 @@ func newIncrementer(w *world, name string) *incrementer {
 	c := &incrementer{redisClient: redisClient{w: w}, name: name, keys: []keyKind{keyKinds[w.clients.IntN(len(keyKinds)-1)]}}
 	for range 1 + w.clients.IntN(4) {
 		c.keys = append(c.keys, keyKinds[w.clients.IntN(len(keyKinds))])
+	}
+	return c
+}
+
+// withManyStrings adds so many counters and strings that the server overlaps their writes.
+func (c *incrementer) withManyStrings() *incrementer {
+	c.keys = c.keys[:1]
+	for _, k := range keyKinds {
+		if strings.HasPrefix(k.read, "GET") {
+			c.keys = append(c.keys, slices.Repeat([]keyKind{k}, 7)...)
+		}
 	}
 	return c
 }

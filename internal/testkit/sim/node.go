@@ -150,12 +150,24 @@ func (n *node) storeOptions(ck clock.Clock, logger *slog.Logger) store.Options {
 		so.FS = crashfs.Direct{FS: n.disk}
 	}
 	if o.Overlap && n.w.variant.folder == "" {
-		so.FS = crashfs.NewOverlapping(crashfs.Direct{FS: so.FS}, rand.New(rand.NewPCG(n.w.disks.Uint64(), 0)))
+		so.FS = overlappingDisk{crashfs.NewOverlapping(crashfs.Direct{FS: so.FS}, rand.New(rand.NewPCG(n.w.disks.Uint64(), 0))), n.disk}
 	}
 	if v := &n.w.variant; v.rewriting != (store.Rewriting{}) {
 		so.Rewriting = v.rewriting
 	}
 	return so
+}
+
+// overlappingDisk lets even small commits overlap, except on a full disk. A server then takes no records, and so has no
+// backlog; padding each of its commits to a page would use up the WAL's reserve.
+type overlappingDisk struct {
+	*crashfs.Overlapping
+	disk *disk
+}
+
+// Overlaps implements wal.WriteQueue.
+func (d overlappingDisk) Overlaps(worthwhile bool) bool {
+	return d.disk.capacity == 0 && d.Overlapping.Overlaps(worthwhile)
 }
 
 // logs writes a node's log output to the trace.
