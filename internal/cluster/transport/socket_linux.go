@@ -60,11 +60,15 @@ func (s *rawSocket) Read(b []byte) (int, error) {
 
 // Write implements net.Conn.
 func (s *rawSocket) Write(b []byte) (written int, err error) {
-	for n := 0; written < len(b) && err == nil; written += n {
+	for written < len(b) {
 		s.out.b = b[written:]
-		n, err = s.out.result("write", s.raw.Write(s.out.call))
+		n, err := s.out.result("write", s.raw.Write(s.out.call))
+		if err != nil {
+			return written, err
+		}
+		written += n
 	}
-	return written, err
+	return written, nil
 }
 
 // try makes the system call. It returns false if it must be repeated once the socket is ready.
