@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/polylog-mq/polylog/internal/broker"
@@ -41,9 +42,17 @@ func serving(tb testing.TB, s *Server) string {
 	return l.Addr().String()
 }
 
-// bareServer returns a server without a broker, which can answer only ApiVersions.
+// bareServer returns a server without a broker, for sessions that have no connection.
 func bareServer() *Server {
 	return New(Options{Access: access.Policy{}, Logger: slog.New(slog.DiscardHandler)})
+}
+
+// idleServer is bareServer with a broker, to which its connections report their requests.
+func idleServer(tb testing.TB) *Server {
+	tb.Helper()
+	b, _, end := openBroker(tb, vfs.NewMem(), nil)
+	tb.Cleanup(end)
+	return New(Options{Broker: b, Access: access.Policy{}, Logger: slog.New(slog.DiscardHandler)})
 }
 
 // client is a connection that speaks in frames.
@@ -140,7 +149,7 @@ func apiVersionsRequest(version int16) *kmsg.ApiVersionsRequest {
 }
 
 func TestApiVersions(t *testing.T) {
-	c := dial(t, serving(t, bareServer()))
+	c := dial(t, serving(t, idleServer(t)))
 	for v := int16(0); v <= 4; v++ {
 		resp := c.ask(apiVersionsRequest(v)).(*kmsg.ApiVersionsResponse)
 		if resp.ErrorCode != errNone || len(resp.ApiKeys) != len(apis) || (len(resp.FinalizedFeatures) == len(features)) != (v >= 3) {
@@ -158,7 +167,7 @@ func TestApiVersions(t *testing.T) {
 }
 
 func TestApiVersionsOfTheFuture(t *testing.T) {
-	c := dial(t, serving(t, bareServer()))
+	c := dial(t, serving(t, idleServer(t)))
 	req := apiVersionsRequest(4)
 	frame := frameOf(req, 77)
 	binary.BigEndian.PutUint16(frame[6:], 99) // the version
@@ -182,7 +191,7 @@ func TestApiVersionsChecksTheSoftware(t *testing.T) {
 			t.Errorf("%q: valid is %v", s, !ok)
 		}
 	}
-	c := dial(t, serving(t, bareServer()))
+	c := dial(t, serving(t, idleServer(t)))
 	req := apiVersionsRequest(3)
 	req.ClientSoftwareName = "not a name"
 	if resp := c.ask(req).(*kmsg.ApiVersionsResponse); resp.ErrorCode != errInvalidRequest {
@@ -201,7 +210,7 @@ func TestFeaturesFromZeroAreHiddenFromOldClients(t *testing.T) {
 }
 
 func TestBytesThatAreNotKafkaEndTheConnection(t *testing.T) {
-	address := serving(t, bareServer())
+	address := serving(t, idleServer(t))
 	header := func(key, version uint16) []byte {
 		b := binary.BigEndian.AppendUint32(nil, 10)
 		b = binary.BigEndian.AppendUint16(b, key)
@@ -230,7 +239,7 @@ func TestBytesThatAreNotKafkaEndTheConnection(t *testing.T) {
 }
 
 func TestAnswersComeInOrderHoweverTheBytesCome(t *testing.T) {
-	c := dial(t, serving(t, bareServer()))
+	c := dial(t, serving(t, idleServer(t)))
 	var all []byte
 	const n = 200
 	for i := range int32(n) {
@@ -251,7 +260,7 @@ func TestAnswersComeInOrderHoweverTheBytesCome(t *testing.T) {
 }
 
 func TestLargeFramesAreReadWhole(t *testing.T) {
-	c := dial(t, serving(t, bareServer()))
+	c := dial(t, serving(t, idleServer(t)))
 	for _, size := range []int{firstRead - 100, firstRead, firstRead + 1, readGrowth*firstRead + 1, maxFrame - 100} {
 		req := apiVersionsRequest(3)
 		frame := frameOf(req, 5)
@@ -265,7 +274,7 @@ func TestLargeFramesAreReadWhole(t *testing.T) {
 
 // Shutdown answers requests in flight and closes the connection, even one held by the poller.
 func TestShutdownAnswersWhatIsUnderWay(t *testing.T) {
-	s := bareServer()
+	s := idleServer(t)
 	address := serving(t, s)
 	c := dial(t, address)
 	c.ask(apiVersionsRequest(0))

@@ -19,7 +19,7 @@ func (tokensOf) Verify(token string) (user string, expires time.Time, err error)
 }
 
 func TestOAuthBearer(t *testing.T) {
-	if code := dial(t, serving(t, bareServer())).chooses(1, "OAUTHBEARER"); code != errUnsupportedSASLMechanism {
+	if code := dial(t, serving(t, idleServer(t))).chooses(1, "OAUTHBEARER"); code != errUnsupportedSASLMechanism {
 		t.Errorf("without a key set: code %d", code)
 	}
 	address := newRig(t, func(s *Server) { s.opts.Tokens = tokensOf{} }).abroad()
