@@ -12,6 +12,7 @@ import (
 	"net/http/httptest"
 	"runtime"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -104,6 +105,18 @@ const (
 	json11 = "application/x-amz-json-1.1"
 	form   = "application/x-www-form-urlencoded"
 )
+
+// A request that fails needs a core too, so it also ends the jobs' borrowing.
+func TestEveryRequestIsNoted(t *testing.T) {
+	var noted atomic.Int64
+	_, address := serve(t, Options{OnRequest: func() { noted.Add(1) }}, nil)
+	for _, target := range []string{"Echo_1.Void", "Echo_1.Shout"} {
+		ask(t, http.DefaultClient, "POST", "http://"+address, "", "Content-Type", json11, "X-Amz-Target", target)
+	}
+	if n := noted.Load(); n != 2 {
+		t.Errorf("%d of 2 requests were noted", n)
+	}
+}
 
 func TestEncodings(t *testing.T) {
 	_, address := serve(t, Options{}, nil)

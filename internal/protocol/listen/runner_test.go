@@ -2,15 +2,19 @@ package listen
 
 import (
 	"bytes"
+	"sync/atomic"
 	"testing"
 	"time"
 )
 
-// stepper is a Helper whose Help returns false while busy is set.
-type stepper struct{ busy bool }
+// stepper is a Helper whose Help returns false while busy is set. It counts the requests.
+type stepper struct {
+	busy     bool
+	requests atomic.Int64
+}
 
 func (s *stepper) Help() bool   { return !s.busy }
-func (s *stepper) NoteRequest() {}
+func (s *stepper) NoteRequest() { s.requests.Add(1) }
 
 // lentOnce hands the socket to the poller, and returns the bytes that the poller read but did
 // not handle.
@@ -67,6 +71,9 @@ func TestRunner(t *testing.T) {
 	}
 	if n := staysFor(&r); n != keepReads || r.Polled {
 		t.Errorf("the connection's own goroutine goes on for %d reads", n)
+	}
+	if n := broker.requests.Load(); n != 1+keepReads {
+		t.Errorf("the broker learns of %d reads, after one by the poller and %d by the connection", n, keepReads)
 	}
 	wake := make(chan struct{}, 1)
 	w.send(t, []byte("."))
