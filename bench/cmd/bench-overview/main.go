@@ -20,6 +20,8 @@ var picks = []report.Pick{
 	{Label: "Kafka: single records, 64 producers", Report: "kafka", Line: "produce, 64 connections, one at a time, 100 B", Peer: "kafka"},
 	{Label: "Kafka: single records, one producer", Report: "kafka", Line: "produce, 1 connection, one at a time, 100 B", Peer: "kafka"},
 	{Label: "Kafka: consume recent records", Report: "kafka", Line: "fetch the tail, 6 connections, 1 MiB", Peer: "kafka"},
+	{Label: "Kafka: a group after its first pause", Report: "kafka", Line: "catch up after a group's first pause", Peer: "kafka"},
+	{Label: "Kafka: producers during that pause", Report: "kafka", Line: "produce during a group's first pause, 650 x 100 B", Peer: "kafka"},
 	{Label: "Kafka: first lagging consumer", Report: "kafka", Line: "catch up from level 0, first lagging consumer", Peer: "kafka"},
 	{Label: "Kafka: later lagging consumers", Report: "kafka", Line: "catch up from level 0, later lagging consumers", Peer: "kafka"},
 	{Label: "Kafka: second pass over old records", Report: "kafka", Line: "second pass over 1.5 GB", Peer: "kafka"},
