@@ -44,6 +44,8 @@ const (
 	ShareGroupHolds
 	// UnchangedDeletion means that a topic can be deleted on the condition that it has not changed.
 	UnchangedDeletion
+	// ExactTables means that SQL may store captured tables, rebuilds, and plans that level 3 would misread.
+	ExactTables
 	capabilities
 )
 
@@ -61,6 +63,7 @@ var levels = [capabilities]uint32{
 	Seals:                4,
 	ShareGroupHolds:      4,
 	UnchangedDeletion:    4,
+	ExactTables:          4,
 }
 
 // Level returns the feature level that brings the capability.
