@@ -8,8 +8,11 @@ import (
 )
 
 const (
-	// Version is the highest version of the plans that this program writes and runs.
-	Version = 2
+	// Version is the highest version of the plans that this program writes and runs. A plan has it only if it uses
+	// a form that the previous release would misread (version.go).
+	Version = 3
+	// standardVersion is the first version with standard semantics.
+	standardVersion = 2
 	// firstVersion is the version of all relations, and of the plans for which Plan.Legacy is true.
 	firstVersion = 1
 )

@@ -15,7 +15,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/sql/types"
 )
 
-// A plan's version decides what it computes: ksqlDB's results in version 1, and standard SQL's in version 2.
+// A plan's version decides what it computes: ksqlDB's results in version 1, and standard SQL's in later ones.
 // A query never changes sides while it has state, because it retracts a row by computing it again. See ADR 72.
 
 // SemanticsProperty chooses the semantics of new queries: "standard", or LegacySemantics.
@@ -131,7 +131,9 @@ func (p *planner) setSemantics() (err error) {
 	if !p.props.legacy && plan.Mode != Pull && plan.setTimeOrder() {
 		differs = true
 	}
-	if p.props.legacy || !differs {
+	if p.usesLatest {
+		plan.Version = Version
+	} else if p.props.legacy || !differs {
 		plan.Version = firstVersion
 	}
 	if plan.Mode == Persistent && (p.props.legacy || p.continued != nil) {

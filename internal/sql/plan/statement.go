@@ -35,6 +35,8 @@ type Catalog interface {
 	Sample(topic string, past bool, visit func(*record.Record)) (complete bool, _ error)
 	// Reserve is called as the plan grows, with Result.Parts so far. Its error ends the planning.
 	Reserve(parts int) error
+	// RunsLatest reports whether every node can run a stored plan of the highest Version.
+	RunsLatest() bool
 }
 
 // Query is a persistent query.
@@ -143,6 +145,8 @@ type planner struct {
 	widened, narrowSums bool
 	// continued is the plan whose state the statement takes over, or nil.
 	continued *Plan
+	// usesLatest means that the plan has a form of the highest Version.
+	usesLatest bool
 }
 
 // Statement plans a *syntax.Query, Create, InsertSelect, InsertValues, Alter, Drop, CreateType or
