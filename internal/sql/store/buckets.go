@@ -101,7 +101,7 @@ func (b *Buckets) First(from int64) (time int64, found bool) {
 // that does not go back over existing keys takes logarithmic time for each key.
 func (b *Buckets) Scan(time int64, from []byte, yield func(key, value []byte) bool) (done bool) {
 	s := b.bucket(time)
-	return s == nil || s.scan(from, yield)
+	return s == nil || s.Scan(from, yield)
 }
 
 // Expire permanently removes the buckets before a time.

@@ -154,8 +154,9 @@ func (c *copyCursor) seek(from []byte) (key, value []byte, found bool) {
 	}
 }
 
-// scan merges the keys in memory with those in the Copy. An entry in memory is the newer one.
-func (s *Space) scan(from []byte, yield func(key, value []byte) bool) (done bool) {
+// Scan is Buckets.Scan for a Space. It merges the keys in memory with those in the Copy, where an entry in memory is
+// the newer one.
+func (s *Space) Scan(from []byte, yield func(key, value []byte) bool) (done bool) {
 	s.touch()
 	if s.order == nil || bytes.Compare(from, s.order.floor) < 0 {
 		s.order = newOrder(&s.table, from)
