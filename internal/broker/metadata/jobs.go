@@ -158,7 +158,7 @@ func (m *machine) checkRelations(c *relation.Change, cmd job.Command) error {
 	}
 	var released job.ID // the job that stops using its present relations
 	switch cmd.(type) {
-	case *job.Delete, *job.Replace:
+	case *job.Delete, *job.Replace, *job.Supersede:
 		released = cmd.JobID()
 	}
 	for _, k := range c.Drop {
@@ -179,6 +179,8 @@ func (m *machine) changeJob(now record.LogTime, change *relation.Change, cmd job
 	switch cmd := cmd.(type) {
 	case *job.Create:
 		named = cmd.Job
+	case *job.Supersede:
+		named = cmd.Next
 	case *job.Replace:
 		named.Reads, named.Writes = cmd.Reads, cmd.Writes
 	case *job.SetOwner:

@@ -33,7 +33,7 @@ func (c *Catalog) Snapshot() *Snapshot { return c.snapshot }
 // After an error nothing has changed.
 func (c *Catalog) Apply(now record.LogTime, cmd Command) (*Job, error) {
 	if create, ok := cmd.(*Create); ok {
-		return c.create(now, create.Job)
+		return c.create(now, create.Job, nil)
 	}
 	old := c.snapshot.Job(cmd.JobID())
 	if old == nil {
@@ -44,6 +44,8 @@ func (c *Catalog) Apply(now record.LogTime, cmd Command) (*Job, error) {
 	case *Delete:
 		c.put(j.ID, nil)
 		return nil, nil
+	case *Supersede:
+		return c.create(now, cmd.Next, old)
 	case *Replace:
 		j.Spec, j.Reads, j.Writes = cmd.Spec, cmd.Reads, cmd.Writes
 		if j.State == Failed {
@@ -85,14 +87,20 @@ func (c *Catalog) Apply(now record.LogTime, cmd Command) (*Job, error) {
 	return &j, nil
 }
 
-func (c *Catalog) create(now record.LogTime, j Job) (*Job, error) {
+// create creates a job, and deletes superseded unless that is nil.
+func (c *Catalog) create(now record.LogTime, j Job, superseded *Job) (*Job, error) {
+	namesake := c.snapshot.Named(j.Tenant, j.Kind, j.Name)
 	switch err := j.check(); {
 	case err != nil:
 		return nil, err
 	case j.State > Paused:
 		return nil, fmt.Errorf("%w: a new job is running or paused", ErrInvalid)
-	case c.snapshot.Named(j.Tenant, j.Kind, j.Name) != nil:
+	case namesake != nil && namesake != superseded:
 		return nil, fmt.Errorf("%w: %q", ErrExists, j.Name)
+	case superseded != nil && superseded.Tenant != j.Tenant:
+		return nil, fmt.Errorf("%w: %q supersedes a job of another vhost", ErrInvalid, j.Name)
+	case superseded != nil:
+		c.put(superseded.ID, nil)
 	case len(c.snapshot.jobs) >= MaxJobs:
 		return nil, fmt.Errorf("%w: a cluster has at most %d", ErrTooMany, MaxJobs)
 	}

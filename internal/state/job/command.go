@@ -10,7 +10,7 @@ import (
 )
 
 // Command is a command of the metadata group: *Create, *Delete, *Replace, *SetPaused, *SetOwner,
-// *AddTasks, *Fail or *Update. All but Create fail with ErrUnknown if the job does not exist.
+// *AddTasks, *Fail, *Update or *Supersede. All but Create fail with ErrUnknown if the job does not exist.
 type Command interface {
 	// AppendTo appends the logged form, to be read by DecodeCommand.
 	AppendTo(dst []byte) []byte
@@ -72,6 +72,16 @@ type Update struct {
 	Tasks    []Task
 }
 
+// Supersede is Delete and Create in one step, and needs feature level 4. The new job has a new id, and may have
+// the old one's name. Other errors: ErrInvalid, ErrExists.
+type Supersede struct {
+	ID   ID
+	Next Job
+}
+
+// JobID implements Command.
+func (c *Supersede) JobID() ID { return c.ID }
+
 // JobID implements Command.
 func (c *Update) JobID() ID { return c.ID }
 
@@ -106,6 +116,7 @@ const (
 	tagAddTasks
 	tagFail
 	tagUpdate
+	tagSupersede
 )
 
 // AppendTo implements Command.
@@ -150,6 +161,11 @@ func (c *Update) AppendTo(dst []byte) []byte {
 	return appendTasks(codec.AppendBool(c.Owner.appendTo(codec.AppendBytes(dst, c.Spec)), c.Paused), c.Tasks)
 }
 
+// AppendTo implements Command.
+func (c *Supersede) AppendTo(dst []byte) []byte {
+	return c.Next.appendDefinition(codec.AppendUvarint(append(dst, tagSupersede), c.ID))
+}
+
 // DecodeCommand decodes a command without validating its fields: Apply refuses invalid input
 // identically on every replica. b is not retained.
 func DecodeCommand(b []byte) (Command, error) {
@@ -172,6 +188,8 @@ func DecodeCommand(b []byte) (Command, error) {
 		cmd = &Fail{readID(&r), readNumber(&r), readText(&r)}
 	case tagUpdate:
 		cmd = &Update{readID(&r), readNumber(&r), readBlob(&r), readOwner(&r), r.Bool(), readTasks(&r)}
+	case tagSupersede:
+		cmd = &Supersede{readID(&r), readDefinition(&r)}
 	default:
 		r.Fail("command %d", tag)
 	}

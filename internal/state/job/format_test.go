@@ -2,6 +2,7 @@ package job
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"reflect"
 	"slices"
@@ -45,6 +46,7 @@ func TestFormatOfTheCatalog(t *testing.T) {
 		"fail":      &Fail{1, 5, "why"},
 		"update":    &Update{1, 6, []byte("newer"), Owner{Name: "eve"}, true, []Task{{Home: 6}}},
 		"delete":    &Delete{1},
+		"supersede": &Supersede{2, Job{Tenant: "shop", Kind: "sql", Name: "q", Tasks: []Task{{Home: 7}}}},
 	}
 	script.Run(t, "testdata/format/catalog.txt", func(t *testing.T) func(*script.Command) string {
 		s := NewCatalog()
@@ -68,6 +70,34 @@ func TestFormatOfTheCatalog(t *testing.T) {
 			return fmt.Sprintf("%x", logged)
 		}
 	})
+}
+
+func TestSupersedeChangesBothJobsOrNeither(t *testing.T) {
+	s, named := NewCatalog(), func(tenant, name string) Job {
+		return Job{Tenant: tenant, Kind: "sql", Name: name, Tasks: []Task{{Home: 1}}}
+	}
+	for _, step := range []struct {
+		cmd  Command
+		want error
+		jobs string
+	}{
+		{&Create{named("", "a")}, nil, "1a"},
+		{&Create{named("", "b")}, nil, "1a2b"},
+		{&Supersede{1, named("", "b")}, ErrExists, "1a2b"},
+		{&Supersede{1, named("shop", "a")}, ErrInvalid, "1a2b"},
+		{&Supersede{1, Job{}}, ErrInvalid, "1a2b"},
+		{&Supersede{1, named("", "a")}, nil, "2b3a"},
+		{&Supersede{1, named("", "c")}, ErrUnknown, "2b3a"},
+	} {
+		_, err := s.Apply(0, step.cmd)
+		var jobs strings.Builder
+		for _, j := range s.Snapshot().All() {
+			fmt.Fprintf(&jobs, "%d%s", j.ID, j.Name)
+		}
+		if !errors.Is(err, step.want) || jobs.String() != step.jobs {
+			t.Errorf("%+v: got %v and the jobs %s, want %v and %s", step.cmd, err, &jobs, step.want, step.jobs)
+		}
+	}
 }
 
 // The batches in these commands are also the bytes of changelogs, outboxes and inboxes.
