@@ -110,7 +110,9 @@ func (c *catalog) Type(name string) *types.Type {
 func (c *catalog) Queries() (queries []plan.Query) {
 	for _, q := range c.queries {
 		if q.spec.Plan != nil {
-			queries = append(queries, plan.Query{ID: q.Name, Plan: q.spec.Plan, Insert: q.spec.Insert})
+			queries = append(queries, plan.Query{
+				ID: q.Name, Plan: q.spec.Plan, Insert: q.spec.Insert, Statement: q.spec.Statement, Properties: q.spec.Properties, Types: q.spec.Types,
+			})
 		}
 	}
 	return queries

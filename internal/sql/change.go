@@ -22,7 +22,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/subject"
 )
 
-// change is the execution of CREATE, INSERT INTO ... SELECT, ALTER or DROP.
+// change is the execution of CREATE, REFRESH, INSERT INTO ... SELECT, ALTER or DROP.
 type change struct {
 	*execution
 	client shard.Client
@@ -41,6 +41,17 @@ func (x *execution) change(ctx context.Context) (Answer, error) {
 	}
 	defer func() { <-x.engine.changing }()
 	c := &change{execution: x, client: shard.ClientOf(ctx)}
+	command, err := c.run(ctx)
+	if err != nil {
+		return nil, err
+	}
+	c.refreshDependents(ctx)
+	return command, nil
+}
+
+// run executes the statement. The caller holds Engine.changing.
+func (c *change) run(ctx context.Context) (*Command, error) {
+	x := c.execution
 	for attempt := 1; ; attempt++ {
 		command, err := c.attempt(ctx)
 		overtaken := errors.Is(err, relation.ErrStale) || errors.Is(err, job.ErrUnknown) || errors.Is(err, broker.ErrTopicExists)
@@ -107,6 +118,9 @@ func (c *change) attempt(clientCtx context.Context) (_ *Command, err error) {
 		command.QueryID = j.Name
 		command.Message = strings.TrimSpace(fmt.Sprintf("%s The query %s writes to %s.", command.Message, j.Name, syntax.FormatName(p.Plan.Sink.Relation)))
 	}
+	if p.Rebuild != nil {
+		command.Message += " It rebuilds the table, and FLUSH waits for that."
+	}
 	if p.DeleteTopic {
 		err = c.deleteTopic(ctx, p.Drop, command)
 	}
@@ -139,6 +153,8 @@ func describeChange(tree syntax.Statement, known *definitions) *Command {
 			return command(kind(s.Table), s.Name.Text, "create", "replaced")
 		}
 		return command(kind(s.Table), s.Name.Text, "create", "created")
+	case *syntax.Refresh:
+		return command("Table", s.Name.Text, "refresh", "")
 	case *syntax.InsertSelect:
 		return command("Stream", s.Target.Text, "create", "")
 	case *syntax.Alter:
@@ -177,7 +193,7 @@ func (c *change) check() error {
 	if key, ok := c.changedKey(); ok && c.known.byKey[key] != nil {
 		refusals = append(refusals, c.authorizeRelationChange(c.known.byKey[key]))
 	}
-	for _, id := range append(slices.Clip(p.Terminate), p.Replaces) {
+	for _, id := range slices.Concat(p.Terminate, []string{p.Replaces}, p.Rebuild.Queries()) {
 		if id != "" {
 			refusals = append(refusals, c.authorizeQueryChange(c.known.query(id)))
 		}
@@ -186,7 +202,7 @@ func (c *change) check() error {
 		refusals = append(refusals, c.authorizeCreate(t.Name))
 	}
 	if p.Plan != nil {
-		refusals = append(refusals, c.authorizePlan(p.Plan), c.checkQuery(p))
+		refusals = append(refusals, c.authorizePlan(p.Plan), c.checkQuery(p), c.checkRebuiltTopic())
 	} else if p.Relation != nil && c.authorize(access.Produce, p.Relation.Topic) != nil {
 		refusals = append(refusals, c.authorize(access.Consume, p.Relation.Topic))
 		p.Subjects = nil // a reader declares the stream, and the first writer registers its schemas

@@ -103,6 +103,9 @@ func (x *execution) flushWave(ctx context.Context, wave []*storedQuery, blocked 
 // A writer may stop at any time.
 func (x *execution) awaitFlush(ctx context.Context, q *storedQuery, outcome <-chan error) error {
 	for warned := false; ; {
+		if x.engine.isRebuildHeld(ctx, q) {
+			return errRebuildHeld
+		}
 		if held := x.heldWarning(ctx, q.spec.Plan); held != "" && !warned {
 			if warned = true; x.seesQuery(q) {
 				x.warn("The query %s was not flushed completely, because %s.", q.Name, held)

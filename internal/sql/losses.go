@@ -89,7 +89,11 @@ func hasGrace(q *syntax.Query) bool {
 
 // remedy ends a warning about a query's results.
 func (q *storedQuery) remedy() string {
-	return "create the query anew" + q.spec.Plan.DropHint() + ", or accept its results with RESUME " + syntax.FormatName(q.Name) + " while it runs"
+	redo := "create the query anew" + q.spec.Plan.DropHint()
+	if q.spec.Plan.CanRebuild() {
+		redo = "run REFRESH " + syntax.FormatName(q.spec.Plan.Sink.Relation)
+	}
+	return redo + ", or accept its results with RESUME " + syntax.FormatName(q.Name) + " while it runs"
 }
 
 // lossCache holds the lossWarning of a query's latest status, so that a SELECT need not ask the query's

@@ -60,11 +60,15 @@ func startLimitedNode(t *testing.T, b *broker.Broker, memoryBytes int64, limits 
 	return startWrappedNode(t, b, memoryBytes, limits, func(k *task.Kind) job.Kind { return k })
 }
 
-func startWrappedNode(t *testing.T, b *broker.Broker, memoryBytes int64, limits job.MemoryLimits, wrap func(*task.Kind) job.Kind) *node {
+func startWrappedNode(t *testing.T, b *broker.Broker, memoryBytes int64, limits job.MemoryLimits, wrap func(*task.Kind) job.Kind, adjust ...func(*job.Options)) *node {
 	log, memory := slog.New(slog.DiscardHandler), store.NewMemory(memoryBytes)
 	disk := diskstore.New(vfs.NewMem(), "sql", 1<<20, log)
 	tasks := task.NewKind(task.Options{Broker: b, Clock: clock.System(), Logger: log, Memory: memory, Store: disk})
-	jobs := job.Start(job.Options{Broker: b, Kinds: map[string]job.Kind{task.KindName: wrap(tasks)}, Clock: clock.System(), Logger: log, Memory: limits})
+	options := job.Options{Broker: b, Kinds: map[string]job.Kind{task.KindName: wrap(tasks)}, Clock: clock.System(), Logger: log, Memory: limits}
+	for _, f := range adjust {
+		f(&options)
+	}
+	jobs := job.Start(options)
 	e := New(Options{
 		Broker: b, Jobs: jobs, Tasks: tasks, Peers: new(membership.Calls), Write: publish, Clock: clock.System(), Logger: log,
 		Budget: budget.New(64<<20, log), Memory: memory,

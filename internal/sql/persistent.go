@@ -57,7 +57,7 @@ func (c *change) checkQuery(p *plan.Result) error {
 			owned++
 		}
 	}
-	if p.Replaces == "" && owned >= maxPersistentQueries {
+	if p.Replaces == "" && (p.Rebuild == nil || p.Rebuild.Query == "") && owned >= maxPersistentQueries {
 		return errorf(Overloaded, nil, "%s already owns %d persistent queries: TERMINATE some", c.who, owned)
 	}
 	return nil
@@ -72,7 +72,7 @@ func (e *Engine) forgetsSettled(t *shard.Topic) bool {
 	return settings == nil || settings.Retention == 0
 }
 
-// jobCommand returns the command that creates, replaces or deletes the statement's query, or nil.
+// jobCommand returns the command that creates, replaces, supersedes or deletes the statement's query, or nil.
 // A new query starts at offsets that its sources have during this call.
 func (c *change) jobCommand(ctx context.Context, ids schemaIDs) (jobstate.Command, error) {
 	p, e := c.planned, c.engine
@@ -89,6 +89,9 @@ func (c *change) jobCommand(ctx context.Context, ids schemaIDs) (jobstate.Comman
 	if p.Replaces != "" {
 		return task.Replace(e.broker, c.known.query(p.Replaces).Job, q)
 	}
+	if p.Rebuild != nil && p.Rebuild.Refreshed != nil {
+		q.Statement, q.Properties = p.Rebuild.Refreshed.Statement, p.Rebuild.Refreshed.Properties
+	}
 	for began := e.opts.Clock.Mono(); ; {
 		create, err := broker.AwaitValue(func(done func(*jobstate.Create, error)) { task.Define(e.broker, e.opts.Jobs, c.tenant, q, done) })
 		switch {
@@ -97,7 +100,10 @@ func (c *change) jobCommand(ctx context.Context, ids schemaIDs) (jobstate.Comman
 			if c.imported.paused {
 				create.State = jobstate.Paused
 			}
-			return create, e.opts.Jobs.Admit(ctx, &create.Job)
+			if err := e.opts.Jobs.Admit(ctx, &create.Job); err != nil || p.Rebuild == nil {
+				return create, err
+			}
+			return c.supersede(create)
 		case !errors.Is(err, job.ErrNotYet):
 			return nil, err
 		case e.opts.Clock.Mono()-began > statusTimeout:

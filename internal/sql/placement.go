@@ -63,6 +63,8 @@ func (c *change) newPlacement(command jobstate.Command) (*plan.Placement, error)
 		encoded = command.Spec
 	case *jobstate.Replace:
 		encoded = command.Spec
+	case *jobstate.Supersede:
+		encoded = command.Next.Spec
 	default:
 		return nil, nil
 	}
@@ -78,7 +80,7 @@ func (c *change) newPlacement(command jobstate.Command) (*plan.Placement, error)
 	if c.planned.Replaces != "" || placement.Partitions == 1 {
 		return placement, nil
 	}
-	if r := c.known.placingTable(t); r != nil && r.Name != spec.Plan.Sink.Relation && !placement.Equal(r.Placement) {
+	if r := c.known.placingTable(t); r != nil && (r.Name != spec.Plan.Sink.Relation || c.planned.Rebuild != nil) && !placement.Equal(r.Placement) {
 		return nil, fmt.Errorf("the table %s expects the keys of the topic %s as its own query wrote them: first DROP TABLE %[1]s, or choose another KAFKA_TOPIC",
 			syntax.FormatName(r.Name), syntax.QuoteString(t.Name))
 	}

@@ -22,7 +22,7 @@ type Result struct {
 
 // Answer is a pointer to one of these types:
 //
-//	Command       CREATE, INSERT INTO ... SELECT, ALTER, DROP, TERMINATE, PAUSE, RESUME, FLUSH
+//	Command       CREATE, REFRESH, INSERT INTO ... SELECT, ALTER, DROP, TERMINATE, PAUSE, RESUME, FLUSH
 //	Done          INSERT INTO ... VALUES, SET, UNSET, DEFINE, UNDEFINE
 //	RelationList  SHOW STREAMS, SHOW TABLES, DESCRIBE STREAMS, DESCRIBE TABLES
 //	Relation      DESCRIBE name
@@ -174,6 +174,8 @@ type Status struct {
 	Partitions []PartitionStatus
 	// InFlight is the number of records in inboxes and outboxes: read, but not yet in the sink.
 	InFlight int64
+	// Rebuild says how far the query is with rebuilding its table. It is "" unless that is under way.
+	Rebuild string
 	// Errors has the latest problem of each task that has had one, without repeats.
 	Errors []string
 	// Tasks counts the query's tasks, and Unknown those whose shard did not answer. The other

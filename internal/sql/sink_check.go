@@ -23,7 +23,8 @@ import (
 //  3. deletes those records, so that the table has only the new query's rows.
 //
 // The deletion names the offsets that were checked, so it removes no later record, however late it is
-// applied. After a crash the query does not exist, and the statement can be repeated.
+// applied. After a crash the query does not exist, and the statement can be repeated. A rebuild needs none of
+// this, because its query waits by itself, and keeps the old rows.
 
 var errSinkStalled = fmt.Errorf("there was no progress for %v", sinkStallTimeout)
 
@@ -44,7 +45,7 @@ type sinkCheck struct {
 func (c *change) checkSink(ctx context.Context) error {
 	var t *shard.Topic
 	p, e := c.planned.Plan, c.engine
-	if p != nil && c.planned.Replaces == "" {
+	if p != nil && c.planned.Replaces == "" && c.planned.Rebuild == nil {
 		t = e.broker.Metadata.TopicOf(c.tenant, p.Sink.Topic)
 	}
 	isNew := t != nil && (c.sink.topic == nil || c.sink.topic.ID != t.ID)
@@ -119,8 +120,12 @@ func (c *change) checkOldRows(ctx context.Context) error {
 	}
 	for _, r := range c.known.relations {
 		if r.declared != nil && r.declared.Table && r.declared.Topic == name { // its readers would not notice the deletion
-			return fmt.Errorf("the %s has old rows, which cannot be deleted while the table %s reads them: first DROP TABLE %[2]s, or choose another KAFKA_TOPIC",
-				what, syntax.FormatName(r.Name))
+			remedy := "or choose another KAFKA_TOPIC"
+			if p := c.planned.Plan; r.declared.Derived && r.Name == p.Sink.Relation && p.CanRebuild() {
+				remedy = "or add REBUILD=true to WITH"
+			}
+			return fmt.Errorf("the %s has old rows, which cannot be deleted while the table %s reads them: first DROP TABLE %[2]s, %s",
+				what, syntax.FormatName(r.Name), remedy)
 		}
 	}
 	return nil
@@ -212,5 +217,6 @@ func (s *sinkCheck) warnings() []string {
 		return nil
 	}
 	return []string{fmt.Sprintf("The rows of an earlier query were deleted from the topic %s, without tombstones. "+
-		"A consumer that keeps a copy of them must discard it, and read the topic from its start.", syntax.QuoteString(s.topic.Name))}
+		"A consumer that keeps a copy of them must discard it, and read the topic from its start. To avoid that next time, "+
+		"do not drop the table, but replace it with REBUILD=true.", syntax.QuoteString(s.topic.Name))}
 }

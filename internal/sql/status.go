@@ -144,6 +144,7 @@ collect:
 // sumUp combines the statuses of a query's tasks.
 func (e *Engine) sumUp(q *storedQuery, of *job.Status) *Status {
 	s := &Status{Tasks: len(of.Tasks), Nodes: map[record.NodeID]int{}, MemoryBytes: e.opts.Tasks.MemoryBytes(q.ID)}
+	s.Rebuild = e.describeRebuild(q, of)
 	for i := range of.Tasks {
 		t, definition := &of.Tasks[i], &of.Job.Tasks[i]
 		if len(definition.Sources) > 0 {

@@ -159,7 +159,7 @@ func (c *change) warnings(ctx context.Context) []string {
 	if p.Plan != nil {
 		hasExpired := func(oldestKept int64) bool { return p.Replaces == "" && c.readsBefore(p.Plan, oldestKept) }
 		warnings := slices.Concat(p.Warnings, c.sourceWarnings(c.known, p.Plan), c.sinkWarnings(p.Plan, hasExpired), c.sink.warnings())
-		if p.Replaces == "" {
+		if p.Replaces == "" && p.Rebuild == nil {
 			warnings = slices.Concat(warnings, c.pastRowWarnings(p.Plan), newWriterWarnings(c.known, p.Plan))
 		}
 		return append(warnings, c.chainWarnings(ctx, c.known, p.Plan)...)

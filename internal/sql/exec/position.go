@@ -16,7 +16,7 @@ const positionVersion = 1
 // AppendPosition appends what a new owner needs, besides the state and the inputs' offsets, to continue
 // after the last call of Commit. No step may come between the two.
 func (t *Task) AppendPosition(dst []byte) []byte {
-	dst = t.c.mark.append(append(dst, positionVersion))
+	dst = t.c.mark.append(append(t.rebuild.appendPosition(dst), positionVersion))
 	if t.source != nil {
 		if t.source.compactedBelow > 0 {
 			return codec.AppendVarint(codec.AppendVarint(dst, t.source.loadEnd), t.source.compactedBelow)

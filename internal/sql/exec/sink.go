@@ -26,6 +26,8 @@ type sinkWriter struct {
 	record                 record.Record
 	// changes is nil unless a table's changes are merged.
 	changes *changeBuffer
+	// withhold takes the records that have a key while a rebuild is catching up, and is otherwise nil.
+	withhold func(Target, *record.Record) error
 }
 
 func newSinkWriter(c *taskContext) (w *sinkWriter, err error) {
@@ -74,14 +76,7 @@ func (w *sinkWriter) consume(b *batch) error {
 		}
 		c.noteResult(b.time[row])
 		bad := w.encode(b, row)
-		to, hash := Target{Kind: ToSink, Index: c.config.HomePartition}, uint32(0)
-		if r.Key != nil {
-			// All windows of a key share a partition, so that a session's deletion precedes its successor.
-			key, start, end, _ := w.sink.KeyFormat.CutWindow(r.Key)
-			hash = murmur.Sum(key)
-			to.Index = int(hash % uint32(c.config.SinkPartitions))
-			hash += uint32(start*31 + end)
-		}
+		to, hash := w.place(r.Key)
 		if bad.Err == nil {
 			if bad.Err = c.env.Check(to, r); bad.Err != nil {
 				if bad.Err = w.dropHeaders(to, bad.Err); errors.Is(bad.Err, ErrNotYet) {
@@ -105,6 +100,17 @@ func (w *sinkWriter) consume(b *batch) error {
 	return nil
 }
 
+// place returns the partition of a key, which may be null, and a hash of the key with its window.
+func (w *sinkWriter) place(key []byte) (to Target, hash uint32) {
+	if key == nil {
+		return Target{Kind: ToSink, Index: w.c.config.HomePartition}, 0
+	}
+	// All windows of a key share a partition, so that a session's deletion precedes its successor.
+	key, start, end, _ := w.sink.KeyFormat.CutWindow(key)
+	hash = murmur.Sum(key)
+	return Target{Kind: ToSink, Index: int(hash % uint32(w.c.config.SinkPartitions))}, hash + uint32(start*31+end)
+}
+
 // dropHeaders removes the headers of a table's record that the sink has refused, if that saves the row. It
 // returns the error that remains.
 func (w *sinkWriter) dropHeaders(to Target, refusal error) error {
@@ -120,8 +126,11 @@ func (w *sinkWriter) dropHeaders(to Target, refusal error) error {
 	return err
 }
 
-// write writes w.record, or holds it back for merging.
+// write writes w.record, or holds it back for a rebuild or for merging.
 func (w *sinkWriter) write(to Target, hash uint32) error {
+	if w.withhold != nil && w.record.Key != nil {
+		return w.withhold(to, &w.record)
+	}
 	if w.changes == nil {
 		w.c.counters[RecordsOut]++
 		return w.c.env.Emit(to, &w.record)

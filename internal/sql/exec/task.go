@@ -43,6 +43,8 @@ type Config struct {
 	// KeySchemaID and ValueSchemaID are the ids under which the sink's schemas are registered, if its
 	// formats need that.
 	KeySchemaID, ValueSchemaID int32
+	// OldRows and SinkOwners are needed by a stage with plan.Stage.Reconciles.
+	OldRows OldRows
 	// Limit is needed by the last stage of a client's query.
 	Limit *RowLimit
 
@@ -65,8 +67,8 @@ type Config struct {
 
 // HasState reports whether the tasks of a stage need Config.State.
 func HasState(s *plan.Stage) bool {
-	if s.Join != nil || len(s.Steps) == 0 {
-		return s.Join != nil
+	if s.Join != nil || s.Reconciles || len(s.Steps) == 0 {
+		return s.Join != nil || s.Reconciles
 	}
 	return s.Steps[0].Latest != nil || s.Steps[0].Aggregate != nil || s.Steps[0].Resolve != nil || s.Steps[0].Rank != nil
 }
@@ -104,6 +106,8 @@ type Task struct {
 	exchange *exchangeWriter
 	sink     *sinkWriter
 	started  bool
+	// rebuild is nil unless the task has yet to reconcile its sink.
+	rebuild *rebuild
 	// committed is the mark of the last commit, in a task with a sink.
 	committed mark
 }
@@ -135,6 +139,7 @@ func New(config Config, env Env, position []byte) (_ *Task, err error) {
 	if err != nil {
 		return nil, err
 	}
+	progress, position := cutRebuild(position)
 	if position, err = t.restore(position); err != nil {
 		return nil, err
 	}
@@ -150,7 +155,7 @@ func New(config Config, env Env, position []byte) (_ *Task, err error) {
 		return nil, err
 	}
 	c.next = &stepChain{c: c, steps: steps, last: last}
-	if err := c.next.compile(); err != nil {
+	if err := cmp.Or(c.next.compile(), t.startRebuild(progress)); err != nil {
 		return nil, err
 	}
 	return t, nil
@@ -217,8 +222,8 @@ func (t *Task) Step(now int64) (status Status, err error) {
 		}
 		status.More, c.changed = status.More || more, c.changed || c.state.Changed()
 	}
-	status.WakeAt = min(status.WakeAt, t.publish())
-	status.Changed, status.Done, status.Owing = c.changed, c.mark.done, t.inboxes != nil && t.inboxes.busy
+	status.WakeAt = min(status.WakeAt, t.publish(), t.rebuild.wakeAt())
+	status.Changed, status.Done, status.Owing = c.changed, c.mark.done, t.inboxes != nil && t.inboxes.busy || t.rebuild != nil
 	return status, nil
 }
 
@@ -232,6 +237,8 @@ func (t *Task) work() (more bool, err error) {
 	case c.sorter != nil && t.inputEnded():
 		c.changed = c.changed || len(c.sorter.rows) > 0
 		return c.sorter.drain()
+	case t.rebuild != nil:
+		return t.stepRebuild()
 	case t.source != nil:
 		more, err = t.source.step()
 	default:

@@ -26,7 +26,7 @@ func (s *Sandbox) Type(name string) *types.Type { return s.types[name] }
 // Queries lists the persistent queries in the order of their creation.
 func (s *Sandbox) Queries() (queries []plan.Query) {
 	for _, q := range s.queries {
-		queries = append(queries, plan.Query{ID: q.id, Plan: q.plan, Insert: q.insert})
+		queries = append(queries, plan.Query{ID: q.id, Plan: q.plan, Insert: q.insert, Statement: q.statement, Properties: q.properties, Types: q.types})
 	}
 	return queries
 }

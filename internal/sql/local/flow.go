@@ -125,7 +125,7 @@ func (f *flow) addWorker(stage int) *worker {
 	if s := f.sink; s != nil {
 		partitions := len(s.topic.partitions)
 		w.config.SinkPartitions, w.config.HomePartition = partitions, w.config.ID.Index%partitions
-		w.config.KeySchemaID, w.config.ValueSchemaID = s.keySchemaID, s.valueSchemaID
+		w.config.KeySchemaID, w.config.ValueSchemaID, w.config.OldRows = s.keySchemaID, s.valueSchemaID, oldRows{f}
 		for p := range partitions {
 			w.config.SinkOwners = append(w.config.SinkOwners, p%max(1, f.tuning.Tasks))
 		}
@@ -168,7 +168,7 @@ func (f *flow) addPartitions(atStart bool) error {
 				return err
 			}
 			w := f.addWorker(i)
-			if w.config.End = end; f.limit.Muted && !atStart {
+			if w.start, w.config.End = start, end; f.limit.Muted && !atStart {
 				end = start
 			} else if !f.limit.Muted && !f.bounded() {
 				end = math.MaxInt64

@@ -21,9 +21,12 @@ type persistentQuery struct {
 	flow
 	id     string
 	insert bool
-	// paused is also set by an error, until RESUME.
-	paused  bool
-	writers finishedWriters
+	// paused is also set by an error, together with failed, until RESUME.
+	paused, failed bool
+	writers        finishedWriters
+	// These are as in plan.Query.
+	statement         string
+	properties, types map[string]string
 }
 
 var errStuck = errors.New("its tasks wait for each other")
@@ -54,7 +57,7 @@ func (s *Sandbox) Flush() (err error) {
 			continue
 		}
 		if failure := s.run(q); failure != nil {
-			q.paused, err = true, errors.Join(err, fmt.Errorf("query %s: %w", q.id, failure))
+			q.paused, q.failed, err = true, true, errors.Join(err, fmt.Errorf("query %s: %w", q.id, failure))
 		}
 	}
 	return err

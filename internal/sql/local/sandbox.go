@@ -137,6 +137,9 @@ func (s *Sandbox) ExecuteStatement(statement syntax.Statement, text string) (Res
 		return Result{Columns: planned.Plan.Client.Columns, Rows: rows, Warnings: planned.Warnings}, err
 	}
 	id, err := s.apply(planned)
+	if err == nil {
+		planned.Warnings = append(planned.Warnings, s.refreshDependents(planned.Rebuild)...)
+	}
 	return Result{QueryID: id, Warnings: planned.Warnings}, err
 }
 
@@ -150,7 +153,7 @@ func (s *Sandbox) control(c *syntax.Control) error {
 		queries = []*persistentQuery{q}
 	}
 	for _, q := range queries {
-		if q.paused = c.Verb == "PAUSE"; c.Verb == "TERMINATE" {
+		if q.paused, q.failed = c.Verb == "PAUSE", false; c.Verb == "TERMINATE" {
 			s.terminate(q.id)
 		}
 	}
@@ -217,7 +220,7 @@ func (s *Sandbox) start(r *plan.Result, to *sink) (id string, err error) {
 		if err != nil {
 			return "", err
 		}
-		return q.id, q.replace(p, to)
+		return q.id, cmp.Or(q.replace(p, to), s.remember(q, r))
 	}
 	q := &persistentQuery{flow: flow{plan: p, Options: s.options(), tuning: s.tuning, sink: to}, insert: r.Relation == nil}
 	q.writers = finishedWriters{flow: &q.flow, topics: s.topics}
@@ -226,10 +229,11 @@ func (s *Sandbox) start(r *plan.Result, to *sink) (id string, err error) {
 		_, err := s.query(id)
 		return err == nil
 	})
-	if err := q.open(); err != nil {
+	if err := cmp.Or(q.open(), s.remember(q, r)); err != nil {
 		q.close()
 		return "", err
 	}
+	s.supersede(q, r.Rebuild)
 	s.queries, s.created = append(s.queries, q), s.created+1
 	return q.id, nil
 }

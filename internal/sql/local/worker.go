@@ -19,6 +19,8 @@ type worker struct {
 	senders int
 
 	inputs []*reader
+	// start is the offset at which a source task began.
+	start record.Offset
 	// scanned is the input of a running exec.Upstream.Scan, or nil.
 	scanned *reader
 	// barrier is the result of the last Chain.RequestEnds.

@@ -25,7 +25,10 @@ func (p *planner) create(s *syntax.Create, text string) error {
 	case old != nil && !s.OrReplace:
 		return syntax.Errorf(s.Name, "the %s %s already exists: drop it, or write CREATE OR REPLACE", old.Kind(), name)
 	}
-	if old != nil {
+	if err := p.chooseRebuild(s, old); err != nil {
+		return err
+	}
+	if old != nil && !p.rebuilds {
 		p.inheritSemantics(s)
 	}
 	r := &Relation{Version: firstVersion, Name: s.Name.Text, Table: s.Table, ReadOnly: s.Source, Derived: s.Query != nil, Statement: text}

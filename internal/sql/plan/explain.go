@@ -37,7 +37,7 @@ func (p *Plan) Explain() string {
 		case p.Sink != nil:
 			k := p.Sink
 			line(fmt.Sprintf("write %s %s to topic %s", kindName(k.Table), syntax.FormatName(k.Relation), syntax.QuoteString(k.Topic)) +
-				explainTimestamp(k.Timestamp, columns))
+				explainTimestamp(k.Timestamp, columns) + when(s.Reconciles, ", starting with the differences from its old rows"))
 			line("  key " + explainFormat(k.KeyFormat, k.KeyColumns))
 			line("  value " + explainFormat(k.ValueFormat, k.ValueColumns))
 		default:

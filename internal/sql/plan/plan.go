@@ -85,6 +85,9 @@ type Stage struct {
 	Columns  []types.Field `json:"columns"`
 	Steps    []*Step       `json:"steps,omitempty"`
 	Exchange *Exchange     `json:"exchange,omitempty"`
+	// Reconciles makes the last stage withhold its results until it has caught up, and then write only those that differ
+	// from the rows in the sink, and tombstones for the other rows. All exchanges into the stage have SinkKey.
+	Reconciles bool `json:"reconciles,omitempty"`
 }
 
 // Output returns the columns of the rows that leave the stage.

@@ -11,19 +11,25 @@ import (
 
 const streamDropHint = " (DROP STREAM needs DELETE TOPIC, or the old results stay beside the new ones)"
 
-// DropHint returns the text that follows any advice to create a query again. It is empty for a table, whose new query
-// deletes the old rows, and for a nil plan.
+// DropHint returns the text that follows any advice to create a query again. It is empty for a table that cannot be
+// rebuilt, whose new query deletes the old rows, and for a nil plan.
 func (p *Plan) DropHint() string {
+	if p.CanRebuild() {
+		return " (or keep the table, and replace its query with REBUILD=true)"
+	}
 	return when(p != nil && p.Sink != nil && !p.Sink.Table, streamDropHint)
 }
 
 // replace checks CREATE OR REPLACE of an existing relation. The records in the topic must stay
 // readable, and a query's position and state must keep their meaning.
 func (p *planner) replace(s *syntax.Create, old, r *Relation) error {
+	if p.result.Rebuild != nil {
+		return p.checkRebuild(s, old, r)
+	}
 	changed := relationChange(old, r)
 	for _, q := range p.catalog.Queries() {
 		switch {
-		case changed != "" || q.Insert || q.Plan.Sink.Relation != r.Name:
+		case changed != "" || !q.fills(r.Name):
 		case !r.Derived:
 			return syntax.Errorf(s.Name, "the query %s fills %s: write AS SELECT, or TERMINATE it first", q.ID, syntax.FormatName(r.Name))
 		case slices.ContainsFunc(q.Plan.Stages, func(stage *Stage) bool { return slices.ContainsFunc(stage.Steps, (*Step).unknown) }):
@@ -37,9 +43,14 @@ func (p *planner) replace(s *syntax.Create, old, r *Relation) error {
 			}
 		}
 	}
+	name, mayRebuild := syntax.FormatName(old.Name), old.Derived && p.result.Plan.CanRebuild() && lastingChange(old, r) == ""
 	if changed != "" {
-		return syntax.Errorf(s.Name, "CREATE OR REPLACE cannot change %s: drop the %s %s and create it again%s",
-			changed, old.Kind(), syntax.FormatName(old.Name), when(old.Derived && !old.Table, streamDropHint))
+		return syntax.Errorf(s.Name, "CREATE OR REPLACE cannot change %s: %sdrop the %s %s and create it again%s",
+			changed, when(mayRebuild, "add REBUILD=true to WITH, or "), old.Kind(), name, when(old.Derived && !old.Table, streamDropHint))
+	}
+	if p.result.Replaces != "" && r.Table && len(r.Columns) > len(old.Columns) {
+		p.warn("The rows that " + name + " already has lack the new columns until they next change." +
+			when(mayRebuild, " To compute them for all rows, run REFRESH "+name+", or add REBUILD=true to WITH."))
 	}
 	return nil
 }

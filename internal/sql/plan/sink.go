@@ -63,7 +63,7 @@ func (p *planner) persistent(q *syntax.Query) (s *selection, keys, values []outp
 
 // createAs completes a relation that a query fills.
 func (p *planner) createAs(c *syntax.Create, r *Relation) error {
-	w, err := parseWith(c, c.With, relationProperties+queryProperties)
+	w, err := parseWith(c, c.With, relationProperties+queryProperties+rebuildProperties)
 	if err != nil {
 		return err
 	}
@@ -99,7 +99,7 @@ func (p *planner) createAs(c *syntax.Create, r *Relation) error {
 			w.retention = -1 // the topic's own retention goes by the clock
 		}
 	}
-	return p.ensureTopic(r, w, like)
+	return cmp.Or(p.planRebuild(w), p.ensureTopic(r, w, like))
 }
 
 // sinkTimestamp returns the relation's timestamp as a column of the sink's rows.
@@ -214,8 +214,9 @@ func (p *Plan) markSinkKey() {
 func (p *planner) checkSoleWriter(at syntax.Node) error {
 	plan := p.result.Plan
 	for _, q := range p.catalog.Queries() {
+		replaced := q.ID == p.result.Replaces || p.result.Rebuild != nil && q.ID == p.result.Rebuild.Query
 		for _, topic := range plan.Targets() {
-			if q.ID != p.result.Replaces && slices.Contains(q.Plan.Targets(), topic) && (plan.writesTableTo(topic) || q.Plan.writesTableTo(topic)) {
+			if !replaced && slices.Contains(q.Plan.Targets(), topic) && (plan.writesTableTo(topic) || q.Plan.writesTableTo(topic)) {
 				return syntax.Errorf(at, "the query %s already writes to the topic %s, and only one query may write to a table's topic: "+
 					"choose another topic, or first TERMINATE %[1]s", q.ID, syntax.QuoteString(topic))
 			}

@@ -45,6 +45,9 @@ type Query struct {
 	Plan *Plan
 	// Insert is set for INSERT INTO ... SELECT. Any other query was created with its sink.
 	Insert bool
+	// Statement, Properties and Types are what the query was planned from: see Result.Types.
+	Statement         string
+	Properties, Types map[string]string
 }
 
 // Topic is a topic and the settings that SQL gives it.
@@ -83,6 +86,8 @@ type Result struct {
 	// Plan is to be run. If Replaces names a query, the plan takes over its position and state.
 	Plan     *Plan
 	Replaces string
+	// Rebuild is set if Plan computes the existing table Relation again.
+	Rebuild *Rebuild
 	// QueryID is the id that INSERT INTO ... WITH (QUERY_ID = ...) chose, which no query has.
 	QueryID string
 	// Insert is the record of INSERT INTO ... VALUES.
@@ -145,14 +150,19 @@ type planner struct {
 	widened, narrowSums bool
 	// continued is the plan whose state the statement takes over, or nil.
 	continued *Plan
+	// rebuilds means that the statement asks for a rebuild, even if its table is new.
+	rebuilds bool
 	// usesLatest means that the plan has a form of the highest Version.
 	usesLatest bool
 }
 
-// Statement plans a *syntax.Query, Create, InsertSelect, InsertValues, Alter, Drop, CreateType or
+// Statement plans a *syntax.Query, Create, Refresh, InsertSelect, InsertValues, Alter, Drop, CreateType or
 // DropType. text is the statement as the user wrote it. Properties that the planner does not honour
 // are ignored: see CheckProperty. A mistake in the statement is a *syntax.Error.
 func Statement(s syntax.Statement, text string, catalog Catalog, properties map[string]string) (*Result, error) {
+	if s, ok := s.(*syntax.Refresh); ok {
+		return refresh(s, catalog)
+	}
 	props, err := parseProperties(properties)
 	if err != nil {
 		return nil, err

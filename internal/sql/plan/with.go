@@ -18,8 +18,9 @@ const (
 		"VALUE_DELIMITER KEY_SCHEMA_ID VALUE_SCHEMA_ID KEY_SCHEMA_FULL_NAME VALUE_SCHEMA_FULL_NAME " +
 		"VALUE_AVRO_SCHEMA_FULL_NAME KEY_PROTOBUF_NULLABLE_REPRESENTATION VALUE_PROTOBUF_NULLABLE_REPRESENTATION " +
 		"WRAP_SINGLE_VALUE TIMESTAMP TIMESTAMP_FORMAT "
-	windowProperties = "WINDOW_TYPE WINDOW_SIZE "
-	queryProperties  = "DEAD_LETTER_TOPIC ON_ERROR IDLE_TIMEOUT "
+	windowProperties  = "WINDOW_TYPE WINDOW_SIZE "
+	queryProperties   = "DEAD_LETTER_TOPIC ON_ERROR IDLE_TIMEOUT "
+	rebuildProperties = "REBUILD ACCEPT_LOSS "
 )
 
 // with is a WITH clause. What it leaves out is zero.
@@ -38,6 +39,7 @@ type with struct {
 	failOnError          bool
 	idleTimeout          int64
 	queryID              string
+	rebuild, acceptLoss  bool
 }
 
 func parseWith(at syntax.Node, list []syntax.Property, allowed string) (*with, error) {
@@ -129,6 +131,10 @@ func (w *with) set(name, text string) (err error) {
 		w.idleTimeout, err = parseDuration(text)
 	case "DEAD_LETTER_TOPIC":
 		w.deadLetterTopic = text
+	case "REBUILD":
+		w.rebuild, err = parseBool(text)
+	case "ACCEPT_LOSS":
+		w.acceptLoss, err = parseBool(text)
 	case "ON_ERROR":
 		if w.failOnError = strings.EqualFold(text, "fail"); !w.failOnError && !strings.EqualFold(text, "skip") {
 			err = errors.New("write 'skip' or 'fail'")

@@ -152,6 +152,13 @@ type Print struct {
 	Limit         *int64
 }
 
+// Refresh is `REFRESH name [WITH (...)]`.
+type Refresh struct {
+	Pos
+	Name Name
+	With []Property
+}
+
 // Set is `SET 'name' = 'value'` or, with Unset, `UNSET 'name'`.
 type Set struct {
 	Pos
@@ -248,6 +255,7 @@ func (*AlterQuery) isStatement()        {}
 func (*CreateType) isStatement()        {}
 func (*DropType) isStatement()          {}
 func (*Control) isStatement()           {}
+func (*Refresh) isStatement()           {}
 func (*Show) isStatement()              {}
 func (*Describe) isStatement()          {}
 func (*DescribeFunction) isStatement()  {}

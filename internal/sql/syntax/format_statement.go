@@ -54,6 +54,9 @@ func (w *printer) statement(s Statement) {
 		w.row(s.Columns, " VALUES (", s.Values)
 	case *Control:
 		w.write(s.Verb, " ", when(s.All, "ALL"), when(!s.All, objectName(s.ID)))
+	case *Refresh:
+		w.write("REFRESH ", objectName(s.Name))
+		w.with(s.With)
 	case *Show:
 		w.write(when(s.Describe, "DESCRIBE "), when(!s.Describe, "SHOW "), when(s.All, "ALL "), when(s.Only != "", s.Only+" "))
 		w.write(s.What, when(s.Extended, " EXTENDED"))

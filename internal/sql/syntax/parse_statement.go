@@ -6,7 +6,7 @@ import (
 )
 
 // statementWords are the words with which a statement can start.
-const statementWords = "SELECT CREATE INSERT DROP ALTER SHOW LIST DESCRIBE EXPLAIN PRINT TERMINATE PAUSE RESUME " +
+const statementWords = "SELECT CREATE INSERT DROP ALTER SHOW LIST DESCRIBE EXPLAIN PRINT TERMINATE PAUSE RESUME REFRESH " +
 	"SET UNSET DEFINE UNDEFINE RUN FLUSH ASSERT"
 
 func (p *parser) terminatedStatement() Statement {
@@ -37,6 +37,8 @@ func (p *parser) statement() Statement {
 		return p.drop(t.Pos)
 	case "ALTER":
 		return p.alter(t.Pos)
+	case "REFRESH":
+		return &Refresh{Pos: t.Pos, Name: p.name("the name of a table"), With: p.with(false)}
 	case "SHOW", "LIST":
 		return p.show(t.Pos)
 	case "DESCRIBE":

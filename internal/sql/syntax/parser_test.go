@@ -57,6 +57,8 @@ var statements = [][2]string{
 	{"EXPLAIN SELECT A FROM S"},
 	{"EXPLAIN CSAS_S_1"},
 	{"print Orders.eu-1 from beginning interval 2 limit 3", "PRINT 'Orders.eu-1' FROM BEGINNING INTERVAL 2 LIMIT 3"},
+	{"REFRESH REFRESH"},
+	{"REFRESH T WITH (ACCEPT_LOSS=TRUE)"},
 	{"SET 'a.b' = 'c'"},
 	{"UNSET 'a.b'"},
 	{"DEFINE env = 'prod'"},

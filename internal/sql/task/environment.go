@@ -14,6 +14,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/sql/exec"
 	"github.com/polylog-mq/polylog/internal/sql/plan"
 	"github.com/polylog-mq/polylog/internal/sql/store"
+	"github.com/polylog-mq/polylog/internal/state/relation"
 )
 
 // environment implements exec.Env with a job.Env. It passes records on in both directions without
@@ -38,6 +39,8 @@ type environment struct {
 	schemas     schemas
 	ends        endsRequest
 	chain       *Chain
+	// checked is the source's table as checkColumns last saw it, or nil.
+	checked *relation.Relation
 }
 
 // endsRequest is the latest request for the end offsets of the query's sources.
@@ -67,7 +70,7 @@ func (e *environment) connect(c *exec.Config) error {
 	e.id = IDOf(&tasks[e.job.Task])
 	*c = exec.Config{
 		Plan: p, ID: e.id, SinkOwners: e.spec.SinkOwners, KeySchemaID: e.spec.KeySchemaID, ValueSchemaID: e.spec.ValueSchemaID,
-		Schemas: &e.schemas, Random: randomSource{}, Yield: e.checkDefinition,
+		Schemas: &e.schemas, Random: randomSource{}, Yield: e.checkDefinition, OldRows: &oldRows{env: e},
 	}
 	e.schemas.env, e.chain = e, e.kind.NewChain(e.job.Job.Tenant, p, e.spec.Sources, e.job.Wake)
 	stage := p.Stages[e.id.Stage]

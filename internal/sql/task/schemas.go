@@ -28,7 +28,8 @@ type schemas struct {
 func (s *schemas) Schema(ref schema.Ref) (*schema.Compiled, error) {
 	e := s.env
 	b, topic := e.kind.opts.Broker, e.spec.Sink
-	if s.started {
+	ofSource := s.started && e.spec.Sources[e.id.Stage] != 0 // a rebuild decodes the keys of the sink
+	if ofSource {
 		topic = e.spec.Sources[e.id.Stage]
 	}
 	tenant := b.Registry.Tenant(e.job.Job.Tenant)
@@ -36,7 +37,7 @@ func (s *schemas) Schema(ref schema.Ref) (*schema.Compiled, error) {
 		return tenant.Compiled(found)
 	}
 	source := e.inputs[0]
-	if !s.started || source.confirmed > 0 {
+	if !ofSource || source.confirmed > 0 {
 		return nil, format.ErrUnknownSchema
 	}
 	if !s.asking && e.job.Mono() >= s.askAt {

@@ -1,6 +1,7 @@
 package task
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"time"
@@ -45,7 +46,7 @@ func (t *task) Step(now time.Time, budget job.Budget) (more bool, err error) {
 func (t *task) step(now int64, budget job.Budget) (more bool, err error) {
 	env := &t.env
 	env.blocked = budget.Spent()
-	if err := env.refreshSink(now); err != nil {
+	if err := cmp.Or(env.refreshSink(now), env.checkColumns()); err != nil {
 		return false, err
 	}
 	t.trimmer.step(env, now)

@@ -90,7 +90,7 @@ func (c *call) execute(session *sql.Session, statement sql.Statement) (*sql.Resu
 func changesDefinitions(statement syntax.Statement) bool {
 	switch statement.(type) {
 	case *syntax.Create, *syntax.InsertSelect, *syntax.Alter, *syntax.AlterQuery, *syntax.Drop, *syntax.CreateType, *syntax.DropType, *syntax.Control,
-		*syntax.CreateConnector, *syntax.DropConnector:
+		*syntax.Refresh, *syntax.CreateConnector, *syntax.DropConnector:
 		return true
 	}
 	return false

@@ -1,0 +1,239 @@
+package plan
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/polylog-mq/polylog/internal/sql/syntax"
+	"github.com/polylog-mq/polylog/internal/sql/types"
+)
+
+// A rebuild gives a table a new query that computes from nothing, and writes only what differs from the rows in the
+// table's topic: see Stage.Reconciles, and ADR 92.
+
+// Rebuild describes a statement that computes an existing table again.
+type Rebuild struct {
+	// Query is the id of the query that the new one supersedes. It is "" if that query was terminated.
+	Query string
+	// Refreshed is set by REFRESH. The new query has its Statement and Properties.
+	Refreshed *Query
+	// FromStart means that streams are read from their start, and not from where the old query began.
+	FromStart bool
+	// AcceptLoss means that the sources may lack records which the old query has read.
+	AcceptLoss bool
+	// Dependents has the ids of the queries that the statement makes Outdated.
+	Dependents []string
+	// Below has the ids of all queries that the table's rows reach, each after its writers. After the statement, the
+	// caller refreshes in that order those that are Outdated.
+	Below []string
+}
+
+// Queries returns the ids of the queries that a rebuild ends, which may include "". r may be nil.
+func (r *Rebuild) Queries() []string {
+	if r == nil {
+		return nil
+	}
+	return append([]string{r.Query}, r.Dependents...)
+}
+
+// CanRebuild reports whether a query, which may be nil, computes a table that can be rebuilt. With windows the result
+// depends on when records arrive, and some rows are due only after the query has caught up.
+func (p *Plan) CanRebuild() bool {
+	return p != nil && p.Sink != nil && p.Sink.Table && p.Sink.KeyFormat.Window == "" && !p.HasWindows()
+}
+
+// Reconciles reports whether a query, which may be nil, was created by a rebuild.
+func (p *Plan) Reconciles() bool { return p != nil && p.Stages[len(p.Stages)-1].Reconciles }
+
+// Outdated reports whether a rebuild has changed or dropped columns that the source decodes. r is the source's
+// stream or table as it is now, or nil.
+func (s *Source) Outdated(r *Relation) bool {
+	if r == nil || !r.Table || !r.Derived {
+		return false
+	}
+	columns := r.fields(PartValue)
+	return !sameFields(s.ValueColumns, columns[:min(len(columns), len(s.ValueColumns))])
+}
+
+// Outdated reports whether one of the plan's sources is.
+func (p *Plan) Outdated(relation func(name string) *Relation) bool {
+	return slices.ContainsFunc(p.Sources(), func(s *Source) bool { return s.Outdated(relation(s.Relation)) })
+}
+
+// chooseRebuild sets Result.Rebuild if a statement rebuilds the relation old, which may be nil.
+func (p *planner) chooseRebuild(s *syntax.Create, old *Relation) error {
+	if s.Query == nil {
+		return nil
+	}
+	w, err := parseWith(s, s.With, relationProperties+queryProperties+rebuildProperties)
+	if err != nil {
+		return err
+	}
+	p.rebuilds = w.rebuild
+	switch at := w.at("REBUILD"); {
+	case !p.rebuilds && w.acceptLoss:
+		return syntax.Errorf(w.at("ACCEPT_LOSS"), "ACCEPT_LOSS is for a rebuild: add REBUILD=true, or remove it")
+	case p.rebuilds && !s.Table:
+		return syntax.Errorf(at, streamNotRebuilt)
+	case !p.rebuilds || old == nil:
+		return nil
+	case !old.Derived:
+		return syntax.Errorf(at, "no query has computed the %s %s, so a rebuild would delete the records of other producers: "+
+			"drop it, and choose another topic", old.Kind(), syntax.FormatName(old.Name))
+	default:
+		p.result.Rebuild = &Rebuild{FromStart: p.props.offsetReset == "earliest", AcceptLoss: w.acceptLoss}
+		return p.useLatest(at, "a rebuild")
+	}
+}
+
+const streamNotRebuilt = "only a table can be rebuilt, because a stream's records cannot be taken back: " +
+	"drop the stream with DELETE TOPIC, and create it again"
+
+// planRebuild adapts the statement's finished plan if it is a rebuild, or continues a query that was created by one.
+func (p *planner) planRebuild(w *with) error {
+	plan := p.result.Plan
+	switch {
+	case p.continued.Reconciles():
+		plan.reconcile()
+		return p.useLatest(w, "a query that has rebuilt its table")
+	case !p.rebuilds:
+		return nil
+	case !plan.CanRebuild():
+		return syntax.Errorf(w.at("REBUILD"), "a query with WINDOW or WITHIN cannot be rebuilt, because its results depend on when records "+
+			"arrive: drop the table, and create it again without REBUILD")
+	case p.result.Rebuild != nil:
+		plan.reconcile()
+	}
+	for _, s := range plan.Sources() {
+		s.Earliest = true
+	}
+	return nil
+}
+
+// reconcile sets Stage.Reconciles. It first appends a stage if the tasks of the last one do not own the sink's keys.
+func (p *Plan) reconcile() {
+	number := len(p.Stages) - 1
+	if last := p.Stages[number]; slices.ContainsFunc(last.Inputs, func(i int) bool { return !p.Stages[i].Exchange.SinkKey }) {
+		last.Exchange = &Exchange{Keys: len(p.Sink.KeyColumns), SinkKey: true}
+		p.Stages = append(p.Stages, &Stage{Inputs: []int{number}, Columns: last.Output()})
+	}
+	p.Stages[len(p.Stages)-1].Reconciles = true
+}
+
+// lastingChange names a change that not even a rebuild allows, or returns "".
+func lastingChange(old, r *Relation) string {
+	keys := *old
+	keys.Columns = old.Columns[:len(old.fields(PartKey))]
+	return relationChange(&keys, r)
+}
+
+// checkRebuild checks the rebuild of old as r, and completes Result.Rebuild.
+func (p *planner) checkRebuild(s *syntax.Create, old, r *Relation) error {
+	name, rebuild, queries := syntax.FormatName(r.Name), p.result.Rebuild, p.catalog.Queries()
+	if changed := lastingChange(old, r); changed != "" {
+		return syntax.Errorf(s.Name, "a rebuild cannot change %s: drop the %s %s and create it again", changed, old.Kind(), name)
+	}
+	var obstacles []string
+	for _, q := range queries {
+		switch {
+		case q.fills(r.Name):
+			rebuild.Query = q.ID
+		case !slices.ContainsFunc(q.Plan.Sources(), func(s *Source) bool { return s.Relation == r.Name && s.Outdated(r) }):
+		case q.Plan.CanRebuild():
+			rebuild.Dependents = append(rebuild.Dependents, q.ID)
+		default:
+			obstacles = append(obstacles, q.ID)
+		}
+	}
+	if obstacles != nil {
+		return syntax.Errorf(s.Name, "the rebuild changes columns of %s, but queries that write streams or have windows read them, and cannot be "+
+			"rebuilt with it: only add columns after the existing ones, or first TERMINATE %s", name, strings.Join(obstacles, ", "))
+	}
+	rebuild.Below = queriesBelow(p.result.Plan, queries)
+	return nil
+}
+
+// fills reports whether a query was created with a stream or table.
+func (q *Query) fills(relation string) bool { return !q.Insert && q.Plan.Sink.Relation == relation }
+
+// queriesBelow returns Rebuild.Below.
+func queriesBelow(p *Plan, queries []Query) (ids []string) {
+	seen := map[string]bool{}
+	var visit func(*Plan)
+	visit = func(writer *Plan) {
+		for _, q := range queries {
+			if !seen[q.ID] && writer.Feeds(q.Plan) {
+				seen[q.ID] = true
+				visit(q.Plan)
+				ids = append(ids, q.ID)
+			}
+		}
+	}
+	visit(p)
+	slices.Reverse(ids)
+	return ids
+}
+
+// refresh plans REFRESH: the rebuild of a table with the statement and the properties of its query.
+func refresh(s *syntax.Refresh, catalog Catalog) (*Result, error) {
+	r, err := (&planner{catalog: catalog}).relation(s.Name, s.Name.Text)
+	if err == nil {
+		_, err = parseWith(s, s.With, "ACCEPT_LOSS")
+	}
+	if err != nil {
+		return nil, err
+	}
+	name, queries := syntax.FormatName(r.Name), catalog.Queries()
+	i := slices.IndexFunc(queries, func(q Query) bool { return q.fills(r.Name) })
+	switch {
+	case !r.Table:
+		return nil, syntax.Errorf(s.Name, streamNotRebuilt)
+	case !r.Derived:
+		return nil, syntax.Errorf(s.Name, "no query computes the table %s, so there is nothing to refresh", name)
+	case i < 0:
+		return nil, syntax.Errorf(s.Name, "the query of %s was terminated: write CREATE OR REPLACE TABLE %[1]s WITH (REBUILD=true) AS SELECT", name)
+	}
+	q := &queries[i]
+	tree, err := syntax.Parse(q.Statement)
+	create, ok := tree.(*syntax.Create)
+	if !ok {
+		return nil, errors.Join(fmt.Errorf("the statement of the query %s cannot be read", q.ID), err)
+	}
+	create.OrReplace, create.IfNotExists = true, false
+	create.With = slices.Concat(
+		slices.DeleteFunc(create.With, func(p syntax.Property) bool { return slices.Contains(strings.Fields(rebuildProperties), p.Name) }),
+		s.With, []syntax.Property{{Name: "REBUILD", Value: &syntax.Literal{Kind: types.Boolean, Text: "TRUE"}}})
+	result, err := Statement(create, q.Statement, formerTypes{catalog, q.Types}, q.Properties)
+	if mistake, ok := errors.AsType[*syntax.Error](err); ok { // its position is in another text
+		return nil, syntax.Errorf(s.Name, "the statement of %s cannot be run again: %s", name, mistake.Message)
+	} else if err != nil {
+		return nil, err
+	}
+	result.Rebuild.Refreshed = q
+	return result, nil
+}
+
+// formerTypes is a Catalog with the named types that a query was created with, as in Result.Types.
+type formerTypes struct {
+	Catalog
+	texts map[string]string
+}
+
+func (c formerTypes) Type(name string) *types.Type {
+	if tree, err := syntax.ParseType(c.texts[name]); err == nil {
+		if t, err := tree.Resolve(c.Catalog.Type); err == nil {
+			return t
+		}
+	}
+	return c.Catalog.Type(name)
+}
+
+// DependentWarning tells the user of a rebuild that an Outdated table was refreshed too, or why it was not.
+func DependentWarning(table string, err error) string {
+	if err != nil {
+		return fmt.Sprintf("The query of %s stops, because it reads columns that have changed: %v.", syntax.FormatName(table), err)
+	}
+	return fmt.Sprintf("The table %s is rebuilt too, because it reads columns that have changed.", syntax.FormatName(table))
+}
