@@ -124,7 +124,7 @@ func showRecovery(w io.Writer, r *apitypes.Recovery, topics int) error {
 		t.row("more topics", "-o json lists them")
 	}
 	for _, q := range r.Queries[:min(len(r.Queries), shownTopics)] {
-		t.row("query", fmt.Sprintf("%q in vhost %q may lack or repeat results afterwards; create it anew", q.ID, q.Tenant))
+		t.row("query", fmt.Sprintf("%q in vhost %q may lack or repeat results afterwards; REFRESH its table, or create it anew", q.ID, q.Tenant))
 	}
 	if len(r.Queries) > shownTopics {
 		t.row("more queries", "-o json lists them")

@@ -209,6 +209,9 @@ func (p *entityPrinter) queries(title string, all []ksqltypes.Query, withStatus 
 		if s := all[i].Status; s != nil && s.Suspended != "" {
 			p.text(display.Escape(all[i].ID+": "+s.Suspended, ""))
 		}
+		if s := all[i].Status; s != nil && s.Rebuild != "" {
+			p.text(display.Escape(all[i].ID+" rebuilds its table: "+s.Rebuild, ""))
+		}
 		if all[i].Warning != "" {
 			p.text(display.Escape(all[i].ID+": "+all[i].Warning, ""))
 		}
@@ -230,7 +233,7 @@ func (p *entityPrinter) query(d *ksqltypes.QueryDescription) {
 		"Sources", strings.Join(d.Sources, ", "), "Sink", strings.Join(d.Sinks, ", "),
 	}
 	if s := d.Status; s != nil {
-		facts = append(facts,
+		facts = append(facts, "Rebuild", s.Rebuild,
 			"Lag", fmt.Sprintf("%s, %d in flight", plural(int(s.Lag), "record"), s.InFlight), "Rows", fmt.Sprintf("%d in, %d out", s.RecordsIn, s.RecordsOut),
 			"Dropped", ksqltypes.FormatCounts(s.Dropped), "Not dropped", ksqltypes.FormatCounts(s.Events),
 			"Tasks", fmt.Sprint(s.Tasks, yes(fmt.Sprintf(", of which %d did not answer", s.UnknownTasks), s.UnknownTasks > 0)))

@@ -134,6 +134,8 @@ type Status struct {
 	FixedBytes  int64 `json:"fixedBytes,omitempty"`
 	// Suspended says where the query waits for a node that is short of memory.
 	Suspended string `json:"suspended,omitempty"`
+	// Rebuild says how far the query is with rebuilding its table, while that is under way.
+	Rebuild string `json:"rebuild,omitempty"`
 }
 
 // QueryDescription describes a query. For EXPLAIN of a statement, ID is "" and State is null.

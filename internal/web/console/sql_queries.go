@@ -82,6 +82,9 @@ func (q *request) newSQLQuery(query *sql.Query) *sqlQuery {
 	if s == nil {
 		return x
 	}
+	if s.Rebuild != "" && query.State == sql.Running {
+		x.Word = "Rebuilding"
+	}
 	if s.Unknown > 0 && query.State == sql.Running {
 		x.Mark, x.Word = "off", "Partly unknown"
 	}

@@ -121,7 +121,7 @@ func detailsOf(q *sql.Query) ksqltypes.Details {
 		d.Status = &ksqltypes.Status{
 			Counters: countersOf(&s.Counters), Lag: s.Lag, InFlight: s.InFlight, Topics: offsetsOf(s), Errors: s.Errors,
 			Tasks: s.Tasks, UnknownTasks: s.Unknown, Nodes: map[string]int{}, DiskBytes: s.DiskBytes, MemoryBytes: s.MemoryBytes,
-			BufferBytes: s.BufferBytes, FixedBytes: s.FixedBytes, Suspended: s.Suspended,
+			BufferBytes: s.BufferBytes, FixedBytes: s.FixedBytes, Suspended: s.Suspended, Rebuild: s.Rebuild,
 		}
 		for node, tasks := range s.Nodes {
 			d.Status.Nodes[fmt.Sprint(node)] = tasks
