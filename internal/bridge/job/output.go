@@ -77,22 +77,18 @@ func (o *Output) checkCompressed(r *record.Record) error {
 	return o.partition.CheckSchemas(batch, shard.LocalSchemas)
 }
 
-// derivedEpoch is the producer epoch in the batches of MarkDerived. They have no producer id, so the field
-// has no other meaning.
-const derivedEpoch = 0x5154
-
 // MarkDerived marks the output's batches as results that a later job may replace: see IsDerived. It must be
 // called before Add.
 func (o *Output) MarkDerived() { o.derived = true }
 
 // IsDerived reports whether a stored batch is from an Output with MarkDerived.
-func IsDerived(h *record.Header) bool { return !h.HasProducer() && h.ProducerEpoch == derivedEpoch }
+func IsDerived(h *record.Header) bool { return shard.IsDerived(h) }
 
 // batchTemplate returns the header with which a batch of output starts.
 func batchTemplate(derived bool) record.Header {
 	h := record.Template(record.None)
 	if derived {
-		h.ProducerEpoch = derivedEpoch
+		h.ProducerEpoch = shard.DerivedEpoch
 	}
 	return h
 }
@@ -107,6 +103,11 @@ func (o *Output) Check(r *record.Record) error {
 	}
 	if o.partition == nil {
 		return nil
+	}
+	if !o.derived {
+		if err := o.partition.CaptureRefusal(); err != nil {
+			return err
+		}
 	}
 	e := o.env
 	err := o.partition.CheckRecord(r, e.stepTime, &e.scratch)

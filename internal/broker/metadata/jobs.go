@@ -21,6 +21,8 @@ type JobsAndRelations struct {
 	Relations *relation.Snapshot
 	// Changed is closed when a newer value replaces this one.
 	Changed chan struct{}
+
+	captured map[tenantTopic]bool
 }
 
 // Jobs returns this node's snapshot of the jobs and relations. It takes no lock.
@@ -89,7 +91,7 @@ func (m *machine) publishJobs() {
 	if old != nil && old.Jobs == jobs && old.Relations == relations {
 		return
 	}
-	atomicptr.Store(&m.meta.jobs, &JobsAndRelations{jobs, relations, make(chan struct{})})
+	atomicptr.Store(&m.meta.jobs, &JobsAndRelations{jobs, relations, make(chan struct{}), capturedTopics(jobs, relations)})
 	if old != nil {
 		close(old.Changed)
 		m.meta.node.Routes.Change()

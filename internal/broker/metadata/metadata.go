@@ -99,6 +99,7 @@ func New(o Options) (*Metadata, Hooks) {
 	b.unroutable.unsent = map[unroutable.Exchange]*unsentCounts{}
 	atomicptr.Store(&b.unroutable.logged, unroutable.New().Snapshot())
 	b.machine, o.Node.NeedsTombstones, o.Node.Overtaken = newMachine(b), b.needsTombstones, b.noteOvertaken
+	o.Node.IsCaptured = b.isCaptured
 	return b, Hooks{b}
 }
 

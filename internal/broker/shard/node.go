@@ -111,6 +111,9 @@ type Node struct {
 	// NeedsTombstones reports whether compaction must keep a topic's tombstones whatever their age.
 	// It is nil or set before a shard is opened, and is safe for concurrent use.
 	NeedsTombstones func(record.TopicID) bool
+	// IsCaptured reports whether a topic holds a captured table. It is nil or set before the first write, and
+	// is safe for concurrent use.
+	IsCaptured func(*Topic) bool
 	// Overtaken reports that a batch with this Order.Topic was appended out of order. Every replica calls it on the
 	// shard's loop, also during a replay. It must be set before a shard with such batches is opened.
 	Overtaken func(topic uint64, p *Partition, at record.LogTime)

@@ -7,6 +7,7 @@ import (
 // CheckRecord returns why the partition would refuse a job's batch that holds only r, or nil;
 // see CheckCopy and CheckSchemas with LocalSchemas. now is the current time. The scratch builder
 // is overwritten. A record that plainly passes is not encoded, so the common case is cheap.
+// The caller checks CaptureRefusal.
 func (p *Partition) CheckRecord(r *record.Record, now record.LogTime, scratch *record.Builder) error {
 	s := p.publishSettings()
 	if s == nil {
@@ -24,7 +25,7 @@ func (p *Partition) CheckRecord(r *record.Record, now record.LogTime, scratch *r
 	if err != nil {
 		return err
 	}
-	w := write{batch, timestamp, timestamp, now, true, LocalSchemas, false}
+	w := write{batch, timestamp, timestamp, now, true, LocalSchemas, false, true}
 	return w.check(p, s)
 }
 

@@ -33,6 +33,8 @@ type write struct {
 	schemas   SchemaCheck
 	// clockBehind is set if now is known to be wrong.
 	clockBehind bool
+	// derived is set for the rows that a table's query writes; see DerivedEpoch.
+	derived bool
 }
 
 // errClockBehind makes a client retry, as during an election. By a clock that is behind, its
@@ -41,7 +43,7 @@ var errClockBehind = fmt.Errorf("%w: this node's clock is behind its log, and it
 
 func (n *Node) newWrite(batch []byte, h *record.Header, published bool, schemas SchemaCheck) write {
 	behind := n.Host.UncheckedClockIsBehind() // first, because the clock may be corrected in between
-	return write{batch, h.BaseTimestamp, h.MaxTimestamp, record.LogTime(n.Clock.Now().UnixMilli()), published, schemas, behind}
+	return write{batch, h.BaseTimestamp, h.MaxTimestamp, record.LogTime(n.Clock.Now().UnixMilli()), published, schemas, behind, false}
 }
 
 // copyTimestamp returns the timestamp by which a dead letter or a job's output is checked. It
@@ -56,6 +58,9 @@ func (w *write) check(p *Partition, s *topic.Settings) (err error) {
 		return errClockBehind
 	}
 	err = s.Mirror.Phase.Refusal()
+	if err == nil && !w.derived {
+		err = p.CaptureRefusal()
+	}
 	if err == nil && p.limitsSize(s, w.published) {
 		err = s.CheckSize(len(w.batch))
 	}
@@ -193,7 +198,7 @@ func (p *Partition) CheckCopy(batch []byte) error {
 		return err
 	}
 	w := p.shard.node.newWrite(batch, &h, true, SkipSchemas)
-	w.clockBehind = false
+	w.clockBehind, w.derived = false, IsDerived(&h)
 	w.baseTimestamp, w.maxTimestamp = copyTimestamp(w.baseTimestamp, w.now), copyTimestamp(w.maxTimestamp, w.now)
 	return w.checkPublish(p)
 }
