@@ -30,6 +30,8 @@ const (
 	rejectMessage
 	// confirmOwner changes nothing. Its commit shows that the task is not deposed.
 	confirmOwner
+	// completeFlush completes the requests to flush up to the change's number.
+	completeFlush
 )
 
 type change struct {
@@ -64,6 +66,8 @@ type target struct {
 	codec record.Codec
 	// outputs has an element for each partition, and is nil until a step has checked the owner's right.
 	outputs []*job.Output
+	// feed, unless it is 0, makes the target a feed instead of a topic.
+	feed record.PartitionID
 }
 
 // since returns the span from start to the end of c.bytes.

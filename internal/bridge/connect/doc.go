@@ -3,6 +3,7 @@
 //	plugin, data        what a connector implements, and the data model
 //	convert, transform  converters and the general transforms
 //	rest                the bodies of the API
+//	feed                what a source writes for a captured SQL table (feeds.go)
 //
 // Each task has two halves. The connector blocks on the network in a goroutine of its own (run.go), which
 // also converts and transforms. It lists what it wants committed as changes, and the job's steps

@@ -63,6 +63,9 @@ const (
 	// inspectTimeout bounds a look at the outside system for a status, which is reused for inspectReuse.
 	inspectTimeout = 3 * time.Second
 	inspectReuse   = 15 * time.Second
+	// A flush looks at its connector every flushInterval, and fails once that has had a problem for flushPatience.
+	flushInterval = time.Second
+	flushPatience = 10 * time.Second
 	// pluginReuse is how long Service.Instantiate returns the same plugin.
 	pluginReuse = 15 * time.Second
 	// closeTimeout bounds the wait for the connectors' goroutines when the node stops.

@@ -288,6 +288,9 @@ func (s *Service) Remains(tenant, name string, forget bool) string {
 	case groupOf(c.job) != "":
 		remains = append(remains, fmt.Sprintf("its position is kept in the group %s, whose lag shows until you delete the group", groupOf(c.job)))
 	}
+	for _, r := range readersOf(s.broker.Metadata.Jobs().Jobs, tenant, name) {
+		remains = append(remains, fmt.Sprintf("the SQL table %s keeps its rows, and no longer follows %s", strings.Join(r.Writes, ", "), r.table))
+	}
 	if holder, secrets, err := instance[plugin.Holder](s, c); err == nil && holder != nil {
 		remains = append(remains, secrets.redact(holder.Held()))
 	}

@@ -26,6 +26,9 @@ type run struct {
 	hasWorked bool
 	// targets has the topics by name.
 	targets map[string]*target
+	feeds   feeds
+	// hurried is the latest request to flush that has ended a pause.
+	hurried uint64
 
 	// The remaining fields are set anew for each run of the connector.
 	*setup
@@ -62,9 +65,18 @@ func (r *run) repeat(ctx context.Context) error {
 		r.open.reset()
 		r.task.update(func(s *shared) { s.counted[countRetries]++ })
 		r.Report(err)
-		end := r.Mono() + r.pause
-		for r.pause = min(2*r.pause, maxPause); r.Mono() < end && ctx.Err() == nil; {
-			_ = r.Sleep(ctx, end-r.Mono()) // Commit returns its error too
+		r.rest(ctx)
+	}
+}
+
+// rest pauses between two runs. A request to flush ends the pause, because the outside system may be back.
+func (r *run) rest(ctx context.Context) {
+	end := r.Mono() + r.pause
+	isAsked := func(s *shared) bool { return s.flushAsked > r.hurried }
+	for r.pause = min(2*r.pause, maxPause); r.Mono() < end && ctx.Err() == nil; {
+		if asked, _ := r.await(ctx, max(end-r.Mono(), 0), isAsked); asked { // Commit returns the error too
+			r.hurried, r.pause = r.FlushAsked(), firstPause
+			return
 		}
 	}
 }

@@ -13,7 +13,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/bridge/job"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
-	"github.com/polylog-mq/polylog/internal/lib/murmur"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
@@ -213,7 +212,7 @@ func (p inputPartition) isReadBy(t job.TaskDefinition) bool {
 }
 
 // missingTasks returns a task for each queue and each shard of a sink's input that has none. Every job needs
-// a task, so a source, or a sink without input, gets one in a shard that its name chooses.
+// a task, so a source, or a sink without input, gets one in the shard of HomeOf.
 func (s *Service) missingTasks(j *job.Job, sp *spec) (missing []job.TaskDefinition) {
 	missing = s.missingQueueTasks(j, sp)
 	for _, p := range s.inputsOf(j.Tenant, sp) {
@@ -221,8 +220,8 @@ func (s *Service) missingTasks(j *job.Job, sp *spec) (missing []job.TaskDefiniti
 			missing = append(missing, job.TaskDefinition{Home: p.reader})
 		}
 	}
-	if shards := s.broker.Shards(); len(j.Tasks)+len(missing) == 0 {
-		return []job.TaskDefinition{{Home: shards[int(murmur.Sum([]byte(j.Name)))%len(shards)]}}
+	if len(j.Tasks)+len(missing) == 0 {
+		return []job.TaskDefinition{{Home: s.HomeOf(j.Tenant, j.Name)}}
 	}
 	return missing
 }

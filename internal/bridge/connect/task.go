@@ -138,6 +138,7 @@ type task struct {
 	lastCommit time.Duration
 	// accessChecked is the version of the topics and permissions that was last checked.
 	accessChecked uint64
+	flush         sinkFlush
 }
 
 // shared is the part of a task that task.mu guards.
@@ -161,6 +162,8 @@ type shared struct {
 	probe probe
 	// deleted lists topics that the next commit forgets.
 	deleted []record.TopicID
+	// flushAsked is the number of the latest request to flush that has waited for this task, or 0.
+	flushAsked uint64
 }
 
 // durable is a task's state as of a commit.
@@ -198,6 +201,7 @@ func (t *task) Step(now time.Time, budget job.Budget) (more bool, err error) {
 		waits = waits || unread
 		t.copyToGroup()
 	}
+	t.serveFlush()
 	t.keepAlive(now, waits)
 
 	t.mu.Lock()

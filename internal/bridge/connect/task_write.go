@@ -76,6 +76,8 @@ func (t *task) move(c *change) {
 	case rejectInput:
 		p.inputs[c.index].reject(c.number, t.rejectedLimit())
 		t.counted[countRejected]++
+	case completeFlush:
+		t.env.FlushedUpTo(uint64(c.number))
 	default:
 	}
 }
@@ -116,6 +118,8 @@ func (t *task) writeRecords(now time.Time, records []change, add bool) (nextHead
 // refuses. A sink never drops a dead letter.
 func (t *task) written(now time.Time, to *target, err error, added bool) error {
 	switch {
+	case to.feed != 0:
+		return err
 	case err == nil && added && !t.spec.Sink:
 		t.counted[countRecords]++
 	case err == nil || errors.Is(err, job.ErrNotYet):
@@ -137,6 +141,9 @@ var errNoPartition = errors.New("it has too few partitions")
 // outputOf returns the output for a record's partition.
 func (t *task) outputOf(c *change, key []byte) (_ *job.Output, err error) {
 	to := c.target
+	if to.feed != 0 {
+		return t.env.ToFeed(to.feed), nil
+	}
 	if to.outputs == nil {
 		if err := t.openTarget(to); err != nil {
 			return nil, err

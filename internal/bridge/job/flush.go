@@ -34,6 +34,15 @@ func (rt *Runtime) Flush(id ID, done func(error)) (cancel func()) {
 // FlushNumber returns a number that grows with each request to flush the task.
 func (e *Env) FlushNumber() uint64 { return e.flushAsked }
 
+// FlushedUpTo is Flushed for a task that decides by itself when it has done the work of a request. number is a value
+// that FlushNumber has returned. Later requests go on waiting.
+func (e *Env) FlushedUpTo(number uint64) {
+	if number > e.commit.Flushed {
+		e.commit.Flushed = number
+		e.touch()
+	}
+}
+
 // flush is one call of Runtime.Flush.
 type flush struct {
 	rt    *Runtime

@@ -83,6 +83,9 @@ func (r *runner) forward() {
 			continue
 		}
 		start, end := o.partition.LastReplica().LogStartOffset(), o.partition.LastReplica().HighWatermark()
+		if o.target.Partition.Hidden() { // only the records for a deleted feed get here
+			o.confirmed = end
+		}
 		if o.confirmed = max(o.confirmed, start); o.confirmed < end && o.delivery.begin(r) {
 			r.deliver(o, end)
 		}

@@ -267,6 +267,16 @@ func (s *sourceSession) EndSnapshot(ctx context.Context) error {
 	return s.run(ctx, func() error { return nil })
 }
 
+// Shown implements pgcdc.Snapshots. No SQL table is captured, so the source has no reason to call it.
+func (*sourceSession) Shown(context.Context) (pgcdc.Shown, error) {
+	return pgcdc.Shown{}, errors.New("the source takes a snapshot for a feed that was not declared")
+}
+
+// End implements pgcdc.Catalog. Nothing flushes the source, so it has no reason to call it.
+func (*sourceSession) End(context.Context) (pgcdc.LSN, error) {
+	return 0, errors.New("the source flushes without a request")
+}
+
 // Sample implements pgcdc.Snapshots. No table gets a new file, so the source has no reason to call it.
 func (*sourceSession) Sample(context.Context, pgcdc.Table, uint32) (pgcdc.Sample, error) {
 	return pgcdc.Sample{}, errors.New("the source samples a table that was not rewritten")

@@ -29,6 +29,7 @@ func Class(open Opener) *plugin.Class {
 		Title:           "PostgreSQL source",
 		Doc:             "Writes the rows of tables, and then every change to them, as Debezium's events.",
 		Settings:        settings(),
+		Captures:        true,
 		RequestSnapshot: requestSnapshot,
 		TakeOver:        takeOver,
 		New: func(config *plugin.Config, host *plugin.Host) (plugin.Connector, error) {

@@ -39,6 +39,8 @@ type Catalog interface {
 	Written(ctx context.Context, table uint32) (bool, error)
 	// Traces returns what has happened to the publication and to tables or partitions. The slot and the publication must exist.
 	Traces(ctx context.Context, tables []Table) (Traces, error)
+	// End returns an LSN after all commits so far, which the stream reaches without further writes.
+	End(ctx context.Context) (LSN, error)
 	// Type describes a column's type.
 	Type(ctx context.Context, oid uint32, modifier int32) (*pgvalue.Type, error)
 }
@@ -64,6 +66,8 @@ type Snapshots interface {
 	// the given key unless that is nil. Without a key, all rows come in any order. It leaves out the rows
 	// that the publication's filter excludes.
 	Read(ctx context.Context, table Table, columns, key, after []string, visit func(row [][]byte) error) error
+	// Shown returns the transactions that the view shows.
+	Shown(ctx context.Context) (Shown, error)
 	EndSnapshot(ctx context.Context) error
 	// Sample looks at the first rows of a table that has got a new file since the transaction xid.
 	Sample(ctx context.Context, table Table, xid uint32) (Sample, error)
@@ -202,6 +206,12 @@ type Traces struct {
 	Committed map[uint32]int64
 	// End is after the commits of the rows that are counted, and the stream reaches it without further writes.
 	End LSN
+}
+
+// Shown is a set of committed transactions: those before Next, except the Running ones.
+type Shown struct {
+	Next    uint32
+	Running map[uint32]bool
 }
 
 // Sample says how rows have come into a table's new file.

@@ -23,5 +23,7 @@
 // The position belongs to one system identifier. It moves to another only if a user says that pg_upgrade has
 // caused the change, and nothing in the database contradicts that (upgrade.go).
 //
+// For each captured SQL table the task also writes a feed, which has snapshots of its own (feeds.go, ADR 93).
+//
 // The logic reaches PostgreSQL only through Database, which the simulator fakes.
 package pgcdc

@@ -42,6 +42,8 @@ type position struct {
 	reading    uint64
 	readingOID uint32
 	after      []string
+	// feeds has the feeds that need no snapshot. It is replaced, and never changed in place.
+	feeds []followedFeed
 }
 
 // isBlank reports whether the connector starts anew. Its position then has nothing, or only losses.
@@ -63,7 +65,9 @@ type openTransaction struct {
 
 const (
 	positionVersion = 1
-	maxKeyColumns   = 32
+	// feedsVersion is the first byte of a position that has feeds.
+	feedsVersion  = 2
+	maxKeyColumns = 32
 )
 
 // fingerprint identifies what a snapshot reads, and in which order.
@@ -72,7 +76,7 @@ func fingerprint(t Table, key []string) uint64 {
 }
 
 func (p *position) append(dst []byte) []byte {
-	dst = append(dst, positionVersion)
+	dst = append(appendFeeds(dst, p.feeds), positionVersion)
 	o := &p.open
 	for _, n := range [...]uint64{
 		uint64(p.lsn), p.system, uint64(p.lastCommit), uint64(o.commit), o.count, uint64(o.xid), uint64(o.change), o.atChange, p.choice, p.reading,
@@ -115,6 +119,9 @@ func readPosition(b []byte) (p position, err error) {
 		return p, nil
 	}
 	r := codec.NewReader(b)
+	if b[0] == feedsVersion {
+		p.feeds = readFeeds(&r)
+	}
 	if version := r.Byte(); version != positionVersion {
 		r.Fail("version %d", version)
 	}
@@ -217,6 +224,7 @@ func (c *connector) Position(current []byte, changed []plugin.Offset) ([]byte, e
 	}
 	old := p
 	p.history = history{} // the user's offset is one of the present timeline
+	p.feeds = nil
 	change := number("lsn_proc", number("lsn", 0))
 	// The stream has only the low 32 bits of a transaction id.
 	p.open = openTransaction{xid: uint32(number("txId", 0)), change: LSN(change), atChange: number("lsn_events_processed", 1)}

@@ -33,6 +33,7 @@ func (s *stream) takeRelations(ctx context.Context, change *pgoutput.Message) er
 func (s *stream) describe(ctx context.Context, m *pgoutput.Message) error {
 	name := Table{OID: m.Table, Schema: m.Schema, Name: m.Name}
 	s.at.sawTable(name, m.FullIdentity, s.commit)
+	s.sentColumns[m.Table] = m.Columns
 	if s.relations[m.Table] = nil; !s.matches(name) {
 		return nil
 	}

@@ -59,8 +59,33 @@ func (s *session) BeginSnapshot(ctx context.Context, tables []Table) (LSN, error
 	if isExported {
 		return s.exportedAt, nil
 	}
+	if s.replication == nil { // a stream has taken it
+		if err := s.connectReplication(ctx); err != nil {
+			return 0, plugin.Temporary(err)
+		}
+	}
 	return reachableEnd(ctx, s.replication)
 }
+
+// shownQuery cuts the transaction ids to the 32 bits that the stream has.
+const shownQuery = `
+SELECT pg_snapshot_xmax(s)::xid, (SELECT string_agg(running::xid::text, ' ') FROM pg_snapshot_xip(s) running) FROM pg_current_snapshot() s`
+
+// Shown implements Snapshots.
+func (s *session) Shown(ctx context.Context) (Shown, error) {
+	r, err := s.sql.Command(ctx, shownQuery, 2)
+	if err != nil {
+		return Shown{}, err
+	}
+	shown, running := Shown{Next: uint32(r.Int(0)), Running: map[uint32]bool{}}, postgres.Row(strings.Fields(r[1]))
+	for i := range running {
+		shown.Running[uint32(running.Int(i))] = true
+	}
+	return shown, nil
+}
+
+// End implements Catalog.
+func (s *session) End(ctx context.Context) (LSN, error) { return reachableEnd(ctx, s.sql) }
 
 // reachableEnd returns an LSN after all commits so far, which the stream reaches without further writes. The connection
 // must be outside a transaction.

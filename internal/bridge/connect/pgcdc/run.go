@@ -35,6 +35,7 @@ type run struct {
 	firstSlot bool
 	// serverEnd is the end of the database's log at the start of the session.
 	serverEnd LSN
+	feeder
 }
 
 // errNextSession ends a session whose stream has started, so that the next one can take a snapshot or start another stream.
@@ -47,21 +48,26 @@ const afterSlotGap = "run " + plugin.AcceptCommand + " or set snapshot.mode=when
 
 // RunSource implements plugin.Source.
 func (c *connector) RunSource(ctx context.Context, task plugin.SourceTask) error {
-	for first := true; ; first = false {
-		if err := c.session(ctx, task, first); !errors.Is(err, errNextSession) {
+	for previous := (*run)(nil); ; {
+		r := &run{emitter: emitter{connector: c, task: task}, lossy: map[string]string{}}
+		if err := r.session(ctx, previous); !errors.Is(err, errNextSession) {
 			return err
 		}
 		if err := task.Commit(ctx); err != nil {
 			return err
 		}
+		previous = r
 	}
 }
 
-// session runs until an error. first is false if it directly follows another session of the same run.
-func (c *connector) session(ctx context.Context, task plugin.SourceTask, first bool) (err error) {
-	r := &run{emitter: emitter{connector: c, task: task}, lossy: map[string]string{}}
+// session runs until an error. previous is the session that it directly follows, or nil.
+func (r *run) session(ctx context.Context, previous *run) (err error) {
+	c, task := r.connector, r.task
 	if r.at, err = readPosition(task.Committed()); err != nil {
 		return err
+	}
+	if previous != nil {
+		r.at.feeds = previous.at.feeds // some are not stored yet
 	}
 	r.at.losses.acknowledge(c.acknowledged)
 	defer func() {
@@ -80,7 +86,7 @@ func (c *connector) session(ctx context.Context, task plugin.SourceTask, first b
 	if err := r.checkServer(ctx, server); err != nil {
 		return err
 	}
-	if first {
+	if previous == nil {
 		if err := r.checkLandmark(ctx); err != nil {
 			return err
 		}
@@ -98,6 +104,10 @@ func (c *connector) session(ctx context.Context, task plugin.SourceTask, first b
 	if err != nil {
 		return err
 	}
+	dueFeeds, err := r.compareFeeds(ctx, &p)
+	if err != nil {
+		return err
+	}
 	r.at.system = server.System
 	r.advance()
 	// The position comes before any record: without one, a lost slot would be created anew.
@@ -105,6 +115,9 @@ func (c *connector) session(ctx context.Context, task plugin.SourceTask, first b
 		return err
 	}
 	if err := r.readTables(ctx, due); err != nil {
+		return err
+	}
+	if err := r.snapshotFeeds(ctx, dueFeeds); err != nil {
 		return err
 	}
 	return r.stream(ctx)

@@ -26,6 +26,8 @@ type stream struct {
 	*run
 	// relations has the tables that the server has described, with nil for those that are filtered out.
 	relations map[uint32]*table
+	// sentColumns has the columns of all those tables.
+	sentColumns map[uint32][]pgoutput.Column
 	// described has the Relation messages since the last change.
 	described []pgoutput.Message
 	// commit is the commit LSN of the transaction that is being received, or 0. seen counts its changes,
@@ -40,6 +42,7 @@ type stream struct {
 	// The times of the last confirmation, the last idle work and the last message.
 	confirmed, idled, heard time.Duration
 	silent, tablesDue       bool
+	flush                   flush
 }
 
 func (r *run) stream(ctx context.Context) error {
@@ -55,7 +58,7 @@ func (r *run) stream(ctx context.Context) error {
 		return err
 	}
 	now := r.task.Mono()
-	s := &stream{run: r, relations: map[uint32]*table{}, confirmed: now, idled: now, heard: now}
+	s := &stream{run: r, relations: map[uint32]*table{}, sentColumns: map[uint32][]pgoutput.Column{}, confirmed: now, idled: now, heard: now}
 	r.task.Report(nil)
 	s.showLag()
 	for {
@@ -76,7 +79,7 @@ func (r *run) stream(ctx context.Context) error {
 
 // receiveGroup handles the messages that have arrived, or waits for one, and then advances the position.
 func (s *stream) receiveGroup(ctx context.Context) error {
-	for n, wait := 0, confirmEvery; n < groupRecords && s.task.Gathered() < groupBytes; n, wait = n+1, 0 {
+	for n, wait := 0, s.patience(); n < groupRecords && s.task.Gathered() < groupBytes; n, wait = n+1, 0 {
 		m, err := s.db.Receive(wait)
 		if err != nil {
 			return err
@@ -189,6 +192,7 @@ func (s *stream) handleChange(ctx context.Context, m *pgoutput.Message) error {
 		if err != nil {
 			return err
 		}
+		s.feedChange(oid, m)
 	}
 	return nil
 }
@@ -240,8 +244,11 @@ func (s *stream) tick(ctx context.Context) error {
 			return err
 		}
 	}
+	if err := s.tendFeeds(ctx); err != nil {
+		return err
+	}
 	// A session that ends within a large transaction has to receive all of it again.
-	if s.commit == 0 && (s.tablesDue || s.recheckAt != 0 && s.at.lsn >= s.recheckAt) {
+	if s.commit == 0 && (s.tablesDue || s.mayEndFlush() || s.recheckAt != 0 && s.at.lsn >= s.recheckAt) {
 		s.tablesDue = false
 		return s.findTables(ctx)
 	}
@@ -262,8 +269,16 @@ func (s *stream) findTables(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if s.advance(); len(due) > 0 {
+	dueFeeds, err := s.compareFeeds(ctx, &p)
+	if err != nil {
+		return err
+	}
+	if s.advance(); len(due)+len(dueFeeds) > 0 {
 		return errNextSession
+	}
+	if s.mayEndFlush() {
+		s.task.Flushed(s.flush.number)
+		s.flush.end = 0
 	}
 	return nil
 }

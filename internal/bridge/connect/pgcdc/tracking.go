@@ -318,6 +318,7 @@ func (c *comparison) restart(e tracked, s state) tracked {
 	if c.at.readingOID == e.oid {
 		c.at.stopReading()
 	}
+	c.at.doubtFeeds(e.oid)
 	e.state, e.since = s, c.p.End
 	return e
 }
@@ -373,6 +374,7 @@ func (c *comparison) leftOver() (kept []tracked) {
 			continue
 		}
 		if e.partition != 0 {
+			c.at.doubtFeeds(e.oid)
 			rootIsLeft := func(root tracked) bool {
 				_, isLeft := c.old[root.identity()]
 				return isLeft && root.partition == 0 && root.oid == e.oid
@@ -456,6 +458,7 @@ func (p *position) sawTruncate(table, xid uint32) {
 // readAllAgain gives every captured table a new snapshot.
 func (p *position) readAllAgain() {
 	p.stopReading()
+	p.feeds = nil
 	for i := range p.tables {
 		if e := &p.tables[i]; e.partition == 0 && e.state == current {
 			e.state = unread

@@ -40,7 +40,7 @@ func (r *run) followUpgrade(ctx context.Context, s *Server) error {
 	}
 	r.logger.Info("a connector continues from the slot of an upgraded database", "slot", r.slot, "system", s.System)
 	r.adoptCatalog(u)
-	r.at.system, r.at.lsn, r.at.history = s.System, u.slot.Confirmed, history{}
+	r.at.system, r.at.lsn, r.at.history, r.at.feeds = s.System, u.slot.Confirmed, history{}, nil
 	r.noteTimeline(s)
 	r.advance()
 	return errNextSession

@@ -14,14 +14,14 @@ import (
 // modifierHeader is what PostgreSQL adds to the modifier of a numeric.
 const modifierHeader = 4
 
-// numericLimits reads the modifier of a numeric. The scale is a signed number of 11 bits.
-func numericLimits(modifier int32) (precision, scale int, isFixed bool) {
+// NumericLimits reads the modifier of a numeric. The scale is a signed number of 11 bits.
+func NumericLimits(modifier int32) (precision, scale int, isFixed bool) {
 	packed := modifier - modifierHeader
 	return int(packed >> 16), int(packed&0x7ff^0x400) - 0x400, packed >= 0
 }
 
 func (m *Modes) numeric(modifier int32) *Mapping {
-	precision, scale, isFixed := numericLimits(modifier)
+	precision, scale, isFixed := NumericLimits(modifier)
 	switch {
 	case m.Decimal == "double":
 		return newMapping(data.TypeFloat64, "", floatParser(64), "0")

@@ -46,7 +46,7 @@ func Rounds(d data.Datum, text []byte, column *Type) bool {
 	case "timestamp", "timestamptz", "time", "timetz":
 		return column.Modifier >= 0 && fractionDigits(text) > int(column.Modifier)
 	case "numeric":
-		_, scale, isFixed := numericLimits(column.Modifier)
+		_, scale, isFixed := NumericLimits(column.Modifier)
 		return isFixed && fractionDigits(text) > max(scale, 0)
 	}
 	return false

@@ -27,6 +27,10 @@ type Class struct {
 	Unordered bool
 	// Orders says that a sink uses OrderingTask. All its tasks start anew when one of their topics gets more partitions.
 	Orders bool
+	// Captures says that New returns a Capturer.
+	Captures bool
+	// Flushes says that FLUSH name waits for a sink. It must advance without waiting for more records.
+	Flushes bool
 	// OmitsHeaders says that a sink never writes the headers of records.
 	OmitsHeaders bool
 	// Receives says that New returns a Receiver. Its records pass no converter or transform, so the

@@ -34,6 +34,7 @@ type Offset struct {
 // is written once.
 type SourceTask interface {
 	Task
+	FeedTask
 	// Committed returns the latest durable position, which is empty for a new source. At the start of
 	// a run no commit is pending, so the run continues from there. The result must not be changed.
 	Committed() []byte
