@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/polylog-mq/polylog/internal/bridge/connect/feed"
 	"github.com/polylog-mq/polylog/internal/broker/registry"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
@@ -26,6 +27,8 @@ type catalog struct {
 	blockingSchemas
 	session *Session
 	sample  func(topic string, past bool, visit func(*record.Record)) (bool, error)
+	// describeTable is Captures.DescribeTable within the statement's context.
+	describeTable func(connector, table string) (*feed.Table, error)
 	// imported shows streams, tables and types as an imported query knows them.
 	imported imported
 	// refusal is why the statement must fail whatever the planner makes of it. The planner's own
@@ -42,6 +45,9 @@ func (s *Session) plan(ctx context.Context, statement Statement) (*plan.Result, 
 			return false, err
 		}
 		return s.sample(ctx, topic, past, visit)
+	}
+	c.describeTable = func(connector, table string) (*feed.Table, error) {
+		return s.engine.opts.Captures.DescribeTable(ctx, s.tenant, connector, table)
 	}
 	planned, err := plan.Statement(statement.Tree, statement.Text, c, s.Properties)
 	return planned, c.definitions, cmp.Or(c.refusal, err)

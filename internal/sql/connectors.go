@@ -104,7 +104,11 @@ func (x *execution) describeConnector(ctx context.Context, tree *syntax.Describe
 	x.result.Warnings = status.Problems
 	d := x.engine.definitions(x.tenant)
 	over := slices.DeleteFunc(slices.Clone(d.relations), func(r *storedRelation) bool {
-		return !x.seesRelation(r) || !slices.Contains(topics, r.declared.Topic)
+		if !x.seesRelation(r) {
+			return true
+		}
+		captured := r.declared.Captured
+		return !slices.Contains(topics, r.declared.Topic) && (captured == nil || captured.Connector != status.Name)
 	})
 	relations, err := x.describeRelations(ctx, d, over, false)
 	return &Connector{Status: status, Topics: topics, Relations: relations}, err

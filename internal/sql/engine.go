@@ -21,7 +21,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/relation"
 )
 
-// Options holds an engine's dependencies. All but Workers are required.
+// Options holds an engine's dependencies. All but Workers and Captures are required.
 type Options struct {
 	Broker *broker.Broker
 	// Jobs runs the persistent queries.
@@ -29,6 +29,8 @@ type Options struct {
 	// Tasks is the kind of those jobs, and has the node's copies of tables.
 	Tasks *task.Kind
 	Peers Peers
+	// Captures, if set, allows captured tables.
+	Captures Captures
 	// Write appends records to a topic, queue or stream, by the rules of the protocol that created it,
 	// and returns when they are committed. If the log's settings refuse one record, it writes none.
 	// It checks no rights.

@@ -95,6 +95,9 @@ func (e *Engine) ExportDescribed(tenant string) (all []Described, _ error) {
 			Statement: q.spec.Statement, Properties: q.spec.Properties, Owner: q.Owner.Name, OwnerDeleted: q.Owner.Deleted,
 			Paused: stateOf(q.Job) == Paused, Types: d.formerTypes(q), ValueColumns: d.knownColumns(q.spec.Plan),
 		}
+		if r := d.relation(x.Name); q.spec.Feed != nil && r != nil && r.declared != nil {
+			x.Statement = capturedDeclaration(r.declared)
+		}
 		all = append(all, x)
 	}
 	return all, nil

@@ -10,19 +10,23 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/bridge/job"
 	"github.com/polylog-mq/polylog/internal/sql/exec"
+	"github.com/polylog-mq/polylog/internal/sql/syntax"
 	jobstate "github.com/polylog-mq/polylog/internal/state/job"
 )
 
-// flush flushes the tenant's running queries in waves, each after the queries that it reads from. A
-// query that has failed or is blocked fails the statement, after the others are flushed.
+// flush executes FLUSH. Without a name it flushes the tenant's running queries. A query that has failed
+// or is blocked fails the statement, after the others are flushed.
 //
 // Queries that the principal may not describe are flushed too. No message names them, and they fail
 // the statement only if the cluster is at fault.
-func (x *execution) flush(ctx context.Context) (Answer, error) {
+func (x *execution) flush(ctx context.Context, tree *syntax.Flush) (Answer, error) {
 	if x.engine.broker.Metadata.Backup().Paused {
 		return nil, errorf(Invalid, nil, "no query runs, because the cluster was restored: 'polylog backup resume' ends the pause")
 	}
-	var waiting, blocked []*storedQuery
+	if tree.Name.Text != "" {
+		return x.flushRelation(ctx, tree.Name)
+	}
+	var waiting []*storedQuery
 	var failures []error
 	for _, q := range x.engine.definitions(x.tenant).queries {
 		switch {
@@ -36,6 +40,15 @@ func (x *execution) flush(ctx context.Context) (Answer, error) {
 			failures = append(failures, errorf(Invalid, nil, "the query %s was not flushed, because it has failed: %s", q.Name, failure))
 		}
 	}
+	if _, err := x.flushInWaves(ctx, waiting, failures); err != nil {
+		return nil, err
+	}
+	return &Command{ID: "flush/ALL/execute", Message: "The running queries have processed all earlier records.", Sequence: x.revision()}, nil
+}
+
+// flushInWaves flushes each query after those that it reads from, and returns those that are blocked. Its error has
+// the given failures and those of the queries.
+func (x *execution) flushInWaves(ctx context.Context, waiting []*storedQuery, failures []error) (blocked []*storedQuery, _ error) {
 	for len(waiting) > 0 {
 		var wave, later []*storedQuery
 		for _, q := range waiting {
@@ -57,7 +70,7 @@ func (x *execution) flush(ctx context.Context) (Answer, error) {
 	if first, ok := errors.AsType[*Error](errors.Join(failures...)); ok {
 		return nil, errorf(first.Kind, nil, "%w", errors.Join(failures...))
 	}
-	return &Command{ID: "flush/ALL/execute", Message: "The running queries have processed all earlier records.", Sequence: x.revision()}, nil
+	return blocked, nil
 }
 
 // flushWave flushes queries at the same time, and returns their failures. It adds the queries that are blocked

@@ -84,7 +84,7 @@ func (c *change) jobCommand(ctx context.Context, ids schemaIDs) (jobstate.Comman
 	}
 	q := task.Query{
 		Plan: p.Plan, Statement: c.statement.Text, Properties: plan.HonouredProperties(c.Properties), Insert: p.Relation == nil,
-		Types: p.Types, KeySchemaID: ids.key, ValueSchemaID: ids.value,
+		Types: p.Types, KeySchemaID: ids.key, ValueSchemaID: ids.value, Feed: c.declareFeed(),
 	}
 	if p.Replaces != "" {
 		return task.Replace(e.broker, c.known.query(p.Replaces).Job, q)

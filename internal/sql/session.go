@@ -233,7 +233,7 @@ func (x *execution) execute(ctx context.Context) (Answer, error) {
 	case *syntax.AlterQuery:
 		return x.changeOwner(shard.ClientOf(ctx), tree)
 	case *syntax.Flush:
-		return x.flush(ctx)
+		return x.flush(ctx, tree)
 	case *syntax.AssertTopic:
 		return x.assertTopic(ctx, tree)
 	case *syntax.AssertSchema:

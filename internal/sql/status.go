@@ -62,6 +62,9 @@ func (e *Engine) describeQuery(q *storedQuery) *Query {
 	d := q.describe()
 	d.Warning = e.recoveryWarning(q)
 	d.Lost = d.Warning != ""
+	if err := e.checkCapture(q); err != nil && !d.Lost {
+		d.Warning = err.Error()
+	}
 	if d.State == Running && e.broker.Metadata.Backup().Paused {
 		d.State = Paused
 	}

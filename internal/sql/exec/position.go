@@ -17,6 +17,9 @@ const positionVersion = 1
 // after the last call of Commit. No step may come between the two.
 func (t *Task) AppendPosition(dst []byte) []byte {
 	dst = t.c.mark.append(append(t.rebuild.appendPosition(dst), positionVersion))
+	if t.c.stage.Capture != nil {
+		return t.source.feed.appendPosition(dst)
+	}
 	if t.source != nil {
 		if t.source.compactedBelow > 0 {
 			return codec.AppendVarint(codec.AppendVarint(dst, t.source.loadEnd), t.source.compactedBelow)
@@ -74,6 +77,8 @@ func (t *Task) restore(position []byte) (rest []byte, err error) {
 	}
 	if t.c.mark.read(&r); t.inboxes != nil {
 		t.inboxes.restore(&r)
+	} else if t.c.stage.Capture != nil {
+		t.source.feed.restore(&r)
 	} else if r.Len() > 0 {
 		if t.source.loadEnd = record.Offset(r.Varint(-1, math.MaxInt64)); r.Len() > 0 {
 			t.source.compactedBelow = record.Offset(r.Varint(0, math.MaxInt64))

@@ -32,6 +32,8 @@ type source struct {
 	// compactedBelow is the highest Compaction.Below until the source has passed it, and then 0.
 	compactedBelow record.Offset
 	tombstoneAge   int64
+	// feed is set, and reads instead of step, if the partition is the feed of a captured table.
+	feed *feedReader
 }
 
 func newSource(c *taskContext) (*source, error) {

@@ -61,6 +61,8 @@ type Config struct {
 	Yield func() error
 	// Memory bounds the bytes of state and output of one step: see ErrStepTooLarge. 0 is no bound.
 	Memory int
+	// Revision is that of the job, in the task of a captured table. The task follows only snapshots for it.
+	Revision uint64
 	// ClockStands means that the clock does not advance while the task has work, so that no barrier may wait for it.
 	ClockStands bool
 }
@@ -68,7 +70,7 @@ type Config struct {
 // HasState reports whether the tasks of a stage need Config.State.
 func HasState(s *plan.Stage) bool {
 	if s.Join != nil || s.Reconciles || len(s.Steps) == 0 {
-		return s.Join != nil || s.Reconciles
+		return s.Join != nil || s.Reconciles || s.Capture != nil
 	}
 	return s.Steps[0].Latest != nil || s.Steps[0].Aggregate != nil || s.Steps[0].Resolve != nil || s.Steps[0].Rank != nil
 }
@@ -133,6 +135,8 @@ func New(config Config, env Env, position []byte) (_ *Task, err error) {
 	if c.stage.Source != nil {
 		t.source, err = newSource(c)
 		c.canCut = true
+	} else if c.stage.Capture != nil {
+		t.source = newFeedSource(c)
 	} else {
 		t.inboxes, err = newInboxes(c)
 	}
@@ -153,6 +157,11 @@ func New(config Config, env Env, position []byte) (_ *Task, err error) {
 	last, err := t.newOutput()
 	if err != nil {
 		return nil, err
+	}
+	if c.stage.Capture != nil {
+		if err := t.source.feed.open(t.sink); err != nil {
+			return nil, err
+		}
 	}
 	c.next = &stepChain{c: c, steps: steps, last: last}
 	if err := cmp.Or(c.next.compile(), t.startRebuild(progress)); err != nil {
@@ -224,6 +233,9 @@ func (t *Task) Step(now int64) (status Status, err error) {
 	}
 	status.WakeAt = min(status.WakeAt, t.publish(), t.rebuild.wakeAt())
 	status.Changed, status.Done, status.Owing = c.changed, c.mark.done, t.inboxes != nil && t.inboxes.busy || t.rebuild != nil
+	if c.stage.Capture != nil {
+		status.Owing = t.source.feed.rows.Sweeping()
+	}
 	return status, nil
 }
 
@@ -239,6 +251,8 @@ func (t *Task) work() (more bool, err error) {
 		return c.sorter.drain()
 	case t.rebuild != nil:
 		return t.stepRebuild()
+	case c.stage.Capture != nil:
+		more, err = t.source.feed.step(&t.source.cursor)
 	case t.source != nil:
 		more, err = t.source.step()
 	default:

@@ -97,7 +97,7 @@ func UsesTime(p *plan.Plan) bool { return p.HasWindows() || WaitsForBarriers(p) 
 // noteResult moves the mark of a source task that has written a row straight to the sink.
 func (c *taskContext) noteResult(time int64) {
 	c.lastRowAt = c.now
-	if time > c.mark.progress && c.stage.Source != nil && !InFuture(time, c.now) {
+	if time > c.mark.progress && len(c.stage.Inputs) == 0 && !InFuture(time, c.now) {
 		if c.mark.progress = time; !c.mark.chained {
 			c.mark.time = time
 		}

@@ -33,6 +33,9 @@ func (p *planner) create(s *syntax.Create, text string) error {
 	}
 	r := &Relation{Version: firstVersion, Name: s.Name.Text, Table: s.Table, ReadOnly: s.Source, Derived: s.Query != nil, Statement: text}
 	p.result.Relation = r
+	if s.From != nil {
+		return p.capture(s, old, r)
+	}
 	define := p.declare
 	if r.Derived {
 		define = p.createAs

@@ -99,6 +99,9 @@ func explainInput(stage *Stage) string {
 			fmt.Sprintf(", from %s before to %s after, grace %s", duration(j.Before), duration(j.After), duration(j.Grace))) +
 			when(j.IdleTimeout > 0, ", idle timeout "+duration(j.IdleTimeout))
 	}
+	if c := stage.Capture; c != nil {
+		return fmt.Sprintf("follow %s through connector %s: %s", syntax.QuoteString(c.Table), syntax.FormatName(c.Connector), names(stage.Columns))
+	}
 	s := stage.Source
 	if s == nil {
 		return "receive from stage" + when(len(stage.Inputs) > 1, "s") + " " + from

@@ -77,6 +77,8 @@ type Stage struct {
 	Source *Source `json:"source,omitempty"`
 	Inputs []int   `json:"inputs,omitempty"`
 	Join   *Join   `json:"join,omitempty"`
+	// Capture, instead of Source and Inputs, is set in the only stage of a captured table's query. It has no steps.
+	Capture *Capture `json:"capture,omitempty"`
 	// InTimeOrder makes the stage take its inputs' rows in the order of their timestamps, as far as each sender
 	// keeps to that order. A join with a stream, and the stages of its table, do so without it.
 	InTimeOrder bool `json:"inTimeOrder,omitempty"`

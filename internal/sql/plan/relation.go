@@ -17,13 +17,15 @@ type Relation struct {
 	Table   bool   `json:"table,omitempty"`
 	// ReadOnly is set by CREATE SOURCE.
 	ReadOnly bool `json:"readOnly,omitempty"`
-	// Derived is set by CREATE ... AS SELECT.
+	// Derived is set by CREATE ... AS SELECT, and with Captured.
 	Derived bool   `json:"derived,omitempty"`
 	Topic   string `json:"topic"`
 	// Written is the id of the topic if a query has ever written to it, or else 0. The planner does not use it.
 	Written record.TopicID `json:"written,omitempty"`
 	// Placement is stored only in a table that a query has created. A Catalog sets it in every table over that topic.
 	Placement *Placement `json:"placement,omitempty"`
+	// Captured is set by CREATE TABLE ... FROM CONNECTOR.
+	Captured *Capture `json:"captured,omitempty"`
 	// Columns has the key columns first.
 	Columns     []Column    `json:"columns"`
 	KeyFormat   format.Spec `json:"keyFormat"`

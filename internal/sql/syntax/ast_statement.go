@@ -37,7 +37,8 @@ type ColumnDef struct {
 }
 
 // Create is `CREATE [OR REPLACE] [SOURCE] STREAM|TABLE [IF NOT EXISTS] name [(columns)]
-// [WITH (...)] [AS query]`. With a Query it has no Columns, and Source is not set.
+// [WITH (...)] [AS query | FROM CONNECTOR ...]`. With a Query it has no Columns. With a Query or a
+// From, Source is not set.
 type Create struct {
 	Pos
 	Table, OrReplace, Source, IfNotExists bool
@@ -46,6 +47,14 @@ type Create struct {
 	Columns []ColumnDef
 	With    []Property
 	Query   *Query
+	From    *FromConnector
+}
+
+// FromConnector is `FROM CONNECTOR connector TABLE 'table'`, which only a table can have.
+type FromConnector struct {
+	Pos
+	Connector Name
+	Table     string
 }
 
 // InsertSelect is `INSERT INTO target [WITH (...)] query`.
@@ -179,9 +188,10 @@ type RunScript struct {
 	Path string
 }
 
-// Flush is FLUSH.
+// Flush is `FLUSH [name]`. Without a name, Name.Text is "".
 type Flush struct {
 	Pos
+	Name Name
 }
 
 // CreateConnector is `CREATE SOURCE|SINK CONNECTOR [IF NOT EXISTS] name WITH (...)`.

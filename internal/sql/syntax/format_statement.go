@@ -83,7 +83,7 @@ func (w *printer) statement(s Statement) {
 	case *RunScript:
 		w.write("RUN SCRIPT ", QuoteString(s.Path))
 	case *Flush:
-		w.write("FLUSH")
+		w.write("FLUSH", when(s.Name.Text != "", " "+objectName(s.Name)))
 	case *AssertTopic, *AssertSchema, *AssertValues, *AssertRelation:
 		w.assertion(s)
 	default:
@@ -100,6 +100,8 @@ func (w *printer) definition(s Statement) {
 		if w.with(s.With); s.Query != nil {
 			w.write(" AS ")
 			w.query(s.Query)
+		} else if s.From != nil {
+			w.write(" FROM CONNECTOR ", objectName(s.From.Connector), " TABLE ", QuoteString(s.From.Table))
 		}
 	case *Drop:
 		w.write("DROP ", relationWord(s.Table), when(s.IfExists, "IF EXISTS "), objectName(s.Name), when(s.DeleteTopic, " DELETE TOPIC"))

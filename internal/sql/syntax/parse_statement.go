@@ -61,7 +61,11 @@ func (p *parser) statement() Statement {
 		p.expect("SCRIPT")
 		return &RunScript{Pos: t.Pos, Path: p.stringValue("the path of a file")}
 	case "FLUSH":
-		return &Flush{Pos: t.Pos}
+		s := &Flush{Pos: t.Pos}
+		if p.token.isName() {
+			s.Name = p.name("a stream or table")
+		}
+		return s
 	}
 	s := &Control{Pos: t.Pos, Verb: t.text, All: p.accept("ALL")}
 	if !s.All {
@@ -118,6 +122,8 @@ func (p *parser) create(at Pos) Statement {
 	switch {
 	case p.is("SELECT"):
 		p.unexpected("AS")
+	case p.token.is("FROM"):
+		p.fromConnector(s)
 	case !p.accept("AS"):
 	case s.Columns != nil:
 		failAt(p.previous, "the query determines the columns; remove the list of columns, and name them in SELECT")
@@ -127,6 +133,19 @@ func (p *parser) create(at Pos) Statement {
 		s.Query = p.query()
 	}
 	return s
+}
+
+// fromConnector parses the end of a captured table's statement, which WITH may also follow.
+func (p *parser) fromConnector(s *Create) {
+	at := p.advance()
+	if p.expect("CONNECTOR"); !s.Table || s.Source {
+		failAt(at, "only a table can be captured, and it is read-only anyway; write CREATE TABLE")
+	}
+	s.From = &FromConnector{Pos: at.Pos, Connector: p.name("the name of a connector")}
+	p.expect("TABLE")
+	if s.From.Table = p.stringValue("the table's schema and name"); s.With == nil {
+		s.With = p.with(false)
+	}
 }
 
 func (p *parser) createConnector(at Pos, sink bool) Statement {

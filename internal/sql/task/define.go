@@ -30,7 +30,7 @@ func Define(b *broker.Broker, asker job.Asker, tenant string, q Query, done func
 		c.Tasks, err = s.firstTasks(topics)
 	}
 	if err == nil {
-		s.Recoveries = countRecoveries(maps.Values(topics))
+		s.Recoveries = s.recoveries(b, maps.Values(topics))
 		c.Spec, err = json.Marshal(s)
 	}
 	if err != nil {
@@ -117,6 +117,9 @@ func (s *Spec) firstTasks(topics map[record.TopicID]*shard.Topic) (tasks []job.T
 			homes = append(homes, p.Shard())
 		}
 		s.SinkOwners = append(s.SinkOwners, slices.Index(homes, p.Shard()))
+	}
+	if s.Feed != nil {
+		homes = []record.ShardID{s.Feed.Home}
 	}
 	// Stages of the same depth do not send to each other, so a flush handles them together.
 	depths := make([]int, len(s.Plan.Stages))

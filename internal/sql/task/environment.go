@@ -77,6 +77,8 @@ func (e *environment) connect(c *exec.Config) error {
 	if stage.Source != nil {
 		e.inputs = []*input{{Input: e.job.Source(0)}}
 		c.Upstream = &upstream{Rounds: e.chain.Feed(e.id), env: e}
+	} else if stage.Capture != nil {
+		return e.connectFeed(c)
 	}
 	next := slices.IndexFunc(p.Stages, func(s *plan.Stage) bool { return slices.Contains(s.Inputs, e.id.Stage) })
 	for number := range tasks { // the tasks of a stage are in the order of their indexes

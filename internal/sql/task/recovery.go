@@ -14,7 +14,7 @@ import (
 
 // A recovered shard goes back in time alone (ADR 56). Its tasks send again what other shards already have, and
 // tasks elsewhere do not send again what it has lost. Nothing records which results those are, so a query can
-// only report the recovery. Every task is in the shard of a source's or the sink's partition.
+// only report the recovery. Every task is in the shard of a source's or the sink's partition, or in that of its feed.
 
 // topics yields the query's topics that still exist.
 func (s *Spec) topics(b *broker.Broker) iter.Seq[*shard.Topic] {
@@ -27,7 +27,18 @@ func (s *Spec) topics(b *broker.Broker) iter.Seq[*shard.Topic] {
 	}
 }
 
-// countRecoveries returns the present value for Spec.Recoveries.
+// recoveries returns the present value for Spec.Recoveries, given the query's topics.
+func (s *Spec) recoveries(b *broker.Broker, topics iter.Seq[*shard.Topic]) map[record.ShardID]uint32 {
+	counts := countRecoveries(topics)
+	if s.Feed != nil {
+		if n := b.Metadata.Members().Recovery(s.Feed.Home).Count; n > 0 {
+			counts[s.Feed.Home] = n
+		}
+	}
+	return counts
+}
+
+// countRecoveries returns the number of recoveries of the topics' shards that have had any.
 func countRecoveries(topics iter.Seq[*shard.Topic]) map[record.ShardID]uint32 {
 	counts := map[record.ShardID]uint32{}
 	for t := range topics {
@@ -47,13 +58,13 @@ func (s *Spec) Uses(b *broker.Broker, id record.ShardID) bool {
 			return true
 		}
 	}
-	return false
+	return s.Feed != nil && s.Feed.Home == id
 }
 
 // RecoveredShards returns, in order, the shards that the query uses and that were recovered after
 // Spec.Recoveries was set. If there are any, its results may have gaps and repeats.
 func (s *Spec) RecoveredShards(b *broker.Broker) (ids []record.ShardID) {
-	for id, count := range countRecoveries(s.topics(b)) {
+	for id, count := range s.recoveries(b, s.topics(b)) {
 		if count > s.Recoveries[id] {
 			ids = append(ids, id)
 		}
@@ -66,7 +77,7 @@ func (s *Spec) RecoveredShards(b *broker.Broker) (ids []record.ShardID) {
 // s is the spec of j, which is running.
 func (s *Spec) AcceptResults(b *broker.Broker, j *job.Job, losses Losses) (*jobstate.Update, error) {
 	next := *s
-	next.Recoveries, next.Accepted = countRecoveries(s.topics(b)), losses
+	next.Recoveries, next.Accepted = s.recoveries(b, s.topics(b)), losses
 	spec, err := json.Marshal(&next)
 	return &jobstate.Update{ID: j.ID, Revision: j.Revision, Spec: spec, Owner: j.Owner}, err
 }

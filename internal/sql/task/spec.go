@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 
+	"github.com/polylog-mq/polylog/internal/bridge/connect/feed"
 	"github.com/polylog-mq/polylog/internal/bridge/job"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/codec"
@@ -32,6 +33,8 @@ type Query struct {
 	// its formats need that.
 	KeySchemaID   int32 `json:"keySchemaId,omitempty"`
 	ValueSchemaID int32 `json:"valueSchemaId,omitempty"`
+	// Feed is set for a captured table. Its connector reads it.
+	Feed *feed.Declaration `json:"feed,omitempty"`
 }
 
 // Spec is Job.Spec of a persistent query. It names topics by id, so a query never reads or writes a

@@ -35,6 +35,9 @@ func (t *task) Step(now time.Time, budget job.Budget) (more bool, err error) {
 	case errors.Is(err, store.ErrLost):
 		t.env.kind.opts.Logger.Warn("a task of a query restores its state again", "query", t.env.job.Job.Name, "error", err)
 		return false, job.ErrReopen
+	case errors.Is(err, exec.ErrMissingRow):
+		t.env.askForSnapshot()
+		return false, job.ErrReopen
 	case errors.Is(err, exec.ErrReopen):
 		return false, job.ErrReopen
 	case t.state != nil && t.state.working != nil:
@@ -77,7 +80,7 @@ func (t *task) start() (err error) {
 	if t.exec, err = exec.New(t.config, &t.env, t.env.job.Position()); errors.Is(err, format.ErrNotYet) {
 		return job.ErrNotYet
 	}
-	t.env.schemas.started = err == nil
+	t.env.schemas.started = err == nil && t.env.spec.Feed == nil // a feed names no schemas
 	return err
 }
 

@@ -1,6 +1,7 @@
 package brokertest
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"os"
@@ -41,6 +42,14 @@ func RunningAlone(tb testing.TB) (*broker.Broker, *replica.Host) {
 	return new(Cluster).run(tb, 1, nil)
 }
 
+// RunningOn is like RunningAlone, with its data in fs. Once tb's cleanup has stopped the broker, another can
+// continue from there.
+func RunningOn(tb testing.TB, fs vfs.FS) *broker.Broker {
+	tb.Helper()
+	b, _ := (&Cluster{fs: fs}).run(tb, 1, nil)
+	return b
+}
+
 // Cluster is a node with data and its gateway. It is safe for concurrent use.
 type Cluster struct {
 	Data, Gateway *broker.Broker
@@ -48,6 +57,7 @@ type Cluster struct {
 	Drop atomic.Pointer[func(from record.NodeID, body []byte) bool]
 
 	nodes sync.Map // record.NodeID to *runningNode
+	fs    vfs.FS   // nil: each node has its own
 }
 
 // RunningCluster is like Running for two nodes. adjust may be nil.
@@ -90,7 +100,7 @@ func RunningCluster(tb testing.TB, adjust func(*broker.Options)) *Cluster {
 func (c *Cluster) run(tb testing.TB, id record.NodeID, adjust func(*broker.Options)) (*broker.Broker, *replica.Host) {
 	tb.Helper()
 	quiet := slog.New(slog.DiscardHandler)
-	st, err := store.Open(store.Options{FS: vfs.NewMem(), Dir: "data", WALFileSize: 4 << 20, Logger: quiet})
+	st, err := store.Open(store.Options{FS: cmp.Or[vfs.FS](c.fs, vfs.NewMem()), Dir: "data", WALFileSize: 4 << 20, Logger: quiet})
 	if err != nil {
 		tb.Fatal(err)
 	}

@@ -1,0 +1,86 @@
+package sql
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/polylog-mq/polylog/internal/bridge/connect/feed"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/sql/plan"
+	"github.com/polylog-mq/polylog/internal/sql/syntax"
+	"github.com/polylog-mq/polylog/internal/state/access"
+)
+
+// Captures is what captured tables and FLUSH name need of a node's connectors (ADR 93). Unlike Connectors, it checks no
+// rights. The methods without a context do not block, and no error has a secret. connect.Service describes each.
+type Captures interface {
+	ConnectorNamed(tenant, name string) string
+	DescribeTable(ctx context.Context, tenant, connector, table string) (*feed.Table, error)
+	HomeOf(tenant, connector string) record.ShardID
+	CheckFeed(tenant string, d *feed.Declaration) error
+	FlushSource(ctx context.Context, tenant, connector string) error
+	FlushSinks(ctx context.Context, tenant, topic string) error
+}
+
+// SourceTable implements plan.CaptureCatalog. An import may come before its connector, or without its database.
+func (c *catalog) SourceTable(from *syntax.FromConnector, declared bool) (string, *feed.Table, error) {
+	captures := c.engine.opts.Captures
+	switch {
+	case c.authorizeAdmin() != nil:
+		return "", nil, errorf(Denied, from, "%w: only an administrator can capture a table, because its rows bypass the connector's transforms", access.ErrDenied)
+	case captures == nil:
+		return "", nil, errorf(Invalid, from, "this node has no connectors")
+	}
+	name := captures.ConnectorNamed(c.tenant, from.Connector.Text)
+	switch isImported := c.imported.owner != nil && declared; {
+	case isImported && name == "":
+		return from.Connector.Text, nil, nil
+	case isImported:
+		return name, nil, nil
+	case name == "":
+		return "", nil, errorf(NotFound, from.Connector, "there is no connector %s; SHOW CONNECTORS lists them", syntax.FormatName(from.Connector.Text))
+	}
+	table, err := c.describeTable(name, from.Table)
+	if err != nil {
+		return "", nil, errorf(kindOf(err), from, "%w", err)
+	}
+	return name, table, nil
+}
+
+// declareFeed returns task.Query.Feed for the statement's query.
+func (c *change) declareFeed() *feed.Declaration {
+	capture := c.planned.Plan.Stages[0].Capture
+	if capture == nil {
+		return nil
+	}
+	home := c.engine.opts.Captures.HomeOf(c.tenant, capture.Connector)
+	if c.planned.Replaces != "" {
+		home = c.known.query(c.planned.Replaces).Tasks[0].Home
+	}
+	return &feed.Declaration{Connector: capture.Connector, Table: capture.Table, Home: home}
+}
+
+// checkCapture returns why a query that fills or reads a captured table cannot keep its results right, or nil. It does not block.
+func (e *Engine) checkCapture(q *storedQuery) error {
+	if q.spec.Plan == nil || e.opts.Captures == nil {
+		return nil
+	}
+	if q.spec.Feed != nil {
+		if err := e.opts.Captures.CheckFeed(q.Tenant, q.spec.Feed); err != nil {
+			return fmt.Errorf("its table does not follow %s, because %w", q.spec.Feed.Table, err)
+		}
+	}
+	d := e.definitions(q.Tenant)
+	for _, s := range q.spec.Plan.Sources() {
+		if r := d.relation(s.Relation); r != nil && r.declared != nil && r.declared.Captured != nil && !r.declared.StillHas(s) {
+			return fmt.Errorf("its results can be wrong, because columns of %s have changed: drop the query and create it again", syntax.FormatName(s.Relation))
+		}
+	}
+	return nil
+}
+
+// capturedDeclaration is declaration for a captured table. With its columns, an import needs no database.
+func capturedDeclaration(r *plan.Relation) string {
+	return strings.TrimSuffix(declaration(r), ";") + " " + r.Captured.Clause() + ";"
+}
