@@ -168,6 +168,7 @@ func (p *entityPrinter) source(d *ksqltypes.SourceDescription) {
 	p.facts(
 		"Name", d.Name, "Type", strings.ToLower(d.Type), "Topic", d.Topic+", "+plural(d.Partitions, "partition"), "Key format", d.KeyFormat,
 		"Value format", d.ValueFormat, "Window", *cmp.Or(d.WindowType, new(string)), "Timestamp", d.Timestamp, "Owner", d.Owner,
+		"Connector", d.Connector, "Source table", d.SourceTable,
 	)
 	p.columns(d.Fields)
 	if len(d.WriteQueries) > 0 {

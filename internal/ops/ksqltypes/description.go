@@ -36,6 +36,9 @@ type SourceDescription struct {
 	QueryOffsetSummaries []OffsetSummary `json:"queryOffsetSummaries"`
 	// Addition: Owner is the user who created the stream or table.
 	Owner string `json:"owner,omitempty"`
+	// Addition: Connector fills a captured table, from the database's table SourceTable.
+	Connector   string `json:"connector,omitempty"`
+	SourceTable string `json:"sourceTable,omitempty"`
 }
 
 // Field is a column, or a field of a STRUCT.

@@ -27,6 +27,9 @@ func describeSource(r *sql.Relation) ksqltypes.SourceDescription {
 		ReadQueries: each(r.Readers, queryOf), WriteQueries: each(r.Writers, queryOf),
 		SourceConstraints: []string{}, QueryOffsetSummaries: []ksqltypes.OffsetSummary{},
 	}
+	if r.Captured != nil {
+		d.Connector, d.SourceTable = r.Captured.Connector, r.Captured.Table
+	}
 	if r.Timestamp != nil {
 		d.Timestamp = r.Columns[r.Timestamp.Column].Name
 	}
