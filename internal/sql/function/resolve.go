@@ -177,7 +177,19 @@ func mismatch(f *Function, args []Arg) error {
 	return fmt.Errorf("%s does not take (%s); write one of: %s", f.Name, strings.Join(given, ", "), strings.Join(accepted, "; "))
 }
 
+// equivalent returns what to write in place of one of PostgreSQL's functions, or "".
+func equivalent(name string) string {
+	return map[string]string{
+		"LOWER":      "LCASE(text)",
+		"UPPER":      "UCASE(text)",
+		"DATE_TRUNC": "CAST(time AS DATE) for the day, or FORMAT_TIMESTAMP(time, 'yyyy-MM') with the fields to keep; to group a stream by time, use WINDOW TUMBLING",
+	}[name]
+}
+
 func unknownFunction(name string) error {
+	if form := equivalent(name); form != "" {
+		return fmt.Errorf("there is no function %s; write %s", name, form)
+	}
 	nearest, distance := "", 3
 	for _, f := range All() {
 		if len(name) < len(f.Name)+distance {

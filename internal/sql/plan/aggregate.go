@@ -218,8 +218,18 @@ func (b *builder) grouped(at syntax.Node, n *expr.Node) (*expr.Node, error) {
 		available = append(available, b.rank.number)
 	}
 	if rest := without(expr.Columns(n), available); len(rest) > 0 {
-		return nil, syntax.Errorf(at, "the column %s has no single value in a group: add it to GROUP BY, or pass it to an aggregate function",
-			syntax.FormatName(b.p.columns[rest[0]].Name))
+		return nil, syntax.Errorf(at, "the column %s has no single value in a group: add it to GROUP BY, or pass it to an aggregate function%s",
+			syntax.FormatName(b.p.columns[rest[0]].Name), positionHint(b.q.GroupBy))
 	}
 	return n, nil
+}
+
+// positionHint explains a number in GROUP BY, which other databases take as the position of a selected column.
+func positionHint(groups []syntax.Expr) string {
+	for _, e := range groups {
+		if l, _ := e.(*syntax.Literal); l != nil && l.Kind == types.Int {
+			return "; GROUP BY " + l.Text + " groups by that constant, so write the selected expression in its place"
+		}
+	}
+	return ""
 }

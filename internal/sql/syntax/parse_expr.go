@@ -90,6 +90,9 @@ func (p *parser) operator(left Expr) Expr {
 		p.expect("]")
 		return e
 	case "->":
+		if p.is(">") {
+			failAt(t, "there is no operator ->>; write value->field for a STRUCT, map['key'] for a MAP, or EXTRACTJSONFIELD(text, '$.field') for JSON text")
+		}
 		return &Field{Pos: t.Pos, X: left, Name: p.memberName("the name of a field")}
 	case "IS":
 		not := p.accept("NOT")
@@ -260,7 +263,7 @@ func (p *parser) named() Expr {
 		return &Column{Pos: t.Pos, Source: name.Text, Name: p.memberName("the name of a column")}
 	case isType && t.kind == wordToken && p.token.kind == stringToken:
 		return &Cast{Pos: t.Pos, X: p.literal(), Type: &Type{Pos: t.Pos, Kind: kind}}
-	case t.is("INTERVAL") && p.token.kind == stringToken:
+	case t.is("INTERVAL") && (p.token.kind == stringToken || p.token.kind == numberToken):
 		failAt(t, "there are no INTERVAL values; write TIMESTAMPADD(HOURS, 1, time) or TIMESTAMPSUB")
 	}
 	return &Column{Pos: t.Pos, Name: name.Text, DoubleQuoted: t.raw[0] == '"'}
@@ -268,6 +271,9 @@ func (p *parser) named() Expr {
 
 func (p *parser) call(name Name) Expr {
 	e := &Call{Pos: name.Pos, Name: strings.ToUpper(name.Text)}
+	if e.Name == "EXTRACT" && p.peek().is("FROM") {
+		failAt(name, "there is no EXTRACT; write CAST(FORMAT_TIMESTAMP(time, 'yyyy') AS INT) with the field's pattern, or UNIX_TIMESTAMP(time) for milliseconds since 1970")
+	}
 	if e.Star = p.acceptPhrase("*", ")"); !e.Star {
 		if e.Distinct = p.accept("DISTINCT"); e.Distinct && p.is(")") {
 			p.unexpected("an expression")
