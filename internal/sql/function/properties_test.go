@@ -122,7 +122,9 @@ func TestEverySignatureSurvivesRandomValues(t *testing.T) {
 				args := randomArgs(r, &f.Signatures[i%len(f.Signatures)])
 				if f.Kind == AggregateKind {
 					if g, err := ResolveAggregate(name, args); err == nil {
-						checkMerging(t, r, g, args)
+						if !strings.HasPrefix(name, retractingPrefix) { // those are only for tables, which have no sessions to merge
+							checkMerging(t, r, g, args)
+						}
 						checkRetracting(t, r, name, args)
 						resolved++
 					}
@@ -249,6 +251,15 @@ func TestStoredStates(t *testing.T) {
 				}
 			}
 		}
+	}
+	for _, name := range []string{"MIN", "MAX"} {
+		name, _ = RetractingName(name)
+		g, _ := ResolveOverTable(name, []Arg{{Type: types.IntType}})
+		var state []byte
+		for _, n := range []int64{3, 4, 3} {
+			state, _ = g.Add(newContext(), state, []types.Value{{Int: n}})
+		}
+		got.WriteString(name + " INTEGER of a table " + hex.EncodeToString(state) + "\n")
 	}
 	compareWithFile(t, "testdata/states.txt", got.String())
 }

@@ -83,7 +83,7 @@ var table = sync.OnceValue(func() map[string]*Function {
 	for _, define := range []func(*registry){
 		defineArithmetic, defineComparisons, defineNumbers, defineRounding, defineText, defineMasks, defineSplits, defineEncodings,
 		defineRegexps, defineArrays, defineArraySets, defineMaps, defineJSON, defineTimes, defineTimeFormats, defineURLs,
-		defineNulls, defineTableFunctions, defineSums, defineWideSums, defineCollectors, defineSelectors,
+		defineNulls, defineTableFunctions, defineSums, defineWideSums, defineCollectors, defineSelectors, defineTableExtremes,
 	} {
 		define(r)
 	}

@@ -7,8 +7,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/sql/types"
 )
 
-// TableValues counts the distinct values of a table's group, for COLLECT_LIST, HISTOGRAM and ATTR. A
-// result needs only the lowest values, and the state holds just those. The others wait in the Overflow,
+// TableValues counts the distinct values of a table's group, for COLLECT_LIST, HISTOGRAM, ATTR, MIN and MAX. A
+// result needs only the lowest values by Compare, and the state holds just those. The others wait in the Overflow,
 // and move up when rows are retracted:
 //
 //	state  [a ×2, b ×1, d ×1]      Overflow  {e ×1, k ×3, ...}
@@ -23,7 +23,9 @@ type TableValues struct {
 
 	t     *types.Type
 	limit *int // the number of values that a result needs at most
-	entry []byte
+	// descending reverses Compare, for MAX.
+	descending bool
+	entry      []byte
 }
 
 // Overflow counts encoded values outside a state.
@@ -38,6 +40,9 @@ type Overflow interface {
 func (s *TableValues) Compare(a, b []byte) int {
 	x, _ := types.ReadValue(a)
 	y, _ := types.ReadValue(b)
+	if s.descending {
+		x, y = y, x
+	}
 	return Compare(s.t, x, y)
 }
 

@@ -33,8 +33,10 @@ func WideName(name string, args []Arg) (_ string, ok bool) {
 	return widePrefix + name, ok
 }
 
-// WrittenName reverses WideName, and returns any other name unchanged.
-func WrittenName(name string) string { return strings.TrimPrefix(name, widePrefix) }
+// WrittenName reverses WideName and RetractingName, and returns any other name unchanged.
+func WrittenName(name string) string {
+	return strings.TrimPrefix(strings.TrimPrefix(name, widePrefix), retractingPrefix)
+}
 
 // summand returns the type of the numbers that a sum's argument holds.
 func summand(t *types.Type) *types.Type {

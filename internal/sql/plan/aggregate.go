@@ -180,10 +180,12 @@ func (b *builder) aggregateCall(call *syntax.Call) (*expr.Node, error) {
 		return nil, errorAt(call, err)
 	case call.Star && call.Name != "COUNT" || call.Distinct && len(args) == 0:
 		return nil, syntax.Errorf(call, "%s needs an argument here: name a column", call.Name)
-	case a.Retract && !f.CanRetract():
-		return nil, syntax.Errorf(call, "%s cannot take back a row that has changed, so it needs a stream, but the query reads a table", call.Name)
 	case len(a.Calls) == maxColumns:
 		return nil, syntax.Errorf(call, "a query can have at most %d aggregates", maxColumns)
+	case a.Retract && !f.CanRetract():
+		if name, err = p.retractingName(call); err != nil {
+			return nil, err
+		}
 	}
 	stored := Call{Function: name, Args: slices.Clone(args), Distinct: call.Distinct}
 	for i, arg := range args {

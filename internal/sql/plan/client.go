@@ -27,7 +27,7 @@ func (p *planner) selectStatement(q *syntax.Query) error {
 		case err == nil:
 			return nil
 		case len(p.assumed) > assumed:
-		case p.retracts && !p.currentRowsOnly: // MAX, for example, cannot take back a row
+		case p.retracts && !p.currentRowsOnly: // TOPK, for example, cannot take back a row
 			p.currentRowsOnly = true
 		default:
 			return p.explainAssumed(err)
