@@ -15,7 +15,7 @@ import (
 var (
 	errTooLateToCorrect = errors.New("a record is too far out of time order to correct the past of a joined subquery, " +
 		"so a stream's records may be joined with rows that lack it")
-	errNoCorrections = errors.New("a record is out of time order, and a joined subquery with a window or QUALIFY " +
+	errNoCorrections = errors.New("a record is out of time order, and a joined subquery with a window, QUALIFY or a symmetric join " +
 		"cannot correct its past, so a stream's records may be joined with rows that lack it")
 	errRowForgotten = errors.New("a stream's record is so far behind the joined table that the table's row of its time may no longer be kept")
 )

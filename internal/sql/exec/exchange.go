@@ -63,7 +63,7 @@ func sendsTable(s *plan.Stage) bool {
 	case s.Source != nil:
 		return s.Source.Table
 	case s.Join != nil:
-		return s.Join.Kind == plan.TableTable || s.Join.Kind == plan.ForeignKey
+		return s.Join.Kind.OfTables()
 	case len(s.Steps) == 0:
 		return false
 	}

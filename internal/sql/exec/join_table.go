@@ -5,6 +5,7 @@ import (
 	"hash/crc32"
 	"math"
 
+	"github.com/polylog-mq/polylog/internal/sql/function"
 	"github.com/polylog-mq/polylog/internal/sql/store"
 	"github.com/polylog-mq/polylog/internal/sql/types"
 )
@@ -182,7 +183,24 @@ func (o *lookupJoin) lookUp(b *batch, row int) {
 	if decodeRow(o.sides[rightSide], stored) > b.time[row] {
 		o.c.count(JoinUsedNewer)
 	}
+	if o.Compared > 0 && stored != nil && !o.comparedAreEqual() {
+		if o.c.count(JoinMissed); !o.LeftOuter {
+			return
+		}
+		o.pad(rightSide)
+	}
 	o.c.emit(rowPut, b.time[row], b.headers[row], o.result)
+}
+
+// comparedAreEqual reports whether the result satisfies the equalities of plan.Join.Compared.
+func (o *lookupJoin) comparedAreEqual() bool {
+	left, right, columns := o.sides[leftSide], o.sides[rightSide], o.c.stage.Columns
+	for i := 1; i <= o.Compared; i++ {
+		if l, r := left[len(left)-i], right[len(right)-i]; l.Null || !function.Equal(columns[len(columns)-i].Type, l, r) {
+			return false
+		}
+	}
+	return true
 }
 
 // rowAt returns the row that the result's key had at a time, or nil. If nothing that old is known about

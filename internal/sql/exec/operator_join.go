@@ -37,6 +37,8 @@ func newJoinOperator(c *taskContext, position []byte) (operator, error) {
 		return newTableJoin(j, position), nil
 	case plan.ForeignKey:
 		return newForeignKeyJoin(j, position), nil
+	case plan.Symmetric:
+		return newSymmetricJoin(j, position), nil
 	}
 	return nil, plan.ErrUnknownStep
 }

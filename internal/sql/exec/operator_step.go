@@ -15,6 +15,9 @@ func newStepOperator(c *taskContext, step *plan.Step, position []byte) (operator
 	case step.Rank != nil:
 		return newRanking(c, step), nil
 
+	case step.Resolve != nil && step.Resolve.JoinKeys > 0:
+		return newCandidates(c, step), nil
+
 	case step.Resolve != nil:
 		return newResolver(c, step, position), nil
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/sql/expr"
 	"github.com/polylog-mq/polylog/internal/sql/format"
+	"github.com/polylog-mq/polylog/internal/sql/function"
 	"github.com/polylog-mq/polylog/internal/sql/syntax"
 	"github.com/polylog-mq/polylog/internal/sql/types"
 )
@@ -29,11 +30,15 @@ type joinOp struct {
 	// leftOrder and order are the columns of the left and the right side that Join.Superseded or
 	// Join.Corrections describes.
 	leftOrder, order []int
+	// leftCompared and rightCompared are the columns that Join.Compared describes.
+	leftCompared, rightCompared []int
 	// earlier is the join of the same query that gives the left side, or nil.
 	earlier *joinOp
 	// leftWhere and rightWhere are the conditions that have been pushed down to the sides.
 	leftWhere, rightWhere []*expr.Node
 }
+
+func (j *joinOp) isRight(id int) bool { return j.rightFirst <= id && id < j.rightEnd }
 
 // pushDown applies a condition on a join's result to one of its input streams, before the
 // exchange, and reports whether it did. It leaves alone outer joins of streams, where a row that is
@@ -67,14 +72,15 @@ func where(side *computeOp, conditions []*expr.Node) operator {
 func (j *joinOp) lower(p *planner, need []int, previous bool) *pipe {
 	left, right := slices.Concat(j.own, j.leftOrder), slices.Clone(j.order)
 	for _, id := range without(need, slices.Concat(j.keys, j.leftOrder, j.order)) {
-		if j.rightFirst <= id && id < j.rightEnd {
+		if j.isRight(id) {
 			right = append(right, id)
 		} else if !slices.Contains(j.own, id) {
 			left = append(left, id)
 		}
 	}
+	left, right = append(left, j.leftCompared...), append(right, j.rightCompared...)
 	join, foreign := j.Join, j.Kind == ForeignKey
-	join.Keys, join.Previous = len(j.keys), previous && j.Kind == TableTable
+	join.Keys, join.Compared, join.Previous = len(j.keys), len(j.leftCompared), previous && j.Kind == TableTable
 	stage := &Stage{Join: &join, Inputs: []int{
 		where(j.left, j.leftWhere).lower(p, union(j.leftKeys, left), foreign).send(slices.Concat(j.leftKeys, left), Exchange{Keys: join.Keys, Regroup: foreign}),
 		where(j.right, j.rightWhere).lower(p, union(j.rightKeys, right), false).send(slices.Concat(j.rightKeys, right), Exchange{Keys: join.Keys}),
@@ -103,40 +109,48 @@ func (b *builder) join(j *syntax.Join) error {
 	if err := b.addInput(j, right); err != nil {
 		return err
 	}
-	l, r, err := b.joinCondition(j, op)
+	on, err := b.joinCondition(j, op)
 	if err != nil {
 		return err
 	}
 	op.LeftOuter = j.Kind == syntax.LeftJoin || j.Kind == syntax.FullJoin
 	op.RightOuter = j.Kind == syntax.RightJoin || j.Kind == syntax.FullJoin
-	onKey := len(b.keys) == 1 && b.keys[0].is(l.node)
-	if b.table && len(b.keys) == 1 && !onKey && len(b.scope.inputs) > 2 {
-		// A full join has no selectable form of its key, but the tables' own keys still are it.
-		onKey = slices.ContainsFunc(b.fullJoinKeys, l.node.Equal)
+	var compared equalities
+	if found := findKeys(right.keys, on.right, b.isKey); !b.table && right.table && len(found) > 0 && len(found) == len(right.keys) {
+		on, compared = on.split(found)
 	}
-	if err := b.chooseJoin(j, op, right, r, onKey); err != nil {
+	on, onKey := b.alignWithKey(on)
+	_, onRightKey := b.areKeys(right.keys, on.right)
+	if err := b.chooseJoin(j, op, right, on, onKey, onRightKey); err != nil {
 		return err
 	}
-	if err := b.checkJoinWindows(j, right, onKey && len(right.keys) == 1 && right.keys[0].is(r.node)); err != nil {
+	if err := b.checkJoinWindows(j, right, onKey && onRightKey); err != nil {
 		return err
 	}
-	leftSide, rightSide := newCompute(b.op), newCompute(right.op)
-	op.left, op.right = leftSide, rightSide
-	op.rightKeys = []int{rightSide.define(p, syntax.Format(r.written), r.node, true)}
-	if right.table {
-		op.rightKeys = right.keyIDs()
-	}
-	if op.leftKeys = b.keyIDs(); !onKey {
-		op.leftKeys = []int{leftSide.define(p, syntax.Format(l.written), l.node, true)}
-	}
-	b.joinKeys(op, right)
 	if b.keyFormat.Name == format.None {
 		b.keyFormat = right.keyFormat
 	}
-	if b.op, b.final = op, false; op.Kind != ForeignKey {
-		b.keyAfterJoin(op, l, r, onKey)
+	op.left, op.right, b.final = newCompute(b.op), newCompute(right.op), false
+	if op.Kind == Symmetric {
+		return b.joinSymmetric(j, op, right, on)
+	}
+	b.joinKeys(op, right, on, onKey)
+	op.leftCompared, _ = b.joinColumns(op.left, nil, compared.left)
+	op.rightCompared, _ = b.joinColumns(op.right, nil, compared.right)
+	if b.op = op; op.Kind != ForeignKey {
+		b.keyAfterJoin(op, on, onKey)
 	}
 	return nil
+}
+
+// alignWithKey reports whether the left side is joined on its key, and then puts the equalities in that key's order.
+func (b *builder) alignWithKey(on equalities) (_ equalities, onKey bool) {
+	if positions, ok := b.areKeys(b.keys, on.left); ok && !b.paddedKey {
+		on, _ = on.split(positions)
+		return on, true
+	}
+	// A full join has no selectable form of its key, but the tables' own keys still are it.
+	return on, b.table && !b.strictKeys && len(b.keys) == 1 && slices.ContainsFunc(b.fullJoinKeys, on.left[0].node.Equal)
 }
 
 func (b *builder) addInput(j *syntax.Join, right *input) error {
@@ -154,38 +168,10 @@ func (b *builder) addInput(j *syntax.Join, right *input) error {
 	return nil
 }
 
-// joinCondition returns the two sides of ON: that of the earlier inputs, and that of the new one.
-func (b *builder) joinCondition(j *syntax.Join, op *joinOp) (l, r form, err error) {
-	equal, _ := j.On.(*syntax.Binary)
-	if equal == nil || equal.Op != "=" {
-		return l, r, syntax.Errorf(j.On, "ON takes one equality, such as a.id = b.id: move other conditions to WHERE")
-	}
-	sides, isRight := [2]form{{written: equal.Left}, {written: equal.Right}}, [2]bool{}
-	for i := range sides {
-		if sides[i].node, err = b.scope.in("ON").check(sides[i].written); err != nil {
-			return l, r, err
-		}
-		ids := expr.Columns(sides[i].node)
-		others := slices.DeleteFunc(slices.Clone(ids), func(id int) bool { return op.rightFirst <= id && id < op.rightEnd })
-		if isRight[i] = len(others) == 0; len(ids) == 0 || !isRight[i] && len(others) != len(ids) {
-			return l, r, syntax.Errorf(sides[i].written, "each side of ON must use the columns of one side of the join")
-		}
-	}
-	if l, r = sides[0], sides[1]; isRight[0] {
-		l, r = r, l
-	}
-	switch alias := b.scope.inputs[len(b.scope.inputs)-1].alias; {
-	case isRight[0] == isRight[1]:
-		return l, r, syntax.Errorf(equal, "ON must compare a column of %s with one of an earlier source", syntax.FormatName(alias))
-	case !l.node.Type.Equal(r.node.Type):
-		return l, r, syntax.Errorf(equal, "the sides of ON must have the same type, but %s is %s and %s is %s: CAST one of them",
-			syntax.Format(l.written), l.node.Type, syntax.Format(r.written), r.node.Type)
-	}
-	return l, r, checkKeyType(l)
-}
-
-// chooseJoin sets the kind of a join and its bounds. onKey says whether the left side is joined on its key.
-func (b *builder) chooseJoin(j *syntax.Join, op *joinOp, right *input, r form, onKey bool) error {
+// chooseJoin sets the kind of a join and its bounds. onKey and onRightKey say whether each side is joined on its key.
+func (b *builder) chooseJoin(j *syntax.Join, op *joinOp, right *input, on equalities, onKey, onRightKey bool) error {
+	// Keys that have a NULL in one part do not match even if they are equal, so the two rows could not share a key.
+	keepsEqualKeys := op.LeftOuter && op.RightOuter && len(on.left) > 1 && len(b.bounds) == 0
 	switch {
 	case !b.table && !right.table:
 		op.Kind = StreamStream
@@ -194,10 +180,11 @@ func (b *builder) chooseJoin(j *syntax.Join, op *joinOp, right *input, r form, o
 		return syntax.Errorf(j, "a table cannot be joined with a stream that follows it: name the stream first")
 	case j.Within != nil:
 		return syntax.Errorf(j.Within, "WITHIN is for joins of two streams, but %s is a table: remove it", syntax.FormatName(right.alias))
-	case len(right.keys) != 1:
-		return syntax.Errorf(r.written, "a table is joined on its primary key, which must be one column, but that of %s has %d", syntax.FormatName(right.alias), len(right.keys))
-	case !right.keys[0].is(r.node):
-		return syntax.Errorf(r.written, "a table is joined on its primary key: write %s here", b.p.keyText(right.keys[0]))
+	case !b.table && len(right.keys) == 0:
+		return syntax.Errorf(j.On, "a stream is joined with a table on its primary key, but %s has none: add GROUP BY to it", syntax.FormatName(right.alias))
+	case !b.table && !onRightKey:
+		missing := right.keys[len(findKeys(right.keys, on.right, b.isKey))]
+		return syntax.Errorf(j.On, "a stream is joined with a table on its primary key: compare %s in ON", b.p.keyText(missing))
 	case !b.table && op.RightOuter:
 		return syntax.Errorf(j, "only the stream triggers a join with a table, so it cannot be RIGHT or FULL: write JOIN or LEFT JOIN")
 	case !b.table:
@@ -207,12 +194,10 @@ func (b *builder) chooseJoin(j *syntax.Join, op *joinOp, right *input, r form, o
 				op.Corrections, op.order = true, b.p.passCorrections(right.op)
 			}
 		}
-	case onKey:
+	case onKey && onRightKey && !keepsEqualKeys:
 		op.Kind = TableTable
-	case op.RightOuter:
-		return syntax.Errorf(j, "a join on a foreign key cannot be RIGHT or FULL: write JOIN or LEFT JOIN")
-	case len(b.scope.inputs) > 2 || b.scope.inputs[0].source == nil:
-		return syntax.Errorf(j.On, "a join on a foreign key must be the first join, and start from a declared table: create a table from what precedes it")
+	case !onRightKey || op.RightOuter || len(b.scope.inputs) > 2 || b.scope.inputs[0].source == nil:
+		op.Kind = Symmetric
 	default:
 		source := b.scope.inputs[0].source
 		op.Kind, op.LeftKeys = ForeignKey, len(b.keys)
@@ -242,7 +227,7 @@ func (p *planner) passSuperseded(table operator) (order []int) {
 	return order
 }
 
-// correctable reports whether all of a table's steps can emit corrections. A window and a rank cannot.
+// correctable reports whether all of a table's steps can emit corrections. A window, a rank and a symmetric join cannot.
 func correctable(table operator) bool {
 	switch op := table.(type) {
 	case *computeOp:
@@ -318,8 +303,16 @@ func (b *builder) checkJoinWindows(j *syntax.Join, right *input, onKeys bool) er
 	return nil
 }
 
-// joinKeys adds the window to the keys of both sides, and creates the key columns of the result.
-func (b *builder) joinKeys(op *joinOp, right *input) {
+// joinKeys sets the keys of both sides, with their window, and creates the key columns of the result.
+func (b *builder) joinKeys(op *joinOp, right *input, on equalities, onKey bool) {
+	var rightKeys []key
+	if right.table {
+		rightKeys = right.keys
+	}
+	op.rightKeys, _ = b.joinColumns(op.right, rightKeys, on.right)
+	if op.leftKeys = b.keyIDs(); !onKey {
+		op.leftKeys, _ = b.joinColumns(op.left, nil, on.left)
+	}
 	// The key of a tumbling or hopping window has only its start.
 	bounds := len(b.bounds)
 	if bounds > 0 && b.keyFormat.Window != format.Session && !op.RightOuter && !b.table {
@@ -328,42 +321,59 @@ func (b *builder) joinKeys(op *joinOp, right *input) {
 	op.leftKeys, op.rightKeys = append(op.leftKeys, b.bounds[:bounds]...), append(op.rightKeys, right.bounds[:bounds]...)
 	op.keys = slices.Clone(op.leftKeys)
 	for i, id := range op.keys {
-		if c := b.p.columns[id]; op.RightOuter {
-			op.keys[i] = b.p.newColumn(c.Name, c.Type, true)
+		switch c, t := b.p.columns[id], b.p.columns[op.rightKeys[i]].Type; {
+		case op.RightOuter && op.LeftOuter:
+			op.keys[i] = b.p.newColumn(c.Name, function.CommonType(t, c.Type), true)
+		case op.RightOuter:
+			op.keys[i] = b.p.newColumn(c.Name, t, true)
 		}
 	}
-	b.bounds = slices.Concat(op.keys[1:], b.bounds[bounds:])
+	b.bounds = slices.Concat(op.keys[len(on.left):], b.bounds[bounds:])
 }
 
-// keyAfterJoin sets the key of a join's result. Any column that ON makes equal to the key selects
-// it. If there is none, or if either may be NULL, the key is a new column named ROWKEY.
-func (b *builder) keyAfterJoin(op *joinOp, l, r form, onKey bool) {
-	k := key{id: op.keys[0]}
-	b.p.columns[k.id].onDelete = true
-	switch {
-	case op.LeftOuter && op.RightOuter:
-		if onKey {
-			b.fullJoinKeys = append(b.fullJoinKeys, b.keys[0].equal...)
+// keyAfterJoin sets the key of a join's result, which has a column for each equality. Any column that ON makes equal
+// to it selects it, if it has the same type. If there is none, or if either may be NULL, it is a new column named ROWKEY.
+func (b *builder) keyAfterJoin(op *joinOp, on equalities, onKey bool) {
+	var keys []key
+	var own []named
+	var taken []form
+	names := b.scope.namer()
+	for i, id := range op.keys[:len(on.left)] {
+		k, before := key{id: id}, key{id: -1}
+		if b.p.columns[id].onDelete = true; onKey {
+			before = b.keys[i]
 		}
-		b.fullJoinKeys = append(b.fullJoinKeys, l.node, r.node)
-	default:
-		if onKey && len(b.scope.inputs) > 2 {
-			k.equal = slices.Clone(b.keys[0].equal)
-			if b.scope.own == nil {
-				k.forms = slices.Clone(b.keys[0].forms)
-			}
+		k.padded = before.padded || op.LeftOuter || op.RightOuter
+		if op.LeftOuter && op.RightOuter {
+			b.fullJoinKeys = append(slices.Concat(b.fullJoinKeys, before.equal), on.left[i].node, on.right[i].node)
+		} else {
+			b.addForms(&k, before, on.left[i], on.right[i])
 		}
-		for _, side := range []form{l, r} {
-			_, column := side.written.(*syntax.Column)
-			column = column && (b.scope.own == nil || side.node.Index != b.scope.own[0].id)
-			if k.equal = append(k.equal, side.node); column && !slices.ContainsFunc(k.forms, side.matches) {
-				k.forms = append(k.forms, side)
-			}
+		k.forms = slices.DeleteFunc(k.forms, func(f form) bool {
+			return !f.node.Type.Equal(b.p.columns[id].Type) || slices.ContainsFunc(taken, f.matches)
+		})
+		if taken = append(taken, k.forms...); len(k.forms) == 0 {
+			c := named{name: names.unused("ROWKEY", "ROWKEY"), id: id}
+			own, k.forms = append(own, c), []form{b.p.columnForm("", c)}
+		}
+		keys = append(keys, k)
+	}
+	b.scope.own, b.keys = own, keys
+}
+
+// addForms gives a key column of a join's result the sides of its equality. before is the left side's key column, if the
+// join is on that.
+func (b *builder) addForms(k *key, before key, sides ...form) {
+	isOwn := func(id int) bool { return slices.ContainsFunc(b.scope.own, func(c named) bool { return c.id == id }) }
+	if len(b.scope.inputs) > 2 {
+		if k.equal = slices.Clone(before.equal); !isOwn(before.id) {
+			k.forms = slices.Clone(before.forms)
 		}
 	}
-	if b.scope.own = nil; k.forms == nil {
-		c := named{name: b.scope.namer().unused("ROWKEY", "ROWKEY"), id: k.id}
-		b.scope.own, k.forms = []named{c}, []form{b.p.columnForm("", c)}
+	for _, side := range sides {
+		_, column := side.written.(*syntax.Column)
+		if k.equal = append(k.equal, side.node); column && !isOwn(side.node.Index) && !slices.ContainsFunc(k.forms, side.matches) {
+			k.forms = append(k.forms, side)
+		}
 	}
-	b.keys = []key{k}
 }

@@ -3,7 +3,7 @@ package plan
 const (
 	// maxColumns bounds the columns of a relation and of a SELECT.
 	maxColumns = 4096
-	// maxKeys bounds the expressions of a GROUP BY, a PARTITION BY or an ORDER BY.
+	// maxKeys bounds the expressions of a GROUP BY, a PARTITION BY or an ORDER BY, and the equalities of an ON.
 	maxKeys = 64
 	// maxPlanColumns bounds the columns that a statement's sources have and that it computes.
 	maxPlanColumns = 20_000

@@ -44,7 +44,7 @@ func (p *Plan) LookedUpSources() (sources []*Source) {
 // CombinesRows reports whether a stage computes each row of a table without windows from several input rows.
 func (s *Stage) CombinesRows() bool {
 	if s.Join != nil {
-		return s.Join.Kind == TableTable || s.Join.Kind == ForeignKey
+		return s.Join.Kind.OfTables()
 	}
 	if len(s.Steps) == 0 {
 		return false

@@ -153,8 +153,9 @@ func wellFormed(p *Plan) (err error) {
 	for _, s := range p.Stages {
 		if s.Join != nil {
 			left, right := p.Stages[s.Inputs[0]].Output(), p.Stages[s.Inputs[1]].Output()
-			agree("join keys", left[:s.Join.Keys], right[:s.Join.Keys])
-			agree("join", s.Columns, slices.Concat(left, right[s.Join.Keys:]))
+			keys := s.Join.Keys
+			agree("join keys", widened(left[:keys]), widened(right[:keys]))
+			agree("join", slices.Concat(widened(s.Columns[:keys]), s.Columns[keys:]), slices.Concat(widened(left[:keys]), left[keys:], right[keys:]))
 		}
 		for i := 0; s.Join == nil && i < len(s.Inputs); i++ {
 			agree("exchange", s.Columns, p.Stages[s.Inputs[i]].Output())
@@ -182,6 +183,17 @@ func wellFormed(p *Plan) (err error) {
 	return err
 }
 
+// widened returns the fields with BIGINT in place of INT.
+func widened(fields []types.Field) []types.Field {
+	fields = slices.Clone(fields)
+	for i := range fields {
+		if isInteger(fields[i].Type) {
+			fields[i].Type = types.BigIntType
+		}
+	}
+	return fields
+}
+
 func expressions(s *Step) (nodes []*expr.Node) {
 	var calls []Call
 	switch {
@@ -201,7 +213,7 @@ func expressions(s *Step) (nodes []*expr.Node) {
 }
 
 func TestLaterVersionIsRefused(t *testing.T) {
-	if _, err := Decode([]byte(`{"version":3,"stages":"in another form"}`)); err == nil || !strings.Contains(err.Error(), "version 3") {
+	if _, err := Decode([]byte(`{"version":4,"stages":"in another form"}`)); err == nil || !strings.Contains(err.Error(), "version 4") {
 		t.Errorf("got %v", err)
 	}
 }
@@ -261,5 +273,6 @@ var fuzzSeeds = []string{
 	"SELECT DISTINCT name, manager FROM customers JOIN regions ON region = code WHERE credit > 0 ORDER BY 1 LIMIT 3",
 	"SELECT item, ROW_NUMBER() OVER (PARTITION BY item ORDER BY n) r FROM (SELECT item, price n FROM orders UNION ALL SELECT 'a', 1 FROM payments) QUALIFY r < 3",
 	"SELECT region, COUNT(*) n, ROW_NUMBER() OVER (ORDER BY COUNT(*)) r FROM customers GROUP BY region QUALIFY r = 2 ORDER BY MAX(credit)",
+	"SELECT * FROM regions r LEFT JOIN customers c ON code = region AND manager = name FULL JOIN (SELECT MAX(credit) m FROM customers) x ON credit = m EMIT CHANGES",
 	"INSERT INTO payments SELECT id order_id, price amount FROM orders PARTITION BY NULL",
 }

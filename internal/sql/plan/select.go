@@ -27,6 +27,9 @@ type builder struct {
 	lastJoin *joinOp
 	// fullJoinKeys are the expressions that full joins were on.
 	fullJoinKeys []*expr.Node
+	// strictKeys is set from the first join that ksqlDB does not have: see isKey. paddedKey means that an outer join can
+	// leave key columns NULL: see replacePaddedKey.
+	strictKeys, paddedKey bool
 	// partition are the expressions of PARTITION BY.
 	partition []form
 
@@ -66,6 +69,7 @@ func (p *planner) selectOne(q *syntax.Query, orderBy []syntax.Order) (*selection
 			return nil, err
 		}
 	}
+	b.replacePaddedKey()
 	if q.Where != nil {
 		condition, err := b.scope.in("WHERE").condition(q.Where)
 		if err != nil {

@@ -162,6 +162,15 @@ func (p *planner) aggregateName(call *syntax.Call, args []*expr.Node) string {
 	return wide
 }
 
+// yieldsTo reports whether a valid plan with wide sums must give way to the one with narrow sums. If only one of
+// them joins an INT with a BIGINT, the other is the plan that the statement has below the highest Version.
+func (p *planner) yieldsTo(narrow *planner) bool {
+	if p.mixesIntegers != narrow.mixesIntegers {
+		return p.mixesIntegers
+	}
+	return p.mode == Persistent && changesSchema(narrow.result.Plan.Sink, p.result.Plan.Sink)
+}
+
 // changesSchema reports whether consumers of a sink that was planned with narrow sums could not read the
 // records of the one with wide sums. Numbers in JSON and DELIMITED values have no width.
 func changesSchema(narrow, wide *Sink) bool {

@@ -64,6 +64,8 @@ type key struct {
 	forms []form
 	// equal are all expressions that joins have made equal to the key.
 	equal []*expr.Node
+	// padded means that an outer join can have left some of those NULL.
+	padded bool
 }
 
 // is reports whether an expression has the key's value.

@@ -148,6 +148,8 @@ type planner struct {
 	retracts, currentRowsOnly bool
 	// widened means that a sum has a wider type than its argument. narrowSums forbids that.
 	widened, narrowSums bool
+	// mixesIntegers means that a join compares an INT with a BIGINT.
+	mixesIntegers bool
 	// continued is the plan whose state the statement takes over, or nil.
 	continued *Plan
 	// rebuilds means that the statement asks for a rebuild, even if its table is new.
@@ -168,10 +170,10 @@ func Statement(s syntax.Statement, text string, catalog Catalog, properties map[
 		return nil, err
 	}
 	p := &planner{catalog: catalog, props: props, mode: Persistent}
-	if err = p.statement(s, text); p.widened && (err != nil || p.mode == Persistent) {
+	if err = p.statement(s, text); p.widened && (err != nil || p.mode == Persistent || p.mixesIntegers) {
 		// Wide sums must neither make a statement invalid nor change its sink's schema.
 		narrow := &planner{catalog: catalog, props: props, mode: Persistent, narrowSums: true}
-		if narrow.statement(s, text) == nil && (err != nil || changesSchema(narrow.result.Plan.Sink, p.result.Plan.Sink)) {
+		if narrow.statement(s, text) == nil && (err != nil || p.yieldsTo(narrow)) {
 			p, err = narrow, nil
 		}
 	}

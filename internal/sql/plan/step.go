@@ -191,10 +191,22 @@ const (
 	// row, deletes included, has the left row's columns. The timestamp is the later one. A Resolve
 	// step follows behind the next exchange.
 	ForeignKey JoinKind = "foreign-key"
+	// Symmetric joins two tables on any columns. After those, each side has its table's own key: LeftKeys and
+	// RightKeys columns. An exchange has Regroup unless its columns are part of that key. The join keeps both
+	// sides' rows by the join's key and their own.
+	//
+	// A change emits a put or a delete for each result that it affects, with the later timestamp of the two rows.
+	// A change that leaves all columns as they were emits nothing. A delete has the columns of the deleted
+	// result. If one key of the result can come from several tasks, a Resolve step follows behind the next exchange.
+	Symmetric JoinKind = "symmetric"
 )
 
+// OfTables reports whether both inputs and the result are tables.
+func (k JoinKind) OfTables() bool { return k == TableTable || k == ForeignKey || k == Symmetric }
+
 // Join joins a stage's two inputs on their first Keys columns. Windowed sources are joined on
-// the key and its window bounds, which are among those columns.
+// the key and its window bounds, which are among those columns. A NULL in any of them matches nothing. A
+// column may be an INT on one side and a BIGINT on the other.
 //
 // A result has the key columns (of whichever side is present), then the left side's other columns,
 // then the right side's. A delete has the key columns.
@@ -219,9 +231,15 @@ type Join struct {
 	// TableTable and ForeignKey emit corrections too, with their end in the left side's column. On the left
 	// side of ForeignKey, that column follows the row's version.
 	Corrections bool `json:"corrections,omitempty"`
-	// LeftKeys is that of ForeignKey.
-	LeftKeys int `json:"leftKeys,omitempty"`
-	// Previous makes a TableTable join emit the key's previous result, if it had one, before each change.
+	// Compared is the number of last columns of both sides of StreamTable that must be equal too, and not NULL.
+	Compared int `json:"compared,omitempty"`
+	// LeftKeys is that of ForeignKey and Symmetric, and RightKeys that of Symmetric.
+	LeftKeys  int `json:"leftKeys,omitempty"`
+	RightKeys int `json:"rightKeys,omitempty"`
+	// BothKeys means that the key of a Symmetric join's result consists of both tables' keys. A padded row is then
+	// deleted when it finds a partner. Otherwise the joined row replaces it.
+	BothKeys bool `json:"bothKeys,omitempty"`
+	// Previous makes a TableTable or Symmetric join emit the key's previous result, if it had one, before each change.
 	Previous bool `json:"previous,omitempty"`
 }
 
@@ -235,6 +253,10 @@ type Join struct {
 // the left row itself is deleted, and Resolve restores them.
 type Resolve struct {
 	Keys int `json:"keys"`
+	// JoinKeys, unless it is 0, means that the join is Symmetric, and that so many columns with its key take the place of
+	// the version. The step then keeps a result for each of their values until a delete with the same values. The key's
+	// row is the result that was added last, and is emitted when it changes.
+	JoinKeys int `json:"joinKeys,omitempty"`
 	// Previous emits the key's last put, unless it was deleted since, before each change.
 	Previous bool `json:"previous,omitempty"`
 	// Corrections takes and emits corrections, whose end is the column after the version. The rule of

@@ -39,6 +39,8 @@ type Case struct {
 
 	// The query's columns are named C0, C1 and so on. The first ones are its keys, which windowBytes follow.
 	keys, windowBytes int
+	// opaqueKey means that the key is a ROWKEY whose value is not compared. It must still tell the rows apart.
+	opaqueKey bool
 	// inOrder means that the order of each key's records is promised.
 	inOrder bool
 	// listLimit, unless it is 0, is the limit that Setup gives COLLECT_LIST.
@@ -123,6 +125,9 @@ func finalRecords(records []record.Record) []record.Record {
 func (c *Case) lines(results []result, table bool) []string {
 	if table {
 		results = each(results, func(r result) result { return result{key: r.key, value: r.value} })
+	}
+	if c.opaqueKey {
+		results = each(results, func(r result) result { return result{value: r.value} })
 	}
 	results = keep(results, func(r result) bool { return r.time < EndTime })
 	slices.SortStableFunc(results, func(a, b result) int {

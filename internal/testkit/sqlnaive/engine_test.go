@@ -21,10 +21,14 @@ var (
 
 // TestEngineMatchesInterpreter runs random queries with random batch sizes, commit points, inbox
 // sizes, crashes and eviction.
-func TestEngineMatchesInterpreter(t *testing.T) {
+func TestEngineMatchesInterpreter(t *testing.T) { runSeeds(t, sqlnaive.Generate) }
+
+func TestRelationalFormsMatchInterpreter(t *testing.T) { runSeeds(t, sqlnaive.GenerateRelational) }
+
+func runSeeds(t *testing.T, generate func(seed uint64) *sqlnaive.Case) {
 	for i := range *seeds {
 		seed := *firstSeed + *step*i
-		c, random := sqlnaive.Generate(seed), rand.New(rand.NewPCG(seed, 1))
+		c, random := generate(seed), rand.New(rand.NewPCG(seed, 1))
 		tuning := randomTuning(random, c)
 		if err := run(c, tuning, random); err != nil {
 			t.Errorf("-seed %d (%s), %+v\n%s\n%v", seed, c.Shape, tuning, c.Query, err)

@@ -13,6 +13,8 @@ type generator struct {
 	c          *Case
 	sources    []string
 	partitions map[string]int
+	// composite lists the tables whose key is (ID, K).
+	composite []string
 	// scope lists what may precede a column's name, such as "X.".
 	scope []string
 	// unit is the step of timestamps and durations, in ms.
@@ -27,15 +29,23 @@ func pick[T any](g *generator, list ...T) T { return list[g.IntN(len(list))] }
 
 func (g *generator) oneIn(n int) bool { return g.IntN(n) == 0 }
 
+// shape is a kind of query.
+type shape struct {
+	name  string
+	query func() (query string, table bool)
+}
+
+func newGenerator(seed uint64) *generator {
+	g := &generator{Rand: rand.New(rand.NewPCG(seed, 0)), c: &Case{keys: 1}, partitions: map[string]int{}, scope: []string{""}}
+	g.unit, g.c.SinkPartitions = pick[int64](g, 1, 1000, 60_000), 1+g.IntN(4)
+	return g
+}
+
 // Generate returns a random case, which depends only on the seed. Consecutive seeds take turns
 // through the shapes.
 func Generate(seed uint64) *Case {
-	g := &generator{Rand: rand.New(rand.NewPCG(seed, 0)), c: &Case{keys: 1}, partitions: map[string]int{}, scope: []string{""}}
-	g.unit, g.c.SinkPartitions = pick[int64](g, 1, 1000, 60_000), 1+g.IntN(4)
-	shapes := []struct {
-		name  string
-		query func() (query string, table bool)
-	}{
+	g := newGenerator(seed)
+	return g.generate(seed, []shape{
 		{"projection", g.projection},
 		{"partition by", g.partitionBy},
 		{"explode", g.explode},
@@ -50,10 +60,13 @@ func Generate(seed uint64) *Case {
 		{"window over a join", g.windowOverJoin},
 		{"join with an aggregate", g.joinWithAggregate},
 		{"backfill of a join", g.backfillJoin},
-	}
-	shape := shapes[seed%uint64(len(shapes))]
-	query, table := shape.query()
-	if g.c.Shape, g.c.Query = shape.name, query+";"; !g.c.History && !g.c.Push {
+	})
+}
+
+func (g *generator) generate(seed uint64, shapes []shape) *Case {
+	chosen := shapes[seed%uint64(len(shapes))]
+	query, table := chosen.query()
+	if g.c.Shape, g.c.Query = chosen.name, query+";"; !g.c.History && !g.c.Push {
 		kind := map[bool]string{false: "STREAM", true: "TABLE"}[table]
 		g.c.Query = fmt.Sprintf("CREATE %s %s WITH (PARTITIONS=%d) AS %s;", kind, Sink, g.c.SinkPartitions, query)
 	}
@@ -240,7 +253,7 @@ func (g *generator) topN() (string, bool) {
 // joined returns a query over a join. Some are grouped.
 func (g *generator) joined(key, from string, table bool) (string, bool) {
 	if g.closing || !g.oneIn(4) {
-		return selectList([]string{key}, g.values(), each(g.scope, func(alias string) string { return alias + "N" })) + " FROM " + from + g.where(), table
+		return selectList([]string{key}, g.values(), g.rowNumbers()) + " FROM " + from + g.where(), table
 	}
 	keys := g.keys()
 	return selectList(keys, g.aggregates(table)) + " FROM " + from + g.where() + " GROUP BY " + strings.Join(keys, ", "), true

@@ -3,6 +3,7 @@ package sqlnaive
 import (
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 )
 
@@ -30,6 +31,17 @@ func (g *generator) source(table bool) string {
 	return name
 }
 
+// compositeKey is the key of a table with the key columns ID and K.
+type compositeKey struct{ ID, K any }
+
+// compositeTable is source for a table with a compositeKey.
+func (g *generator) compositeTable() string {
+	name := g.source(true)
+	declaration := &g.c.Setup[len(g.c.Setup)-1]
+	*declaration, g.composite = strings.Replace(*declaration, "KEY, ", "KEY, K BIGINT PRIMARY KEY, ", 1), append(g.composite, name)
+	return name
+}
+
 // inputs generates the records of all sources.
 func (g *generator) inputs() {
 	var now int64
@@ -51,6 +63,9 @@ func (g *generator) inputs() {
 		id := min(g.IntN(ids), g.IntN(ids+3))
 		if in.id, in.Partition = int32(id), id%g.partitions[in.Topic]; g.oneIn(15) {
 			in.id, in.Partition = nil, 0
+		}
+		if in.id != nil && slices.Contains(g.composite, in.Topic) {
+			in.id = compositeKey{in.id, pick[any](g, int64(0), int64(0), int64(1), int64(1), int64(1<<31), nil)}
 		}
 		if isTable(in.Topic) && in.id != nil && moves {
 			g.move(&in)

@@ -2,6 +2,7 @@ package sqlnaive
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 
@@ -72,6 +73,9 @@ func (in interpreter) read(name string) relation {
 	for _, input := range inputs {
 		r := row{columns: object{"ID": input.id, "ROWTIME": input.Timestamp}, time: input.Timestamp, noValue: input.columns == nil}
 		r.partition = input.Partition
+		if key, ok := input.id.(compositeKey); ok {
+			r.columns["ID"], r.columns["K"] = key.ID, key.K
+		}
 		maps.Copy(r.columns, input.columns)
 		if i, found := last[input.id]; found && result.table {
 			result.rows[i].replaced = true
@@ -88,21 +92,26 @@ func (in interpreter) read(name string) relation {
 }
 
 // pastOf returns a function that computes a table's rows from the records up to a time. It may leave out
-// the rows of other keys than the given one.
-func (in interpreter) pastOf(table syntax.Source) func(key any, time int64) []row {
-	byKey := map[any][]Input{}
+// the rows with another ID than the given one.
+func (in interpreter) pastOf(table syntax.Source) func(id any, time int64) []row {
+	byID := map[string][]Input{} // as text, because an INT equals a BIGINT
 	for _, input := range keep(in.inputs, func(input Input) bool { return input.Topic == table.Name }) {
-		byKey[input.id] = append(byKey[input.id], input)
+		id := input.id
+		if key, ok := id.(compositeKey); ok {
+			id = key.ID
+		}
+		byID[fmt.Sprint(id)] = append(byID[fmt.Sprint(id)], input)
 	}
-	return func(key any, time int64) []row {
+	return func(id any, time int64) []row {
 		past := in
 		if table.Query != nil {
 			past.inputs = keep(in.inputs, func(input Input) bool { return input.Timestamp <= time })
 			return current(past.source(table).rows)
 		}
-		past.inputs = nil // only each partition's last record matters
-		for _, input := range slices.Backward(byKey[key]) {
-			if input.Timestamp <= time && !slices.ContainsFunc(past.inputs, func(later Input) bool { return later.Partition == input.Partition }) {
+		past.inputs = nil // only each partition's last record of a key matters
+		for _, input := range slices.Backward(byID[fmt.Sprint(id)]) {
+			replaces := func(later Input) bool { return later.Partition == input.Partition && later.id == input.id }
+			if input.Timestamp <= time && !slices.ContainsFunc(past.inputs, replaces) {
 				past.inputs = append(past.inputs, input)
 			}
 		}
@@ -304,10 +313,23 @@ func windows(group []row, w *syntax.Window) (result []window) {
 	return result
 }
 
-// join tries every pair of rows. The condition compares a value of the left row with one of the right.
+// sidesOf returns the left and the right operands of the equalities of ON.
+func sidesOf(on syntax.Expr) (left, right []syntax.Expr) {
+	equalities := []syntax.Expr{on}
+	if and, ok := on.(*syntax.Logical); ok {
+		equalities = and.Operands
+	}
+	for _, e := range equalities {
+		left, right = append(left, e.(*syntax.Binary).Left), append(right, e.(*syntax.Binary).Right)
+	}
+	return left, right
+}
+
+// join tries every pair of rows. Each equality compares a value of the left row with one of the right. For a stream
+// and a table, the first is that of the table's ID.
 func (in interpreter) join(left, right relation, j syntax.Join) relation {
 	left.rows, right.rows = current(left.rows), current(right.rows)
-	var rowsAt func(key any, time int64) []row
+	var rowsAt func(id any, time int64) []row
 	if !left.table && right.table && !in.tableFirst {
 		rowsAt = in.pastOf(j.Source)
 	}
@@ -315,13 +337,13 @@ func (in interpreter) join(left, right relation, j syntax.Join) relation {
 	eager := j.Within != nil && j.Within.Grace == nil && !in.history
 	result := relation{table: left.table}
 	leftMatched, rightMatched := map[int]bool{}, map[int]bool{}
-	on := j.On.(*syntax.Binary)
-	rightKey := func(r row) any { return r.value(on.Right) }
+	onLeft, onRight := sidesOf(j.On)
+	rightKey := func(r row) []any { return r.values(onRight) }
 	rightKeys := each(right.rows, rightKey)
 	for i, l := range left.rows {
-		leftKey := l.value(on.Left)
+		leftKey := l.values(onLeft)
 		if rowsAt != nil {
-			right.rows = rowsAt(leftKey, l.time)
+			right.rows = rowsAt(leftKey[0], l.time)
 			rightKeys = each(right.rows, rightKey)
 		}
 		for k := range right.rows {
@@ -329,7 +351,7 @@ func (in interpreter) join(left, right relation, j syntax.Join) relation {
 			if w := j.Within; w != nil && (r.time < l.time-w.Before.Milliseconds() || r.time > l.time+w.After.Milliseconds()) {
 				continue
 			}
-			if holds(on.Op, leftKey, rightKeys[k]) {
+			if slices.EqualFunc(leftKey, rightKeys[k], func(x, y any) bool { return holds("=", x, y) }) {
 				both := row{columns: maps.Clone(l.columns), time: max(l.time, r.time)}
 				maps.Copy(both.columns, r.columns)
 				result.rows = append(result.rows, both)
@@ -349,6 +371,8 @@ func (in interpreter) join(left, right relation, j syntax.Join) relation {
 		}
 	}
 	// The key of a full join is that of the side that has a row.
-	result.rows = each(result.rows, func(r row) row { return r.with("ROWKEY", cmp.Or(r.value(on.Left), r.value(on.Right))) })
+	for i, name := range []string{"ROWKEY", "ROWKEY_1"}[:min(2, len(onLeft))] {
+		result.rows = each(result.rows, func(r row) row { return r.with(name, cmp.Or(r.value(onLeft[i]), r.value(onRight[i]))) })
+	}
 	return result
 }
