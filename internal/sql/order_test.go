@@ -67,13 +67,28 @@ func TestOffsetAggregatesAcrossPartitions(t *testing.T) {
 	n.run(`CREATE STREAM orders (k STRING KEY, id BIGINT, placed BIGINT) WITH (KAFKA_TOPIC='orders', PARTITIONS=8, VALUE_FORMAT='DELIMITED', RETENTION_MS=-1);
 		CREATE STREAM payments (id BIGINT) WITH (KAFKA_TOPIC='payments', PARTITIONS=1, VALUE_FORMAT='DELIMITED', RETENTION_MS=-1)`)
 	n.sell(0, 1000)
-	n.run("CREATE TABLE ends AS " + ends + `; CREATE TABLE sums AS SELECT id % 2 AS odd, COUNT(*) AS n FROM orders GROUP BY id % 2;
-		CREATE TABLE keyed AS SELECT k, LATEST_BY_OFFSET(id) AS z FROM orders WHERE id > 0 GROUP BY k; FLUSH`)
+	n.run("CREATE TABLE ends AS " + ends + `; CREATE TABLE sums AS SELECT id % 2 AS odd, COUNT(*) AS n FROM orders GROUP BY id % 2; FLUSH`)
 	for _, query := range []string{ends, "SELECT * FROM ends"} {
 		equal(t, slices.Sorted(slices.Values(drain(n.query(query)))), "[0 0 998 1 1 999]")
 	}
-	for _, table := range []string{"sums", "keyed"} { // these keep their speed
-		equal(t, n.writerOf(table).Plan.Stages[1].InTimeOrder, "false")
+	equal(t, n.writerOf("sums").Plan.Stages[1].InTimeOrder, "false") // it keeps its speed
+}
+
+func TestOffsetAggregatesOfKeysThatHaveMoved(t *testing.T) {
+	const ends = "SELECT k, EARLIEST_BY_OFFSET(v) AS a, LATEST_BY_OFFSET(v) AS z FROM s GROUP BY k"
+	n := startNode(t, plentyOfMemory)
+	n.run("CREATE STREAM s (k STRING KEY, v INT) WITH (KAFKA_TOPIC='s', PARTITIONS=2, VALUE_FORMAT='DELIMITED', RETENTION_MS=-1)")
+	for round, partitions := range []int32{3, 5, 8} {
+		check(t, n.growTopic("s", partitions))
+		var records []string
+		for key := range 60 {
+			records = append(records, fmt.Sprint(key, "=", round))
+		}
+		n.put("s", int64(1000*(round+1)), records...)
+	}
+	n.run("CREATE TABLE ends AS " + ends + "; FLUSH")
+	for _, from := range []string{"ends", "(" + ends + ")"} {
+		n.selects("SELECT COUNT(*) FROM "+from+" WHERE a = 0 AND z = 2", "60")
 	}
 }
 

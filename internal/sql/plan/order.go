@@ -1,20 +1,16 @@
 package plan
 
-import (
-	"slices"
-
-	"github.com/polylog-mq/polylog/internal/sql/expr"
-)
+import "slices"
 
 // A stage takes its senders' rows as they come, so after a pause it may read one partition far ahead of
 // another. Most final results do not depend on that. Two things do: the past rows of a table, which another
-// query's join looks up, and the aggregates that choose a value by the order of rows.
+// query's join looks up, and the aggregates that choose a value by the order of rows. Those need it even if they
+// group by the records' key, because a key moves when its topic gets more partitions.
 
 // setTimeOrder sets Stage.InTimeOrder where results depend on it, and reports whether it did.
 func (p *Plan) setTimeOrder() (found bool) {
 	for _, s := range slices.Backward(p.Stages) {
-		byOffset := s.HasOffsetAggregate() && !p.Stages[s.Inputs[0]].sendsByRecordKey()
-		if !s.InTimeOrder && !byOffset && !(p.WritesPastRows() && s.CombinesRows()) {
+		if !s.InTimeOrder && !s.HasOffsetAggregate() && !(p.WritesPastRows() && s.CombinesRows()) {
 			continue
 		}
 		s.InTimeOrder, found = true, true
@@ -58,36 +54,4 @@ func (s *Stage) HasOffsetAggregate() bool {
 	return len(s.Steps) > 0 && s.Steps[0].Aggregate != nil && slices.ContainsFunc(s.Steps[0].Aggregate.Calls, func(c Call) bool {
 		return c.Function == "EARLIEST_BY_OFFSET" || c.Function == "LATEST_BY_OFFSET"
 	})
-}
-
-// sendsByRecordKey reports whether a stage reads a source, and the key of its exchange includes the records' whole
-// key. Each group then comes from one partition, where offsets give the order.
-func (s *Stage) sendsByRecordKey() bool {
-	if s.Source == nil || len(s.Source.KeyColumns) == 0 {
-		return false
-	}
-	found := make([]bool, len(s.Source.KeyColumns))
-	for column := range s.Exchange.Keys {
-		if r := s.originOf(column); r.Part == PartKey {
-			found[r.Index] = true
-		}
-	}
-	return !slices.Contains(found, false)
-}
-
-// originOf returns what a column of a source stage's output was read from, or the zero Read if it is computed.
-func (s *Stage) originOf(column int) Read {
-	for _, step := range slices.Backward(s.Steps) {
-		if step.Project == nil {
-			continue // other steps keep their input's columns in front
-		}
-		if exprs := step.Project.Exprs; column >= len(exprs) || exprs[column].Op != expr.OpColumn {
-			return Read{}
-		}
-		column = step.Project.Exprs[column].Index
-	}
-	if column >= len(s.Source.Read) {
-		return Read{}
-	}
-	return s.Source.Read[column]
 }
