@@ -27,7 +27,7 @@ func (s Spec) EvolutionOf(reader *schema.Compiled, columns []types.Field) (*Evol
 	if reader.Format() != schema.Avro {
 		return nil, nil
 	}
-	b := evolutionBuilder{compiler: newAvroCompiler(), seen: map[evolutionVisit]bool{}}
+	b := evolutionBuilder{compiler: newAvroCompiler(s), seen: map[evolutionVisit]bool{}}
 	e := new(Evolution)
 	b.add(e, reader.Shape(), s.rowType(columns))
 	if b.size > maxEvolutionBytes {

@@ -1,6 +1,7 @@
 package format
 
 import (
+	"cmp"
 	"errors"
 	"math"
 	"slices"
@@ -81,6 +82,8 @@ type avroReader func(in *avroInput) types.Value
 type avroCompiler struct {
 	readers map[avroTarget]avroReader
 	items   map[*types.Type]*types.Type
+	// connect is Spec.Connect.
+	connect bool
 }
 
 type avroTarget struct {
@@ -89,12 +92,12 @@ type avroTarget struct {
 	evolution *Evolution
 }
 
-func newAvroCompiler() avroCompiler {
-	return avroCompiler{map[avroTarget]avroReader{}, map[*types.Type]*types.Type{}}
+func newAvroCompiler(s Spec) avroCompiler {
+	return avroCompiler{map[avroTarget]avroReader{}, map[*types.Type]*types.Type{}, s.Connect}
 }
 
-func avroRowReader(s *schema.Shape, columns []types.Field, wanted []bool, unwrapped bool, e *Evolution) readFunc {
-	c := newAvroCompiler()
+func avroRowReader(s *schema.Shape, columns []types.Field, wanted []bool, spec Spec) readFunc {
+	c, unwrapped, e := newAvroCompiler(spec), spec.Unwrapped, spec.Evolution
 	branches := []*schema.Shape{s}
 	if s.Kind == "union" && !unwrapped {
 		branches = s.Branches
@@ -191,7 +194,10 @@ func (c avroCompiler) reader(s *schema.Shape, t *types.Type, e *Evolution) avroR
 
 func (c avroCompiler) compile(s *schema.Shape, t *types.Type, e *Evolution) avroReader {
 	var b builder
-	switch {
+	switch l := logicalTypeOf(cmp.Or(s.Connect.Name, s.Name), t); {
+	case c.connect && l != nil:
+		read := c.reader(s, l.bare, nil)
+		return func(in *avroInput) types.Value { return in.check(l.read(read(in), in.reading)) }
 	case s.Kind == "null":
 		return func(*avroInput) types.Value { return types.NullValue }
 	case s.Kind == "union":

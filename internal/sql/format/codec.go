@@ -28,13 +28,16 @@ func newRowReader(s Spec, columns []types.Field, wanted []bool, schemas Schemas)
 	case Delimited:
 		return newDelimited(s, columns).reader(wanted), nil
 	case JSON, JSONSR:
+		if s.Connect {
+			return newConnectJSON(s, columns, wanted, schemas), nil
+		}
 		return newJSONRow(s, columns, wanted), nil
 	case ProtobufNoSR:
 		m, err := s.defaultMessage(columns)
 		if err != nil {
 			return nil, err
 		}
-		return readFunc(protoCompiler{}.message(m, columns, wanted).readRow), nil
+		return readFunc(newProtoCompiler(s).message(m, columns, wanted).readRow), nil
 	default:
 		return &registryReader{spec: s, columns: columns, wanted: wanted, schemas: schemas, cache: map[schema.Ref]readFunc{}}, nil
 	}
@@ -79,9 +82,9 @@ func (r *registryReader) readerOf(ref schema.Ref) (readFunc, error) {
 		clear(r.cache)
 	}
 	if r.spec.Name == Avro {
-		r.cache[ref] = avroRowReader(c.Shape(), r.columns, r.wanted, r.spec.Unwrapped, r.spec.Evolution)
+		r.cache[ref] = avroRowReader(c.Shape(), r.columns, r.wanted, r.spec)
 	} else {
-		r.cache[ref] = protoRowReader(c, r.columns, r.wanted)
+		r.cache[ref] = protoRowReader(c, r.columns, r.wanted, r.spec)
 	}
 	return r.cache[ref], nil
 }

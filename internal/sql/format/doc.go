@@ -11,5 +11,6 @@
 // syntax alone. For Avro and Protobuf it compiles a tree of readers for each writer's schema that
 // it meets. Names match exactly if they can, and otherwise regardless of case. A missing field is
 // NULL, unless an [Evolution] has its default or its former name. A number is rounded to the scale of its
-// DECIMAL column. No error contains a value of a record.
+// DECIMAL column. With Spec.Connect, the logical types of Kafka Connect and Debezium are converted, and JSON loses
+// its envelope. No error contains a value of a record.
 package format

@@ -104,6 +104,9 @@ type Spec struct {
 	WindowSize int64  `json:"windowSize,omitempty"`
 	// Evolution is set only in the source of a plan. See EvolutionOf.
 	Evolution *Evolution `json:"evolution,omitempty"`
+	// Connect reads the envelopes and the logical types of Kafka Connect and Debezium. It is set only in the source
+	// of a plan. See DependsOnConnect.
+	Connect bool `json:"connect,omitempty"`
 }
 
 // ParseDelimiter reads the value of a …_DELIMITER property: one character, TAB or SPACE.

@@ -85,6 +85,8 @@ type jsonReader struct {
 	builder builder
 	// skips is set by a LenientDecoder. It reports whether the value at pos is valid JSON that must be read as NULL.
 	skips func(data []byte, pos int) bool
+	// logical is nil unless the record's schema names a logical type.
+	logical *jsonLogical
 }
 
 func newJSONReader(t *types.Type) *jsonReader {
@@ -104,6 +106,12 @@ func newJSONReader(t *types.Type) *jsonReader {
 
 // value reads white space and a value, and returns the position after it.
 func (r *jsonReader) value(data []byte, pos int, a *reading) (v types.Value, end int, err error) {
+	if l := r.logical; l != nil {
+		if v, end, err = l.reader.value(data, pos, a); err == nil { // otherwise it has the ordinary form, as a decimal may
+			v, err = l.read(v, a)
+			return v, end, err
+		}
+	}
 	c, pos := jsonscan.Peek(data, pos)
 	kind := r.typ.Kind
 	switch {

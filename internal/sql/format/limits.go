@@ -17,6 +17,8 @@ const (
 	rareOneIn = 100
 	// maxCachedSchemas bounds the writers' schemas for which a decoder keeps compiled readers.
 	maxCachedSchemas = 64
+	// maxCachedSchemaBytes bounds the texts of those that came from envelopes, besides the latest.
+	maxCachedSchemaBytes = 256 << 10
 	// maxObjectBytes bounds the memory for the members of one JSON object, which may repeat a
 	// member many times.
 	maxObjectBytes = 32 << 20

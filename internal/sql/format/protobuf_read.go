@@ -115,14 +115,22 @@ type protoField struct {
 }
 
 // protoCompiler shares the readers of a message type that a schema uses many times.
-type protoCompiler map[protoPair]protoReader
+type protoCompiler struct {
+	readers map[protoPair]protoReader
+	// connect is Spec.Connect.
+	connect bool
+}
+
+func newProtoCompiler(s Spec) protoCompiler {
+	return protoCompiler{map[protoPair]protoReader{}, s.Connect}
+}
 
 type protoPair struct {
 	message protoreflect.MessageDescriptor
 	typ     *types.Type
 }
 
-func protoRowReader(c *schema.Compiled, columns []types.Field, wanted []bool) readFunc {
+func protoRowReader(c *schema.Compiled, columns []types.Field, wanted []bool, s Spec) readFunc {
 	messages := map[protoreflect.MessageDescriptor]*protoMessage{}
 	return func(payload []byte, row []types.Value, a *reading) (bool, error) {
 		m, body, err := c.CutMessage(payload)
@@ -134,7 +142,7 @@ func protoRowReader(c *schema.Compiled, columns []types.Field, wanted []bool) re
 			if len(messages) == maxCachedSchemas {
 				clear(messages)
 			}
-			reader = protoCompiler{}.message(m, columns, wanted)
+			reader = newProtoCompiler(s).message(m, columns, wanted)
 			messages[m] = reader
 		}
 		return reader.readRow(body, row, a)
@@ -256,15 +264,24 @@ func mismatchReader(t *types.Type) protoReader {
 
 func (c protoCompiler) reader(d protoreflect.FieldDescriptor, t *types.Type) protoReader {
 	m := d.Message()
-	switch {
+	switch l := logicalTypeOf(schema.FieldParameters(d)["connect.name"], t); {
+	case c.connect && l != nil:
+		read := c.reader(d, l.bare)
+		return func(w wireValue, a *reading) (types.Value, error) {
+			v, err := read(w, a)
+			if err != nil {
+				return v, err
+			}
+			return l.read(v, a)
+		}
 	case m == nil:
 		return protoScalarReader(d, t)
 	case t.Kind != types.Struct:
 		return wellKnownReader(d, t)
-	case c[protoPair{m, t}] == nil:
+	case c.readers[protoPair{m, t}] == nil:
 		var b builder
 		message, fields := c.message(m, t.Fields, nil), make([]types.Value, len(t.Fields))
-		c[protoPair{m, t}] = func(v wireValue, a *reading) (types.Value, error) {
+		c.readers[protoPair{m, t}] = func(v wireValue, a *reading) (types.Value, error) {
 			setNull(fields)
 			if _, err := message.readRow(v.bytes, fields, a); err != nil {
 				return types.NullValue, err
@@ -272,7 +289,7 @@ func (c protoCompiler) reader(d protoreflect.FieldDescriptor, t *types.Type) pro
 			return b.structOf(fields, a.Arena)
 		}
 	}
-	return c[protoPair{m, t}]
+	return c.readers[protoPair{m, t}]
 }
 
 func protoScalarReader(d protoreflect.FieldDescriptor, t *types.Type) protoReader {

@@ -120,6 +120,7 @@ func (p *planner) setSemantics() (err error) {
 		if s == nil || p.props.legacy {
 			continue
 		}
+		p.readConnect(i, s)
 		if s.KeyFormat.Evolution, s.ValueFormat.Evolution, err = s.evolutions(p.catalog); err != nil {
 			return err
 		}
