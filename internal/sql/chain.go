@@ -98,7 +98,7 @@ func (c *caller) heldWarning(ctx context.Context, p *plan.Plan) string {
 
 // chainWarnings returns the warnings for a new query that reads what other queries write.
 func (c *caller) chainWarnings(ctx context.Context, d *definitions, p *plan.Plan) (warnings []string) {
-	if warnings = d.orderWarnings(p); !exec.UsesTime(p) && p.Mode != plan.History {
+	if warnings = append(d.orderWarnings(p), c.mergeWarnings(ctx, d, p)...); !exec.UsesTime(p) && p.Mode != plan.History {
 		return warnings
 	}
 	if w := c.heldWarning(ctx, p); w != "" {

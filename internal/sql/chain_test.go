@@ -185,12 +185,8 @@ func TestJoinWaitsForItsTablesQuery(t *testing.T) {
 	n := startNode(t, plentyOfMemory)
 	const lookUp = "SELECT p.k AS k, placed FROM payments p LEFT JOIN %s t ON p.k = t.k"
 	n.run(declareShop + `CREATE TABLE known (k STRING PRIMARY KEY, id BIGINT, placed BIGINT) WITH (KAFKA_TOPIC='orders', VALUE_FORMAT='DELIMITED');
-		CREATE TABLE merged AS SELECT * FROM known; SET 'cache.max.bytes.buffering'='0';
-		CREATE TABLE copied AS SELECT * FROM known; CREATE TABLE twice AS SELECT * FROM copied;
-		CREATE TABLE behind AS SELECT * FROM merged`)
+		SET 'cache.max.bytes.buffering'='0'; CREATE TABLE copied AS SELECT * FROM known; CREATE TABLE twice AS SELECT * FROM copied`)
 	equal(t, n.run("CREATE STREAM joined WITH (RETENTION_MS=-1) AS "+fmt.Sprintf(lookUp, "twice")).Warnings, "[]")
-	n.warnsOf("CREATE STREAM other AS "+fmt.Sprintf(lookUp, "merged"), "cache.max.bytes.buffering")
-	n.warnsOf("CREATE STREAM third AS "+fmt.Sprintf(lookUp, "behind"), "writes MERGED merges")
 	writer := n.writerOf("copied").ID
 	n.run("PAUSE " + writer)
 	n.sell(0, 1000)

@@ -49,6 +49,8 @@ func (q *storedQuery) lossWarning(d *definitions, total task.Losses) string {
 		"table's past rows (%d times)", "produce the records in time order, or "+tableFirst)
 	report(total.Compacted-accepted.Compacted, "results can be missing or wrong, because compaction may have removed the table's rows for %d "+
 		"records of the stream", "raise min.compaction.lag.ms of the table's topic, or "+tableFirst)
+	report(total.Merged-accepted.Merged, "results can be wrong, because %d records of the stream are from a time for which the query of "+
+		"the joined table has merged changes", "join a subquery with that query's SELECT, or "+keepChanges)
 	if causes == nil {
 		return ""
 	}

@@ -1,11 +1,16 @@
 package sql
 
 import (
+	"context"
 	"fmt"
 	"slices"
+	"time"
 
+	"github.com/polylog-mq/polylog/internal/bridge/job"
+	"github.com/polylog-mq/polylog/internal/sql/exec"
 	"github.com/polylog-mq/polylog/internal/sql/plan"
 	"github.com/polylog-mq/polylog/internal/sql/syntax"
+	"github.com/polylog-mq/polylog/internal/sql/task"
 )
 
 // orderWarnings returns the warnings for a new query whose results depend on the order in which other queries write.
@@ -17,11 +22,6 @@ func (d *definitions) orderWarnings(p *plan.Plan) (warnings []string) {
 	}
 	for _, q := range d.joinedTables(p) {
 		table := q.spec.Plan
-		if !table.Settings.EveryChange {
-			warn("The query that writes %s merges the changes of a key until a persistent query joins it, and takes its input as it comes, so "+
-				"the join can miss the row that the table had at a record's time. To keep every change, create the table after "+
-				"SET 'cache.max.bytes.buffering'='0'.", table.Sink.Relation)
-		}
 		if d.combinesOutOfOrder(table) {
 			warn("The query that writes %s does not get its rows in time order after a pause or in a backfill, so the join can find "+
 				"a wrong row for a record's time. To avoid this, join a subquery with that query's SELECT instead of its table.", table.Sink.Relation)
@@ -43,6 +43,44 @@ func (d *definitions) orderWarnings(p *plan.Plan) (warnings []string) {
 			}
 		}
 	}
+	return warnings
+}
+
+// keepChanges is the advice for a table whose past rows a stream needs.
+const keepChanges = "create the table again after SET 'cache.max.bytes.buffering'='0'"
+
+// mergeWarnings names the tables whose queries have merged changes in a period for which a new query looks up their rows.
+// A persistent query stops the merging, and reports the look-ups that this cannot foresee. A push query does neither.
+func (c *caller) mergeWarnings(ctx context.Context, d *definitions, p *plan.Plan) (warnings []string) {
+	writers := d.joinedTables(p)
+	if len(writers) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer c.engine.opts.Clock.AfterFunc(statusTimeout, cancel).Stop()
+	type answer struct {
+		table  string
+		merged exec.Period
+	}
+	answers := make(chan answer, len(writers))
+	_ = awaitAll(ctx, writers, func(q *storedQuery, done func(error)) { // the only error is the timeout
+		c.engine.opts.Jobs.Status(q.ID, func(s *job.Status, err error) {
+			if err == nil {
+				answers <- answer{q.spec.Plan.Sink.Relation, task.MergedOf(s)}
+			}
+			done(nil)
+		})
+	})
+	text := func(ms int64) string { return time.UnixMilli(ms).UTC().Format("2006-01-02T15:04:05.000Z") }
+	for len(answers) > 0 {
+		if a := <-answers; !a.merged.Empty() && (p.Mode == plan.Push || c.readsBefore(p, a.merged.Until)) {
+			warnings = append(warnings, fmt.Sprintf("The query that writes %s has merged changes from %s to %s, so the join can find a wrong row "+
+				"for a record of that time. To avoid this, join a subquery with that query's SELECT, or %s.",
+				syntax.FormatName(a.table), text(a.merged.From), text(a.merged.Until), keepChanges))
+		}
+	}
+	slices.Sort(warnings)
 	return warnings
 }
 

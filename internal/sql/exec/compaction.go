@@ -50,8 +50,11 @@ func (s *source) noteCompacted(b *batch) {
 	}
 }
 
-// takeLostPast tells the join what its table's senders have reported.
+// takeLostPast tells the join what its table's senders and writers have reported.
 func (a *readAhead) takeLostPast() {
+	if merged := a.c.config.Merged; merged != nil {
+		a.join.merged = merged()
+	}
 	for _, in := range a.tables {
 		a.join.lost = a.join.lost.max(in.mark.lost)
 	}

@@ -175,7 +175,7 @@ func (o *groupBy) bufferBytes(free bool) int {
 	}
 	n := o.group.bufferBytes(free) + release(free, &o.distinctKey)
 	if o.held != nil {
-		n += 2*heldSlots + 8*cap(o.held.rows)
+		n += 2*heldSlots + 16*cap(o.held.rows)
 	}
 	return n
 }

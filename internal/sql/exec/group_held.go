@@ -13,6 +13,8 @@ import (
 type heldChanges struct {
 	// rows are the rows of the batch that have changed a group, or -1 where a later row has the same key.
 	rows []int
+	// times has the group's timestamp after each of those changes.
+	times []int64
 	// latest has the position in rows of the last key with a hash. It is never cleared, since the keys are
 	// compared. If two keys collide, a group is emitted twice.
 	latest [heldSlots]uint16
@@ -42,8 +44,9 @@ func (o *groupBy) hold(b *batch, row int) {
 	latest := &h.latest[murmur.Sum(b.key[row])%heldSlots]
 	if i := int(*latest); i < len(h.rows) && h.rows[i] >= 0 && bytes.Equal(b.key[h.rows[i]], b.key[row]) {
 		h.rows[i] = -1
+		o.c.noteMerged(h.times[i], o.time)
 	}
-	*latest, h.rows = uint16(len(h.rows)), append(h.rows, row)
+	*latest, h.rows, h.times = uint16(len(h.rows)), append(h.rows, row), append(h.times, o.time)
 }
 
 // emitHeld emits the held groups, in the order of their last changes.
@@ -51,12 +54,13 @@ func (o *groupBy) emitHeld(b *batch) {
 	if o.held == nil {
 		return
 	}
-	for _, row := range o.held.rows {
+	for i, row := range o.held.rows {
 		if row >= 0 {
 			o.load(storedRow(o.groups, b.key[row]))
+			o.c.noteMerged(o.held.times[i], o.time) // the times differ if a collision has hidden a later change
 			o.setKey(b.key[row])
 			o.emitPut(nil, b.headers[row])
 		}
 	}
-	o.held.rows = o.held.rows[:0]
+	o.held.rows, o.held.times = o.held.rows[:0], o.held.times[:0]
 }

@@ -21,6 +21,7 @@ const (
 	MissedSession                      // a row that is PartlyLate is known to belong to a session that had closed
 	BeforeCompaction                   // a stream's row is from a time of which compaction may have removed every trace: see lostPast
 	SlightlyOutOfOrder                 // like OutOfOrder, but so little that it is ordinary for its stage
+	MergedPast                         // a stream's row is from a time for which the writer of its table has merged changes: see mayLackMerged
 
 	incidentCount
 )

@@ -34,6 +34,8 @@ type lookupJoin struct {
 	// lost is the latest of the table's marks. computed means that a subquery computes its rows from several records.
 	lost     lostPast
 	computed bool
+	// merged is the latest result of Config.Merged.
+	merged Period
 	// misses holds, in missSlots slots, the hash of a key that was missed, how often, and the highest
 	// timestamp of those rows. It serves only the counter JoinRowNewer, which tells users that they
 	// need polylog.join.table.first. A key displaces another that has the same slot.
@@ -210,6 +212,9 @@ func (o *lookupJoin) rowAt(key []byte, time int64) []byte {
 	doubted := o.mayLackRow(key, current, time) && !o.hasNullKey()
 	if doubted {
 		o.c.incidents[BeforeCompaction]++
+	}
+	if o.mayLackMerged(key, current, time) && !o.hasNullKey() {
+		o.c.incidents[MergedPast]++
 	}
 	if since, _ := cutTime(current); current != nil && since <= time && o.past == nil || o.hasNullKey() {
 		return current

@@ -24,6 +24,8 @@ type orderWatch struct {
 	// rows, and several producers of one key overtake each other.
 	exact        bool
 	lookedUpFrom int64
+	// keepsMerged is set by Task.KeepMergedPast.
+	keepsMerged bool
 }
 
 func newOrderWatch(p *plan.Plan, stage int) orderWatch {
@@ -38,7 +40,11 @@ func (w *orderWatch) active() bool { return w.combines && (w.exact || w.lookedUp
 // checkOrder counts a row with the given timestamp if its key already has a result from the later time latest.
 func (c *taskContext) checkOrder(time, latest int64) {
 	w := &c.order
-	if !w.combines || time >= latest || !w.exact && latest <= w.lookedUpFrom {
+	if !w.combines || time >= latest {
+		return
+	}
+	if !w.exact && latest <= w.lookedUpFrom { // the row becomes part of a later change
+		c.noteMerged(time, latest)
 		return
 	}
 	if c.count(PartlyLate); w.exact || latest-time > orderTolerance {

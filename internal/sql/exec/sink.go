@@ -135,7 +135,7 @@ func (w *sinkWriter) write(to Target, hash uint32) error {
 		w.c.counters[RecordsOut]++
 		return w.c.env.Emit(to, &w.record)
 	}
-	if w.changes.add(to, hash, &w.record, w.c.order.lookedUpFrom) >= mergeBytes {
+	if w.changes.add(w.c, to, hash, &w.record) >= mergeBytes {
 		return w.flush()
 	}
 	return nil
@@ -255,10 +255,13 @@ type change struct {
 }
 
 // add copies a record, and returns the size of the buffer. It keeps the key's previous record if a join
-// can find that at a time from lookedUpFrom on.
-func (b *changeBuffer) add(to Target, hash uint32, r *record.Record, lookedUpFrom int64) int {
+// can find that at a time from orderWatch.lookedUpFrom on.
+func (b *changeBuffer) add(c *taskContext, to Target, hash uint32, r *record.Record) int {
 	if i, ok := b.latest[hash]; ok && r.Key != nil && b.records[i].Key != nil && bytes.Equal(b.records[i].Key, r.Key) {
-		b.records[i].replaced = r.Timestamp <= max(b.records[i].Timestamp, lookedUpFrom)
+		previous := &b.records[i]
+		if previous.replaced = r.Timestamp <= max(previous.Timestamp, c.order.lookedUpFrom); previous.replaced {
+			c.noteMerged(previous.Timestamp, r.Timestamp)
+		}
 	}
 	b.latest[hash] = len(b.records)
 	own := record.Record{Timestamp: r.Timestamp, Key: b.copy(r.Key), Value: b.copy(r.Value)}

@@ -27,6 +27,9 @@ type Config struct {
 	End record.Offset
 	// Upstream, if set, lets a source task follow the queries that write its topic.
 	Upstream Upstream
+	// Merged, if set, gives a stream's join with a table the period in which the table's writers have merged changes.
+	// It must cover the records before the latest result of Env.Ends.
+	Merged func() Period
 	// Senders lists all tasks of the stage's inputs. A later owner may list more, in any order.
 	Senders []TaskID
 

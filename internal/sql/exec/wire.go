@@ -27,6 +27,7 @@ const (
 	flagLoaded
 	flagChained
 	flagLost
+	flagMerged
 )
 
 var errInbox = errors.New("an inbox holds a record that this version cannot read")
@@ -59,6 +60,8 @@ type mark struct {
 	chained bool
 	// lost is for the join that looks up the past rows of the sender's table.
 	lost lostPast
+	// merged is set only in a stage that writes a table: see noteMerged.
+	merged Period
 	// offsets are how far the source partitions above the sender have been processed, sorted by task.
 	offsets []SourceOffset
 }
@@ -68,7 +71,7 @@ func unheard() mark { return mark{time: noTime, progress: noTime} }
 
 func (m *mark) equal(o *mark) bool {
 	return m.time == o.time && m.progress == o.progress && m.idle == o.idle && m.done == o.done && m.loaded == o.loaded &&
-		m.chained == o.chained && m.lost == o.lost && slices.Equal(m.offsets, o.offsets)
+		m.chained == o.chained && m.lost == o.lost && m.merged == o.merged && slices.Equal(m.offsets, o.offsets)
 }
 
 // set makes m a copy of o.
@@ -95,9 +98,15 @@ func (m *mark) append(dst []byte) []byte {
 	if m.lost.rows > 0 {
 		flags |= flagLost
 	}
+	if !m.merged.Empty() {
+		flags |= flagMerged
+	}
 	dst = codec.AppendVarint(codec.AppendVarint(append(dst, flags), m.time), m.progress)
 	if m.lost.rows > 0 {
 		dst = codec.AppendVarint(codec.AppendVarint(dst, m.lost.rows), m.lost.keys)
+	}
+	if !m.merged.Empty() {
+		dst = codec.AppendVarint(codec.AppendVarint(dst, m.merged.From), m.merged.Until)
 	}
 	dst = codec.AppendUvarint(dst, uint(len(m.offsets)))
 	for _, o := range m.offsets {
@@ -112,6 +121,9 @@ func (m *mark) read(r *codec.Reader) {
 	m.time, m.progress = r.Varint(noTime, math.MaxInt64), r.Varint(noTime, math.MaxInt64)
 	if m.lost = (lostPast{}); flags&flagLost != 0 {
 		m.lost = lostPast{rows: r.Varint(0, math.MaxInt64), keys: r.Varint(0, math.MaxInt64)}
+	}
+	if m.merged = (Period{}); flags&flagMerged != 0 {
+		m.merged = Period{From: r.Varint(0, math.MaxInt64), Until: r.Varint(0, math.MaxInt64)}
 	}
 	m.offsets = m.offsets[:0]
 	for range r.Count(math.MaxInt32, 3) {

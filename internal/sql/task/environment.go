@@ -80,6 +80,9 @@ func (e *environment) connect(c *exec.Config) error {
 	} else if stage.Capture != nil {
 		return e.connectFeed(c)
 	}
+	if stage.Join != nil && stage.Join.Kind == plan.StreamTable {
+		c.Merged = e.mergedPast
+	}
 	next := slices.IndexFunc(p.Stages, func(s *plan.Stage) bool { return slices.Contains(s.Inputs, e.id.Stage) })
 	for number := range tasks { // the tasks of a stage are in the order of their indexes
 		switch id := IDOf(&tasks[number]); {

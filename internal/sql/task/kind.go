@@ -47,6 +47,8 @@ type query struct {
 	// stateBytes is the memory of the tasks' states.
 	stateBytes atomic.Int64
 	logLimit   rateLimit
+	// merged is what this node has heard of the changes that the query has merged.
+	merged mergedPast
 }
 
 // NewKind returns the kind, to be registered with the job runtime under KindName.

@@ -2,7 +2,9 @@ package task
 
 import (
 	"slices"
+	"sync"
 
+	"github.com/polylog-mq/polylog/internal/bridge/job"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/sql/exec"
 	"github.com/polylog-mq/polylog/internal/sql/plan"
@@ -53,4 +55,50 @@ func (w writer) firstStreamTime() int64 {
 		return 0
 	}
 	return int64(w.Created)
+}
+
+// mergedPast holds the period in which a query has merged changes of its table. It is safe for concurrent use.
+type mergedPast struct {
+	mu     sync.Mutex
+	period exec.Period
+}
+
+// cover extends the period, and returns it.
+func (m *mergedPast) cover(p exec.Period) exec.Period {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.period = m.period.Cover(p)
+	return m.period
+}
+
+// mergedPast implements exec.Config.Merged. The join's barrier has read the marks of its table's writers, and of
+// those above them, at this node.
+func (e *environment) mergedPast() (all exec.Period) {
+	p := e.spec.Plan
+	sources := p.SourcesOf(p.Stages[e.id.Stage].Inputs[1])
+	var topics []record.TopicID
+	for i, stage := range p.Stages {
+		if slices.Contains(sources, stage.Source) {
+			topics = append(topics, e.spec.Sources[i])
+		}
+	}
+	for x, i := e.kind.writers(), 0; i < len(topics); i++ {
+		for _, w := range x.bySink[topics[i]] {
+			if w.spec.Plan.Sink.Table && !slices.Contains(topics[:i], topics[i]) {
+				all, topics = all.Cover(w.merged.cover(exec.Period{})), append(topics, w.spec.Sources...)
+			}
+		}
+	}
+	return all
+}
+
+// MergedOf returns the period in which a query has merged changes of its table, as far as its shards have answered.
+func MergedOf(s *job.Status) (all exec.Period) {
+	for i := range s.Tasks {
+		if t := &s.Tasks[i]; t.Err == nil {
+			mark := exec.ReadWriterMark(t.Position)
+			all = all.Cover(mark.Merged())
+		}
+	}
+	return all
 }

@@ -53,6 +53,8 @@ type Losses struct {
 	SlightlyUnordered int64 `json:"slightlyUnordered,omitempty"`
 	// Compacted counts exec.BeforeCompaction, and BeforeOldestRow if a joined table had lost records to compaction before they were read.
 	Compacted int64 `json:"compacted,omitempty"`
+	// Merged counts exec.MergedPast.
+	Merged int64 `json:"merged,omitempty"`
 	// Undecodable is 0 in a query with a dead-letter topic. Storing it needs member.UndecodableAccepted.
 	Undecodable int64 `json:"undecodable,omitempty"`
 }
@@ -64,7 +66,7 @@ func (l Losses) Max(o Losses) Losses {
 		Late: max(l.Late, o.Late), Read: max(l.Read, o.Read), LateInBursts: max(l.LateInBursts, o.LateInBursts), LateAhead: max(l.LateAhead, o.LateAhead),
 		Unordered: max(l.Unordered, o.Unordered), Overtaken: max(l.Overtaken, o.Overtaken), MissedPast: max(l.MissedPast, o.MissedPast),
 		SlightlyUnordered: max(l.SlightlyUnordered, o.SlightlyUnordered), Compacted: max(l.Compacted, o.Compacted),
-		Undecodable: max(l.Undecodable, o.Undecodable),
+		Undecodable: max(l.Undecodable, o.Undecodable), Merged: max(l.Merged, o.Merged),
 	}
 }
 
@@ -98,7 +100,7 @@ func LossesOf(p *plan.Plan, s *job.Status) (sum Losses, err error) {
 	}
 	sum.LateInBursts, sum.LateAhead = incidents[exec.LateInBurst], incidents[exec.LateAheadOfClock]
 	sum.Unordered, sum.Overtaken, sum.MissedPast = incidents[exec.OutOfOrder], incidents[exec.Overtaken], incidents[exec.MissedPast]
-	sum.SlightlyUnordered = incidents[exec.SlightlyOutOfOrder]
+	sum.SlightlyUnordered, sum.Merged = incidents[exec.SlightlyOutOfOrder], incidents[exec.MergedPast]
 	if sum.Compacted = incidents[exec.BeforeCompaction]; incidents[exec.TableGap] > 0 {
 		sum.Compacted += incidents[exec.BeforeOldestRow]
 	}

@@ -16,6 +16,8 @@ import (
 type writer struct {
 	*job.Job
 	spec *Spec
+	// merged outlasts the job's revisions, and is updated whenever the writer's marks are read.
+	merged *mergedPast
 	// since is the monotonic time at which this node first saw this definition.
 	since time.Duration
 }
@@ -40,8 +42,8 @@ func (k *Kind) writers() *writerIndex {
 		if j.Kind != KindName {
 			continue
 		}
-		if _, spec, err := k.queryOf(j); err == nil { // otherwise the job fails, and its sink is unknown
-			w, known := writer{j, spec, k.opts.Clock.Mono()}, last.bySink[spec.Sink]
+		if q, spec, err := k.queryOf(j); err == nil { // otherwise the job fails, and its sink is unknown
+			w, known := writer{j, spec, &q.merged, k.opts.Clock.Mono()}, last.bySink[spec.Sink]
 			if i := slices.IndexFunc(known, func(old writer) bool { return old.ID == j.ID && old.Revision == j.Revision }); i >= 0 {
 				w = known[i]
 			}
@@ -148,6 +150,7 @@ func (w *writerState) note(s *writerShard, a job.Answer) {
 		m := exec.ReadWriterMark(t.Position)
 		m.Idle = (m.Idle || w.silent || w.predatesMarks(&m, t.Counters)) && w.mayIdle || m.Idle && !w.stopped && w.isUnused(&m)
 		s.marks = append(s.marks, m)
+		w.merged.cover(m.Merged())
 		for i, box := range t.Outboxes {
 			if extent := t.OutboxExtents[i]; box.Target.Topic == w.spec.Sink && extent.Start < extent.End {
 				s.undelivered[box.Partition] = extent.End
