@@ -51,6 +51,8 @@ func (q *storedQuery) lossWarning(d *definitions, total task.Losses) string {
 		"records of the stream", "raise min.compaction.lag.ms of the table's topic, or "+tableFirst)
 	report(total.Merged-accepted.Merged, "results can be wrong, because %d records of the stream are from a time for which the query of "+
 		"the joined table has merged changes", "join a subquery with that query's SELECT, or "+keepChanges)
+	report(total.Placeholders-accepted.Placeholders, "results can be missing or wrong, because %d records of a table have the placeholder of a large "+
+		"value that an UPDATE has left unchanged", "give the table in PostgreSQL REPLICA IDENTITY FULL, take a snapshot of it")
 	if causes == nil {
 		return ""
 	}

@@ -32,6 +32,8 @@ type recordDecoder struct {
 	timestamp  *timestampColumn
 	// placement is nil unless each key has one partition.
 	placement *placement
+	// watched is the result of placeholderUses.
+	watched []plan.Use
 
 	batch *batch
 	arena types.Arena
@@ -165,6 +167,9 @@ func (d *recordDecoder) decode(r *record.Record, row int) (written bool, bad Pro
 	}
 	if d.timeColumn != nil {
 		d.timeColumn.Set(row, types.Value{Int: time})
+	}
+	if len(d.watched) > 0 && !nullValue {
+		bad = Problem{Reason: PartlyRead, Err: d.findPlaceholder(row)}
 	}
 	if bad.Err == nil && (d.key.Loss() != nil || d.value.Loss() != nil) {
 		bad = Problem{Reason: PartlyRead, Err: cmp.Or(d.key.Loss(), d.value.Loss()), InKey: d.key.Loss() != nil}

@@ -22,6 +22,7 @@ const (
 	BeforeCompaction                   // a stream's row is from a time of which compaction may have removed every trace: see lostPast
 	SlightlyOutOfOrder                 // like OutOfOrder, but so little that it is ordinary for its stage
 	MergedPast                         // a stream's row is from a time for which the writer of its table has merged changes: see mayLackMerged
+	Placeholder                        // a table's record has a placeholder in place of a value that the query uses
 
 	incidentCount
 )

@@ -123,7 +123,9 @@ func (c *taskContext) settle() error {
 			c.cut, c.stopped = p.origin, new(p.Problem)
 			return nil
 		}
-		c.counters[p.Reason] += p.count
+		if c.counters[p.Reason] += p.count; p.Reason == PartlyRead && errors.Is(p.Err, errPlaceholder) {
+			c.incidents[Placeholder]++
+		}
 		if p.Err != nil {
 			c.env.Report(p.Problem)
 		}

@@ -52,7 +52,7 @@ func (s *source) openDecoder() error {
 		decoder.placement, err = newPlacement(s.c.stage.Source.Placement, s.c.config.Schemas)
 	}
 	if err == nil {
-		s.decoder = decoder
+		s.decoder, decoder.watched = decoder, placeholderUses(s.c.plan, s.c.config.ID.Stage)
 		s.c.bufferBytes += nodeBytes * (1 + len(decoder.keyColumns) + len(decoder.valueColumns))
 	}
 	return err

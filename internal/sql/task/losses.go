@@ -5,6 +5,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/sql/exec"
 	"github.com/polylog-mq/polylog/internal/sql/plan"
 	jobstate "github.com/polylog-mq/polylog/internal/state/job"
+	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // incidentCounter returns the number of the job's counter that sums an incident. Those of exec.Counter begin at the
@@ -18,6 +19,9 @@ func (t *task) countIncidents() {
 		if source := env.kind.opts.Broker.Jobs.Topic(env.spec.Sources[env.id.Stage]); source == nil || !source.Settings.Compact {
 			incidents[exec.TableGap] = 0
 		}
+	}
+	if incidents[exec.Placeholder] > 0 && !env.kind.opts.Broker.Has(member.ExactTables) { // an earlier release would forget its acceptance
+		incidents[exec.Placeholder] = 0
 	}
 	for i, n := range incidents {
 		env.job.Count(incidentCounter(exec.Incident(i)), n)
@@ -53,8 +57,9 @@ type Losses struct {
 	SlightlyUnordered int64 `json:"slightlyUnordered,omitempty"`
 	// Compacted counts exec.BeforeCompaction, and BeforeOldestRow if a joined table had lost records to compaction before they were read.
 	Compacted int64 `json:"compacted,omitempty"`
-	// Merged counts exec.MergedPast.
-	Merged int64 `json:"merged,omitempty"`
+	// These count exec.MergedPast and Placeholder.
+	Merged       int64 `json:"merged,omitempty"`
+	Placeholders int64 `json:"placeholders,omitempty"`
 	// Undecodable is 0 in a query with a dead-letter topic. Storing it needs member.UndecodableAccepted.
 	Undecodable int64 `json:"undecodable,omitempty"`
 }
@@ -66,7 +71,7 @@ func (l Losses) Max(o Losses) Losses {
 		Late: max(l.Late, o.Late), Read: max(l.Read, o.Read), LateInBursts: max(l.LateInBursts, o.LateInBursts), LateAhead: max(l.LateAhead, o.LateAhead),
 		Unordered: max(l.Unordered, o.Unordered), Overtaken: max(l.Overtaken, o.Overtaken), MissedPast: max(l.MissedPast, o.MissedPast),
 		SlightlyUnordered: max(l.SlightlyUnordered, o.SlightlyUnordered), Compacted: max(l.Compacted, o.Compacted),
-		Undecodable: max(l.Undecodable, o.Undecodable), Merged: max(l.Merged, o.Merged),
+		Undecodable: max(l.Undecodable, o.Undecodable), Merged: max(l.Merged, o.Merged), Placeholders: max(l.Placeholders, o.Placeholders),
 	}
 }
 
@@ -101,6 +106,7 @@ func LossesOf(p *plan.Plan, s *job.Status) (sum Losses, err error) {
 	sum.LateInBursts, sum.LateAhead = incidents[exec.LateInBurst], incidents[exec.LateAheadOfClock]
 	sum.Unordered, sum.Overtaken, sum.MissedPast = incidents[exec.OutOfOrder], incidents[exec.Overtaken], incidents[exec.MissedPast]
 	sum.SlightlyUnordered, sum.Merged = incidents[exec.SlightlyOutOfOrder], incidents[exec.MergedPast]
+	sum.Placeholders = incidents[exec.Placeholder]
 	if sum.Compacted = incidents[exec.BeforeCompaction]; incidents[exec.TableGap] > 0 {
 		sum.Compacted += incidents[exec.BeforeOldestRow]
 	}
