@@ -144,3 +144,18 @@ func TestLargeShareOfLateRowsWarnsWithoutBursts(t *testing.T) {
 		equal(t, q.lossWarning(nil, losses) != "", fmt.Sprint(warns))
 	}
 }
+
+func TestStreamThatDropsEveryRecordIsReported(t *testing.T) {
+	for name, value := range map[string]string{"undecodable": `{"placed":true}`, "without its timestamp": `{"other":1}`} {
+		t.Run(name, func(t *testing.T) {
+			n := startNode(t, plentyOfMemory)
+			n.run(`CREATE STREAM s (placed BIGINT) WITH (KAFKA_TOPIC='s', VALUE_FORMAT='JSON', PARTITIONS=1, TIMESTAMP='placed');
+				CREATE STREAM copied AS SELECT * FROM s`)
+			n.produce("s", value, value)
+			n.run("FLUSH")
+			equal(t, n.writerOf("copied").Undecodable, "2")
+			n.run("RESUME " + n.writerOf("copied").ID)
+			equal(t, n.writerOf("copied").Undecodable, "0")
+		})
+	}
+}

@@ -152,7 +152,8 @@ type Query struct {
 	// the results, even if they are too few or too slightly late for a Warning. It and Hold come with a
 	// persistent query's Status.
 	LateRows int64
-	// Undecodable counts the records that could not be decoded since then, unless a dead-letter topic has them.
+	// Undecodable counts the records that could not be decoded or had a bad timestamp since then, unless a dead-letter
+	// topic has them.
 	Undecodable int64
 	// Hold is nil unless the query's results wait for a writer that keeps rows back.
 	Hold *Hold

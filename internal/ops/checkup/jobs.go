@@ -78,7 +78,8 @@ func (c *round) queryReaders() (found bool) {
 		}
 		o, in := jobObject(health.Query, q.Tenant, q.ID)
 		if q.Undecodable > 0 {
-			l := c.addLoss(health.ResultsWrong, o, q.Undecodable, "%s: results are missing, because %d of its records could not be decoded", q.ID+in, q.Undecodable)
+			l := c.addLoss(health.ResultsWrong, o, q.Undecodable, "%s: results are missing, because %d of its records could not be decoded or had a bad timestamp",
+				q.ID+in, q.Undecodable)
 			l.Cause, l.Ongoing, l.Check = health.Undecodable, true, "flows"
 		}
 		if found = true; q.State == sql.Failed || q.Status == nil || q.Status.Unknown > 0 || q.Status.Suspended != "" {

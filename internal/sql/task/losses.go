@@ -60,7 +60,8 @@ type Losses struct {
 	// These count exec.MergedPast and Placeholder.
 	Merged       int64 `json:"merged,omitempty"`
 	Placeholders int64 `json:"placeholders,omitempty"`
-	// Undecodable is 0 in a query with a dead-letter topic. Storing it needs member.UndecodableAccepted.
+	// Undecodable includes the records with a bad timestamp, and is 0 in a query with a dead-letter topic.
+	// Storing it needs member.UndecodableAccepted.
 	Undecodable int64 `json:"undecodable,omitempty"`
 }
 
@@ -93,7 +94,7 @@ func LossesOf(p *plan.Plan, s *job.Status) (sum Losses, err error) {
 			sum.Removed += counters[exec.Removed]
 		}
 		if p != nil && p.Settings.DeadLetterTopic == "" {
-			sum.Undecodable += counters[exec.Undecodable]
+			sum.Undecodable += counters[exec.Undecodable] + counters[exec.BadTimestamp]
 		}
 		if windows {
 			sum.Late += exec.LateRows(p, stage, &counters, &own)
