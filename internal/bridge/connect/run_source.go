@@ -15,6 +15,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/access"
+	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
@@ -43,6 +44,9 @@ func (r sourceRun) Emit(ctx context.Context, emitted *plugin.Record) error {
 		to, err = r.target(ctx, own.Topic)
 	}
 	if err == nil {
+		if own.Backdate != 0 && own.Timestamp == emitted.Timestamp {
+			r.backdate(own, to)
+		}
 		c, err = p.encode(ctx, own, &r.open)
 	}
 	if c.target = to; err == nil {
@@ -61,6 +65,21 @@ func (r sourceRun) Emit(ctx context.Context, emitted *plugin.Record) error {
 	}
 	return err
 }
+
+// backdate applies a record's Backdate, unless the clock was set back since then.
+func (r sourceRun) backdate(own *plugin.Record, to *target) {
+	t := r.task.service.broker.Jobs.Topic(to.id)
+	if by := own.Timestamp - own.Backdate; by > 0 && (t == nil || keepsOlder(t.Settings, by)) {
+		own.Timestamp = own.Backdate
+	}
+}
+
+// keepsOlder reports whether a topic's record may be older by some ms. Half of each limit remains for its readers.
+func keepsOlder(s *topic.Settings, by int64) bool {
+	return by <= s.TimestampBeforeMs/2 && (!s.Delete || s.RetentionMs < 0 || by <= s.RetentionMs/2)
+}
+
+func (r sourceRun) StoresLatest() bool { return r.task.service.broker.Has(member.ExactTables) }
 
 func (r sourceRun) PartitionedBySchema() bool {
 	last := &r.pipeline.record

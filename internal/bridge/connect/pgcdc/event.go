@@ -46,6 +46,8 @@ type origin struct {
 	// micros is the time of the commit or the snapshot.
 	micros          int64
 	lsn, lastCommit LSN
+	// backdate is the timestamp of a snapshot's records, and 0 in the stream.
+	backdate int64
 	// The other values are null where they do not apply.
 	snapshot, xid, name, nameLSN data.Value
 }
@@ -173,7 +175,7 @@ func (e *emitter) emit(ctx context.Context, topic string, key, value data.Datum,
 	}
 	e.emitted++
 	e.headers = append(e.headers[:0], headers...)
-	e.record = plugin.Record{Topic: topic, Timestamp: e.nanos / 1e6, Key: key, Value: value, Headers: e.headers}
+	e.record = plugin.Record{Topic: topic, Timestamp: e.nanos / 1e6, Backdate: e.backdate, Key: key, Value: value, Headers: e.headers}
 	err := e.task.Emit(ctx, &e.record)
 	if e.record.IsMessage {
 		e.messages++

@@ -38,6 +38,8 @@ type position struct {
 	history      history
 	// choice is connector.choice as of the last start.
 	choice uint64
+	// snapshotTime is the timestamp of the records of a snapshot in progress, in ms since 1970, or 0.
+	snapshotTime int64
 	// after is the last key of a snapshot in progress, and reading the fingerprint of its table and key.
 	reading    uint64
 	readingOID uint32
@@ -115,7 +117,7 @@ func (p *position) append(dst []byte) []byte {
 
 // readPosition returns the zero position for no bytes.
 func readPosition(b []byte) (p position, err error) {
-	if len(b) == 0 {
+	if p.snapshotTime, b = cutSnapshotTime(b); len(b) == 0 {
 		return p, nil
 	}
 	r := codec.NewReader(b)

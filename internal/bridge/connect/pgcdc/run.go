@@ -124,7 +124,7 @@ func (r *run) session(ctx context.Context, previous *run) (err error) {
 }
 
 func (r *run) advance() {
-	r.encoded = r.at.append(r.encoded[:0])
+	r.encoded = r.at.append(r.appendSnapshotTime(r.encoded[:0]))
 	r.task.Advance(r.encoded)
 }
 

@@ -56,6 +56,7 @@ type reading struct {
 func (r *run) readTables(ctx context.Context, tables []Table) error {
 	if len(tables) == 0 {
 		r.at.stopReading() // the interrupted table is no longer captured
+		r.at.snapshotTime = 0
 		return nil
 	}
 	r.show("starting a snapshot, which waits for the transactions that write to its tables")
@@ -71,8 +72,9 @@ func (r *run) readTables(ctx context.Context, tables []Table) error {
 			return err
 		}
 	}
-	r.origin = origin{micros: r.task.Now().UnixMicro(), lsn: r.at.lsn}
 	r.nanos = r.task.Now().UnixNano()
+	r.at.snapshotTime = cmp.Or(r.at.snapshotTime, r.nanos/1e6)
+	r.origin = origin{micros: r.nanos / 1e3, lsn: r.at.lsn, backdate: r.at.snapshotTime}
 	s := &snapshot{run: r, end: end}
 	readings := make([]*reading, len(tables))
 	for i, t := range tables {
@@ -187,6 +189,9 @@ func (s *snapshot) release(ctx context.Context, next *reading) error {
 		for _, i := range t.orderCells {
 			s.at.after = append(s.at.after, string(s.held[i].Text))
 		}
+	}
+	if next == nil {
+		s.at.snapshotTime = 0
 	}
 	s.advance()
 	if next != nil && s.task.Mono()-s.shown >= time.Second {

@@ -13,7 +13,10 @@ type Record struct {
 	Offset    int64
 	HasOffset bool
 	// Timestamp is in milliseconds since 1970. A source may leave it 0 for the current time.
-	Timestamp  int64
+	Timestamp int64
+	// Backdate is 0, or an earlier timestamp that a source prefers. It applies unless a transform changes Timestamp, or
+	// the topic would refuse or soon delete so old a record.
+	Backdate   int64
 	Key, Value data.Datum
 	// Headers that a sink receives are strings, or bytes if they are not UTF-8.
 	Headers []Header

@@ -1,0 +1,71 @@
+package postgres
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// execute runs statements of Polylog's SQL, and returns the warnings of the last.
+func (w *world) execute(script string) string {
+	w.Helper()
+	answers, err := w.server.SQL().Execute(script)
+	if w.check(err); len(answers) == 0 { // INSERT has no answer
+		return ""
+	}
+	return fmt.Sprint(answers[len(answers)-1].Warnings)
+}
+
+func (w *world) selects(query string, want ...string) {
+	w.Helper()
+	rows, err := w.server.SQL().Rows(query)
+	if w.check(err); fmt.Sprint(rows) != fmt.Sprint(want) {
+		w.Errorf("%s gives %s, want %s", query, rows, want)
+	}
+}
+
+func timestampsOf(records []*kgo.Record) map[int64]bool {
+	all := map[int64]bool{}
+	for _, r := range records {
+		all[r.Timestamp.UnixMilli()] = true
+	}
+	return all
+}
+
+// The snapshot reads the rides first, and is interrupted until their zones have a topic. The source has its default format.
+func TestTablesOfOneSnapshotJoin(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.sql("shop", `CREATE TABLE rides (id int PRIMARY KEY, zone int, began timestamp, fare numeric, tip numeric(6, 2));
+		INSERT INTO rides SELECT n, n, '2024-05-17 12:30:00.123456', 1.25, 0.5 FROM generate_series(1, 500) n;
+		CREATE TABLE zones (id int PRIMARY KEY); INSERT INTO zones SELECT generate_series(1, 500)`)
+	w.cli("", "topic create shop.public.rides")
+	w.must("PUT", "/source/config", w.source("shop", settings{"topic.creation.enable": "false"}))
+	w.awaitStatus("source", "does not exist: create it")
+	rides := w.awaitEvents("shop.public.rides", 500)
+	w.cli("", "topic create shop.public.zones")
+	first := timestampsOf(slices.Concat(rides, w.awaitEvents("shop.public.zones", 500)))
+	if len(first) != 1 {
+		t.Errorf("the snapshot has the timestamps %v", first)
+	}
+
+	w.execute(`CREATE STREAM rides (after STRUCT<zone INT, began TIMESTAMP, fare DECIMAL(10, 2), tip DECIMAL(6, 2)>)
+		WITH (KAFKA_TOPIC='shop.public.rides', VALUE_FORMAT='JSON')`)
+	w.execute("CREATE TABLE zones (k STRUCT<id INT> PRIMARY KEY, op STRING) WITH (KAFKA_TOPIC='shop.public.zones', FORMAT='JSON')")
+	w.execute(`CREATE STREAM joined WITH (KEY_FORMAT='JSON') AS SELECT k, after->began AS began, after->fare + after->tip AS paid
+		FROM rides JOIN zones ON STRUCT(id := after->zone) = zones.k; FLUSH`)
+	w.selects("SELECT began, COUNT(*), SUM(paid) FROM joined GROUP BY began", `["2024-05-17T12:30:00.123",500,875.00]`)
+
+	// Changes and later snapshots have their own times.
+	w.awaitStatus("source", "streaming")
+	w.sql("shop", "INSERT INTO zones VALUES (501)")
+	w.awaitEvents("shop.public.zones", 501)
+	w.cli("", "connector snapshot source public.zones")
+	for _, r := range w.awaitEvents("shop.public.zones", 1002)[500:] {
+		if first[r.Timestamp.UnixMilli()] {
+			t.Fatalf("the record at offset %d has the timestamp of the first snapshot", r.Offset)
+		}
+	}
+}
