@@ -15,6 +15,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/bridge/connect/webhook"
 	"github.com/polylog-mq/polylog/internal/lib/clock"
 	"github.com/polylog-mq/polylog/internal/server/config"
+	"github.com/polylog-mq/polylog/internal/sql"
 	"github.com/polylog-mq/polylog/internal/web"
 )
 
@@ -44,7 +45,7 @@ func (s *Server) prepareConnectors() {
 	c.Service = connect.New(connect.Options{
 		Broker: s.Broker(), Clock: s.opts.Clock, Scheduler: clock.Goroutines{}, Logger: s.log, Budget: s.jobMemory.Transfers,
 		Classes:    []*plugin.Class{pgcdc.Class(nil), pgsink.Class(nil), s3sink.Class(), httpsink.Class(), httpsink.ConfluentClass(), webhook.Class()},
-		Transforms: debezium.Transforms(), Secrets: s.connectorSecrets(),
+		Transforms: debezium.Transforms(), Secrets: s.connectorSecrets(), KeyWindows: sql.KeyWindows,
 		Dial: s.Egress().DialContext, Through: s.Egress().Through, NodeCredentials: settings.NodeCredentials, Version: s.opts.Version,
 		SpoolDir: func() (_ string, err error) {
 			c.mu.Lock()

@@ -69,3 +69,38 @@ func TestTablesOfOneSnapshotJoin(t *testing.T) {
 		}
 	}
 }
+
+// plainJSON has the settings of a sink for what a query writes by default.
+func plainJSON(table string) settings {
+	return settings{"table.name.format": table, "key.converter": "org.apache.kafka.connect.storage.StringConverter", "value.converter.schemas.enable": "false"}
+}
+
+func TestWindowedTablesAreWritten(t *testing.T) {
+	t.Parallel()
+	const (
+		avro    = "io.confluent.connect.avro.AvroConverter"
+		minutes = " FROM clicks WINDOW TUMBLING (SIZE 1 MINUTE) GROUP BY "
+		click   = "INSERT INTO clicks (ROWTIME, page, who) VALUES (%d, 'a', 7);"
+	)
+	w := newWorld(t)
+	w.execute(`CREATE STREAM clicks (page STRING, who INT) WITH (KAFKA_TOPIC='clicks', PARTITIONS=1, VALUE_FORMAT='JSON', RETENTION_MS=-1);
+		CREATE TABLE typed WITH (FORMAT='AVRO') AS SELECT page, who, COUNT(*) AS n` + minutes + `page, who;
+		CREATE TABLE plain WITH (KEY_FORMAT='JSON') AS SELECT page, COUNT(*) AS n` + minutes + `page;
+		CREATE TABLE visits AS SELECT page, COUNT(*) AS n FROM clicks WINDOW SESSION (45 SECONDS) GROUP BY page;` +
+		fmt.Sprintf(click+click+"FLUSH", 1000, 61_000))
+	w.sql("copy", `CREATE TABLE plain (page text, windowstart timestamp, windowend timestamp, n int, PRIMARY KEY (page, windowstart, windowend));
+		CREATE TABLE visits (url text, windowstart bigint, windowend bigint, n int, PRIMARY KEY (url, windowstart, windowend))`)
+	plain, visits := plainJSON("plain"), plainJSON("visits")
+	plain["key.converter"], plain["key.converter.schemas.enable"] = "org.apache.kafka.connect.json.JsonConverter", "false"
+	visits["primary.key.fields"] = "url"
+	w.must("PUT", "/typed/config", w.sink("TYPED", settings{"table.name.format": "typed", "auto.create": "true", "key.converter": avro, "value.converter": avro}))
+	w.must("PUT", "/plain/config", w.sink("PLAIN", plain))
+	w.must("PUT", "/visits/config", w.sink("VISITS", visits))
+	w.awaitRows("copy", "TABLE visits ORDER BY 2", "a|1000|1000|1\na|61000|61000|1")
+
+	w.execute(fmt.Sprintf(click, 31_000)) // which merges the sessions
+	w.awaitRows("copy", "TABLE visits", "a|1000|61000|3")
+	const want = "a|00:00:00|00:01:00|2\na|00:01:00|00:02:00|1"
+	w.awaitRows("copy", "SELECT page, windowstart::time, windowend::time, n FROM typed WHERE who = 7 ORDER BY 2", want)
+	w.awaitRows("copy", "SELECT page, windowstart::time, windowend::time, n FROM plain ORDER BY 2", want)
+}

@@ -26,6 +26,7 @@ type pipeline struct {
 	record plugin.Record
 	// tolerant is errors.tolerance=all.
 	tolerant bool
+	windows  keyWindows
 }
 
 type converter struct {
@@ -129,8 +130,14 @@ func (p *pipeline) decode(r *plugin.SinkRecord, raw *record.Record, topic string
 	}
 	r.Record = plugin.Record{
 		Topic: topic, Partition: partition, HasPartition: true, Offset: int64(raw.Offset), HasOffset: true, Timestamp: raw.Timestamp,
-		Key: get(p.key, "key", raw.Key), Value: get(p.value, "value", raw.Value),
 	}
+	window, found := p.windows.byTopic[topic]
+	if r.Windowed = found && raw.Key != nil; r.Windowed {
+		r.Key, err = p.decodeWindowed(window, topic, raw)
+	} else {
+		r.Key = get(p.key, "key", raw.Key)
+	}
+	r.Value = get(p.value, "value", raw.Value)
 	if n := raw.Headers.Len(); n > 0 {
 		r.Headers = slices.Grow(r.Headers, n)
 		for name, value := range raw.Headers.All() {

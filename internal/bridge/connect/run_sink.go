@@ -116,6 +116,7 @@ func (s *sinkRun) Poll(ctx context.Context, limit int, wait time.Duration) ([]pl
 // decode returns the records that the connector receives, and whether others were rejected. It returns an
 // error only for the first record, so that the connector can write all records before a bad one.
 func (s *sinkRun) decode() (kept []plugin.SinkRecord, rejected bool, _ error) {
+	s.findWindows()
 	kept = s.records[:0]
 	for i := range s.records {
 		r := &s.records[i]

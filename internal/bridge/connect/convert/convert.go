@@ -162,3 +162,9 @@ func NamesSchema(c Converter) bool {
 	}
 	return false
 }
+
+// KeepsBytes reports whether a converter passes bytes on as they are.
+func KeepsBytes(c Converter) bool {
+	_, is := c.(bytesConverter)
+	return is
+}

@@ -120,6 +120,8 @@ func (w *writer) appendKey(fields []field, r *plugin.SinkRecord, row data.Datum)
 		} else if kind != data.KindNull {
 			fields = append(fields, field{w.keyFields[0], from, true})
 		}
+	case r.Windowed && w.keyMode == "record_key":
+		fields = w.appendWindowedKey(fields, from)
 	case w.keyFields == nil:
 		eachField(from, func(name string, value data.Datum) { fields = append(fields, field{name, value, true}) })
 	default:
@@ -132,6 +134,37 @@ func (w *writer) appendKey(fields []field, r *plugin.SinkRecord, row data.Datum)
 		return nil, badRecord{fmt.Errorf("primary.key.mode is %s, but the key or one of its fields is missing", w.keyMode)}
 	}
 	return fields, nil
+}
+
+// appendWindowedKey appends the fields of a key with a window. The bounds are always among them, or the windows of a key
+// would overwrite each other. primary.key.fields chooses among the others, and can name the only one.
+func (w *writer) appendWindowedKey(fields []field, key data.Datum) []field {
+	isBound := func(name string) bool {
+		return strings.EqualFold(name, plugin.WindowStart) || strings.EqualFold(name, plugin.WindowEnd)
+	}
+	var room [2]field
+	bounds, first := room[:0], len(fields)
+	eachField(key, func(name string, value data.Datum) {
+		if !isBound(name) {
+			fields = append(fields, field{name, value, true})
+			return
+		}
+		if value.Schema == nil {
+			value.Schema = plugin.WindowBound
+		}
+		bounds = append(bounds, field{name, value, true})
+	})
+	switch names := slices.DeleteFunc(slices.Clone(w.keyFields), isBound); {
+	case len(names) == 1 && len(fields) == first+1:
+		fields[first].name = names[0]
+	case len(names) > 0:
+		fields = fields[:first]
+		for _, name := range names {
+			value, _ := key.Field(name)
+			fields = append(fields, field{name, value, true})
+		}
+	}
+	return append(fields, bounds...)
 }
 
 // eachField visits the fields of a struct or the entries of a map, and returns false for other values.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/bridge/connect/data"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
@@ -86,6 +87,8 @@ type SinkRecord struct {
 	// Legacy says that an earlier release may have delivered the record. What the outside system
 	// gets for it must then not depend on its fingerprint.
 	Legacy bool
+	// Windowed says that Key got the fields WindowStart and WindowEnd before the transforms.
+	Windowed bool
 }
 
 // SinkTask gives a sink its records. Reading does not move the position: only Advance does. The
@@ -134,3 +137,17 @@ type SinkTask interface {
 	// connector. A sink that keeps its offsets outside must Commit before it moves them past the record.
 	Reject(r *SinkRecord, cause error) error
 }
+
+// KeyWindow describes the keys of a topic that a SQL query writes.
+type KeyWindow struct {
+	// Cut splits a key into the key proper and the bounds of its window, in ms since 1970. It is nil without windows.
+	Cut func(whole []byte) (key []byte, start, end int64, err error)
+	// Column names a key that is a single value.
+	Column string
+}
+
+// The fields that a windowed key gets after its own. They are the names of the bounds in SQL.
+const WindowStart, WindowEnd = "WINDOWSTART", "WINDOWEND"
+
+// WindowBound is the schema of those fields.
+var WindowBound = &data.Schema{Type: data.TypeInt64, Name: data.TimestampName, Version: 1}

@@ -1,0 +1,97 @@
+package connect
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/polylog-mq/polylog/internal/bridge/connect/convert"
+	"github.com/polylog-mq/polylog/internal/bridge/connect/data"
+	"github.com/polylog-mq/polylog/internal/bridge/connect/plugin"
+	"github.com/polylog-mq/polylog/internal/record"
+)
+
+// A SQL query with windows appends a window's bounds to each key, in binary. No converter reads that, so a sink converts
+// the key proper, and adds the bounds as fields. A sink that asks for the key's bytes gets them whole.
+
+// keyWindows is the part of a sink's pipeline that knows such topics.
+type keyWindows struct {
+	// byTopic is as of the revision of the tenant's streams and tables. It keeps those that were dropped, since
+	// their records may still be unread.
+	byTopic  map[string]plugin.KeyWindow
+	revision uint64
+	// schemas has the results of withBounds.
+	schemas map[namedSchema]*data.Schema
+}
+
+type namedSchema struct {
+	schema *data.Schema
+	column string
+}
+
+// findWindows brings the pipeline's windows up to date.
+func (s *sinkRun) findWindows() {
+	w, find, tenant := &s.pipeline.windows, s.task.service.opts.KeyWindows, s.task.job.Tenant
+	relations := s.task.service.broker.Metadata.Jobs().Relations
+	if find == nil || relations.Revision(tenant) == w.revision || convert.KeepsBytes(s.pipeline.key.Converter) {
+		return
+	}
+	if w.revision = relations.Revision(tenant); w.byTopic == nil {
+		w.byTopic = map[string]plugin.KeyWindow{}
+	}
+	maps.Copy(w.byTopic, find(relations.All(tenant)))
+	maps.DeleteFunc(w.byTopic, func(topic string, window plugin.KeyWindow) bool {
+		return window.Cut == nil || !slices.ContainsFunc(s.partitions, func(p plugin.Partition) bool { return p.Topic == topic })
+	})
+	w.schemas = map[namedSchema]*data.Schema{}
+}
+
+// decodeWindowed converts a key that ends with a window. The result is a struct, or a map if the key has no schema.
+func (p *pipeline) decodeWindowed(window plugin.KeyWindow, topic string, raw *record.Record) (key data.Datum, _ error) {
+	proper, start, end, err := window.Cut(raw.Key)
+	if err == nil {
+		key, err = p.key.Decode(topic, proper, raw.Headers, &p.arena)
+	}
+	if err != nil {
+		return key, p.key.blame("key", err)
+	}
+	join := func(own []data.Value, bounds ...data.Value) []data.Value {
+		all := p.arena.Values(len(own) + len(bounds))
+		copy(all[copy(all, own):], bounds)
+		return all
+	}
+	own, kind := key.Value.Items(), key.Value.Kind()
+	if key.Schema == nil {
+		if kind != data.KindMap {
+			own = []data.Value{data.String(window.Column), key.Value}
+		}
+		return data.Datum{Value: data.Map(join(own, data.String(plugin.WindowStart), data.Int(start), data.String(plugin.WindowEnd), data.Int(end)))}, nil
+	}
+	if kind != data.KindStruct {
+		own = []data.Value{key.Value}
+	}
+	if key.Value.IsNull() { // a query writes no such key
+		return key, nil
+	}
+	return data.Datum{Schema: p.windows.withBounds(key.Schema, window.Column), Value: data.Struct(join(own, data.Int(start), data.Int(end)))}, nil
+}
+
+// withBounds returns the schema of a windowed key. Sinks compare schemas by their addresses.
+func (w *keyWindows) withBounds(key *data.Schema, column string) *data.Schema {
+	s := w.schemas[namedSchema{key, column}]
+	if s != nil {
+		return s
+	}
+	s = &data.Schema{Type: data.TypeStruct, Fields: []data.Field{{Name: column, Schema: key}}}
+	if key.Type == data.TypeStruct {
+		s.Name, s.Fields = key.Name, slices.Clone(key.Fields)
+	}
+	s.Fields = append(s.Fields, data.Field{Name: plugin.WindowStart, Schema: plugin.WindowBound}, data.Field{Name: plugin.WindowEnd, Schema: plugin.WindowBound})
+	if len(w.schemas) == keptWindowSchemas {
+		clear(w.schemas)
+	}
+	w.schemas[namedSchema{key, column}] = s
+	return s
+}
+
+// keptWindowSchemas bounds keyWindows.schemas.
+const keptWindowSchemas = 4096
