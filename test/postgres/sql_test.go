@@ -104,3 +104,40 @@ func TestWindowedTablesAreWritten(t *testing.T) {
 	w.awaitRows("copy", "SELECT page, windowstart::time, windowend::time, n FROM typed WHERE who = 7 ORDER BY 2", want)
 	w.awaitRows("copy", "SELECT page, windowstart::time, windowend::time, n FROM plain ORDER BY 2", want)
 }
+
+func TestSinkReportsATableThatIsCreatedAgain(t *testing.T) {
+	t.Parallel()
+	const (
+		create  = "CREATE TABLE totals AS SELECT page, COUNT(*) AS n FROM clicks WHERE page <> '%s' GROUP BY page; FLUSH"
+		warning = "was created again"
+	)
+	w := newWorld(t)
+	w.sql("copy", "CREATE TABLE totals (page text PRIMARY KEY, n int)")
+	w.execute(`CREATE STREAM clicks (page STRING) WITH (KAFKA_TOPIC='clicks', PARTITIONS=1, VALUE_FORMAT='JSON');
+		INSERT INTO clicks VALUES ('a'); INSERT INTO clicks VALUES ('b');` + fmt.Sprintf(create, "b"))
+	config := plainJSON("totals")
+	config["primary.key.fields"] = "page"
+	w.must("PUT", "/sink/config", w.sink("TOTALS", config))
+	awaitHealthy := func(rows string) {
+		t.Helper()
+		w.awaitRows("copy", "TABLE totals", rows)
+		w.awaitStatus("sink", `"lag":0`)
+		w.awaitStatus("sink", `"healthy":true`)
+	}
+	awaitHealthy("a|1")
+
+	for _, c := range []struct{ drop, without, left string }{{"DROP TABLE totals", "a", "b|1"}, {"DROP TABLE totals DELETE TOPIC", "b", "a|1"}} {
+		w.execute(c.drop + ";" + fmt.Sprintf(create, c.without))
+		w.awaitRows("copy", "TABLE totals ORDER BY 1", "a|1\nb|1")
+		w.awaitStatus("sink", warning)
+		w.cli("", "connector restart sink")
+		w.awaitStatus("sink", warning)
+
+		// The advice ends the warning.
+		w.cli("", "connector stop sink")
+		w.sql("copy", "TRUNCATE totals")
+		w.cli("", "connector offsets sink --reset")
+		w.cli("", "connector resume sink")
+		awaitHealthy(c.left)
+	}
+}

@@ -12,12 +12,20 @@ import (
 	jobstate "github.com/polylog-mq/polylog/internal/state/job"
 )
 
-// This file implements plugin.OrderingTask. No position moves between tasks: the sink keeps its offsets in the
+// This file implements plugin.OrderingTask and CopyingTask. No position moves between tasks: the sink keeps its offsets in the
 // outside system, which also fences the partitions' former readers.
 
 func (s *sinkRun) Behind(input int) (behind bool) {
 	s.withPoll(func(p *poll) { behind = p.behind[input] })
 	return behind
+}
+
+func (s *sinkRun) ClearedBelow(input int) (offset int64) {
+	if t := s.task.service.broker.Jobs.Topic(s.task.inputs[input].key.Topic); t == nil || !t.Settings.Compact || t.Settings.Delete {
+		return -1
+	}
+	s.withPoll(func(p *poll) { offset = p.starts[input] })
+	return offset
 }
 
 func (s *sinkRun) Warn(problem error) {

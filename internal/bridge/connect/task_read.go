@@ -57,6 +57,8 @@ type poll struct {
 	// had records from next on at the latest step.
 	next           []int64
 	paused, behind []bool
+	// starts has the log start offsets at that step.
+	starts []int64
 	// limit is the number of records that are wanted, and 0 while there is no request.
 	limit int
 	// tried is set once a step has seen the request, and moved if it has changed next.
@@ -105,6 +107,7 @@ func (t *task) openInputs() error {
 	})
 	p.inputs = append(positions, former...)
 	t.shared.poll.paused, t.shared.poll.behind = make([]bool, len(own)), make([]bool, len(own))
+	t.shared.poll.starts = make([]int64, len(own))
 	return nil
 }
 
@@ -185,6 +188,7 @@ func (t *task) serveInputs(budget job.Budget) (unread bool, _ error) {
 	for i, in := range t.inputs {
 		waits := p.next[i] < int64(in.log.End())
 		unread, p.behind[i] = unread || waits, waits && !in.gated
+		p.starts[i] = int64(in.log.Start())
 	}
 	return unread, nil
 }

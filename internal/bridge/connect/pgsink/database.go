@@ -16,7 +16,8 @@ type Database interface {
 	// Offsets returns the stored positions of partitions. A partition without one gets its Offset. It waits
 	// for the transactions that are moving them.
 	Offsets(ctx context.Context, owner string, partitions []plugin.Partition) (Offsets, error)
-	// SetOffsets replaces stored offsets, and deletes those whose Offset is negative.
+	// SetOffsets replaces stored offsets, and deletes those whose Offset is negative. It forgets the earlier topics
+	// of their names.
 	SetOffsets(ctx context.Context, owner string, partitions []plugin.Partition) error
 	// Describe returns a table, or nil if it does not exist.
 	Describe(ctx context.Context, name Name) (*Table, error)
@@ -98,6 +99,8 @@ type NewColumn struct {
 type Offsets struct {
 	// Rows has, for each partition, its own row. A mirror without one has the rows of its topic's name instead.
 	Rows [][]OffsetRow
+	// Replaced lists the partitions that are the first of a topic whose name the sink has read under another id.
+	Replaced []int
 	// Warning is empty unless the table cannot keep fingerprints.
 	Warning string
 }

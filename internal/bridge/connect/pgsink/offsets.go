@@ -42,6 +42,7 @@ func (w *writer) openPositions(ctx context.Context) error {
 		w.task.SeekTo(input, at.Offset)
 		w.task.Advance(input, at.Offset)
 	}
+	w.openCopies(found.Replaced)
 	return nil
 }
 

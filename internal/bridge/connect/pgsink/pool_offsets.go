@@ -106,12 +106,35 @@ func (p *pool) addFirstCounts(ctx context.Context, conn *postgres.Conn, owner st
 	return err
 }
 
+// whereEarlier selects the rows of the topics that had a topic's name before it. A mirror continues such a row.
+const whereEarlier = " WHERE connector = $1 AND topic_id <> $2 AND topic = $3"
+
+// findReplaced returns Offsets.Replaced.
+func (p *pool) findReplaced(ctx context.Context, conn *postgres.Conn, owner string, partitions []plugin.Partition) (replaced []int, _ error) {
+	for i, partition := range partitions {
+		if partition.Number != 0 || partition.Mirrored {
+			continue
+		}
+		rows, err := conn.Query(ctx, "SELECT 1 FROM "+p.offsets.sql()+whereEarlier+" AND next_offset > 0", owner, uuid.UUID(partition.TopicID), partition.Topic)
+		if err != nil {
+			return nil, err
+		}
+		if len(rows) > 0 {
+			replaced = append(replaced, i)
+		}
+	}
+	return replaced, nil
+}
+
 // Offsets implements Database.
 func (p *pool) Offsets(ctx context.Context, owner string, partitions []plugin.Partition) (Offsets, error) {
 	found := Offsets{Rows: make([][]OffsetRow, len(partitions))}
 	err := p.withOffsets(ctx, func(conn *postgres.Conn) (err error) {
 		for i := 0; i < len(partitions) && err == nil; i++ {
 			found.Rows[i], err = p.openRows(ctx, conn, owner, &partitions[i])
+		}
+		if err == nil {
+			found.Replaced, err = p.findReplaced(ctx, conn, owner, partitions)
 		}
 		if err != nil {
 			return err
@@ -147,6 +170,9 @@ func (p *pool) setOffset(ctx context.Context, conn *postgres.Conn, owner string,
 	}
 	for i := 0; i < len(rows) && err == nil; i++ {
 		_, err = conn.Query(ctx, "DELETE FROM "+p.offsets.sql()+whereOffset, owner, uuid.UUID(rows[i].TopicID), partition.Number)
+	}
+	if err == nil && !partition.Mirrored {
+		_, err = conn.Query(ctx, "DELETE FROM "+p.offsets.sql()+whereEarlier, owner, uuid.UUID(partition.TopicID), partition.Topic)
 	}
 	if err != nil || partition.Offset < 0 {
 		return err

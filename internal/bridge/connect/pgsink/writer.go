@@ -27,6 +27,9 @@ type writer struct {
 	stored []plugin.Position
 	// firstCounts has each partition's OffsetRow.FirstCount, or else its present Count.
 	firstCounts []int32
+	// copies has each partition's state. It is nil unless the sink deletes.
+	copies  []copyState
+	copying plugin.CopyingTask
 
 	tables  map[Name]*Table
 	layouts map[route][]*layout
@@ -64,6 +67,7 @@ func (w *writer) writeAll(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+		w.checkCleared()
 		w.arena.Reset()
 		w.cells = w.cells[:0]
 		w.batch, err = w.translate(ctx, records, w.batch[:0])

@@ -50,6 +50,15 @@ type OrderingTask interface {
 	Behind(input int) bool
 }
 
+// CopyingTask is the SinkTask of a class with Orders, for a sink that keeps a copy of each key's row.
+type CopyingTask interface {
+	// Warn is that of OrderingTask.
+	Warn(problem error)
+	// ClearedBelow returns a partition's log start offset as of the last Poll or later, or -1 unless its topic is only
+	// compacted. Such a topic loses its first records only if its table is created again.
+	ClearedBelow(input int) int64
+}
+
 // RepairableError is a cause for SinkTask.Reject that says how to get the record written. The connector's failure
 // then does not advise skipping it.
 type RepairableError struct{ Err error }
