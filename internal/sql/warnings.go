@@ -45,6 +45,24 @@ func (c *caller) compactionWarnings(d *definitions, topic string) []string {
 		"partition back. To keep them, have a user who may write to the topic declare a table over it.", syntax.QuoteString(topic))}
 }
 
+// captureWarnings returns a warning if a table is declared over a topic of change events, or else nil.
+func (c *caller) captureWarnings(ctx context.Context, topic string) []string {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	opts := &c.engine.opts
+	defer opts.Clock.AfterFunc(statusTimeout, cancel).Stop()
+	t := c.engine.broker.Metadata.TopicOf(c.tenant, topic)
+	if t == nil || opts.HasChangeEvents == nil || !opts.HasChangeEvents(ctx, c.tenant, topic) {
+		return nil
+	}
+	retention := "Its retention keeps each row's last event, but an"
+	if s := t.Settings; s.Delete && (s.RetentionMs >= 0 || s.RetentionBytes >= 0) {
+		retention = "Its retention removes the rows that have not changed for long, unless you set cleanup.policy=compact. An"
+	}
+	return []string{fmt.Sprintf("The topic %s has the change events of a PostgreSQL table, so a table over it can come to differ from that one. %s UPDATE "+
+		"replaces the large values that it leaves unchanged by a placeholder, unless that table has REPLICA IDENTITY FULL.", syntax.QuoteString(topic), retention)}
+}
+
 // alterHint ends a warning with the command that changes a topic's settings.
 func alterHint(t *shard.Topic, settings ...string) string {
 	if t.Definition != nil {
@@ -164,8 +182,15 @@ func (c *change) warnings(ctx context.Context) []string {
 		}
 		return append(warnings, c.chainWarnings(ctx, c.known, p.Plan)...)
 	}
-	if r := p.Relation; r != nil && r.Table && !slices.ContainsFunc(p.CreateTopics, func(t plan.Topic) bool { return t.Name == r.Topic }) {
-		return slices.Concat(p.Warnings, c.tombstoneWarnings(c.known, r.Name, r.Topic), c.compactionWarnings(c.engine.definitions(c.tenant), r.Topic))
+	r, warnings := p.Relation, p.Warnings
+	if r == nil || !r.Table {
+		return warnings
 	}
-	return p.Warnings
+	if c.known.relation(r.Name) == nil {
+		warnings = slices.Concat(warnings, c.captureWarnings(ctx, r.Topic))
+	}
+	if !slices.ContainsFunc(p.CreateTopics, func(t plan.Topic) bool { return t.Name == r.Topic }) {
+		return slices.Concat(warnings, c.tombstoneWarnings(c.known, r.Name, r.Topic), c.compactionWarnings(c.engine.definitions(c.tenant), r.Topic))
+	}
+	return warnings
 }

@@ -3,6 +3,7 @@ package postgres
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -139,5 +140,38 @@ func TestSinkReportsATableThatIsCreatedAgain(t *testing.T) {
 		w.cli("", "connector offsets sink --reset")
 		w.cli("", "connector resume sink")
 		awaitHealthy(c.left)
+	}
+}
+
+func TestTableOverChangeEventsWarns(t *testing.T) {
+	t.Parallel()
+	const declare = "CREATE TABLE %s (k STRUCT<id INT> PRIMARY KEY, after STRUCT<v INT, doc STRING>) WITH (KAFKA_TOPIC='%s', FORMAT='JSON'%s)"
+	w := newWorld(t)
+	w.createTables("docs", "moved")
+	w.sql("shop", "ALTER TABLE docs ADD doc jsonb; UPDATE docs SET doc = (SELECT jsonb_agg(md5(n::text)) FROM generate_series(1, 1000) n)")
+	w.must("PUT", "/source/config", w.source("shop", settings{
+		"transforms": "move", "transforms.move.type": "RegexRouter", "transforms.move.regex": `.*\.(moved)`, "transforms.move.replacement": "$1",
+	}))
+	w.awaitEvents("^moved$", 1)
+	w.awaitStatus("source", "streaming")
+	for _, c := range []struct{ table, topic, with, want string }{
+		{"docs", "shop.public.docs", "", "retention removes the rows"},
+		{"moved", "moved", "", "large values"},
+		{"future", "shop.public.future", ", PARTITIONS=1", "retention keeps"},
+		{"other", "shop.other", ", PARTITIONS=1", "[]"},
+	} {
+		got := w.execute(fmt.Sprintf(declare, c.table, c.topic, c.with))
+		if !strings.Contains(got, c.want) || strings.Count(got, "{") > 1 {
+			t.Errorf("the warnings of %s are %s, want one with %q", c.table, got, c.want)
+		}
+	}
+
+	// What it warns of is reported when it happens.
+	w.execute("CREATE TABLE lists AS SELECT k, after->v AS v FROM docs WHERE after->doc LIKE '[%'")
+	w.sql("shop", "UPDATE docs SET v = 1")
+	w.awaitEvents("shop.public.docs", 2)
+	w.execute("FLUSH")
+	if out, errs, code := w.server.CLI("", "check", "queries"); code == 0 || !strings.Contains(out+errs, "placeholder of a large value") {
+		t.Errorf("the check ends with %d: %s%s", code, out, errs)
 	}
 }
