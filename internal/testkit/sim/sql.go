@@ -31,9 +31,18 @@ func (w *world) makeSQLActors() {
 	}
 	queries := sqlQueries()
 	for i := range 3 {
-		w.startQueries(queries[(3*int(w.o.Seed%1000)+i)%len(queries)])
+		q := queries[(3*int(w.o.Seed%1000)+i)%len(queries)]
+		if q.merges = mergesChanges(w.o.Seed); q.merges && q.sink == "TABLE" && !q.windowed { // a final window has one change
+			q.final = true
+		}
+		w.startQueries(q)
 	}
 }
+
+// mergesChanges reports whether a seed's queries have the default of cache.max.bytes.buffering, and not 0.
+func mergesChanges(seed uint64) bool { return seed%3 == 0 }
+
+const everyChange = "SET 'cache.max.bytes.buffering'='0';"
 
 // startQueries starts a client for each query, and makes a local store fail now and then.
 func (w *world) startQueries(queries ...sqlQuery) {
@@ -54,7 +63,10 @@ func (w *world) startQueries(queries ...sqlQuery) {
 func (q sqlQuery) jobPlan(w *world) *jobPlan {
 	j := &jobPlan{name: q.name, sources: len(q.sources), backfill: q.backfill, input: q.input, verify: q.verifier()}
 	sandbox := local.NewSandbox(0, local.Tuning{})
-	script := `SET 'auto.offset.reset'='earliest'; SET 'cache.max.bytes.buffering'='0'; SET 'polylog.idle.ms'='86400000';`
+	script := `SET 'auto.offset.reset'='earliest'; SET 'polylog.idle.ms'='86400000';`
+	if !q.merges {
+		script += everyChange
+	}
 	addTopic := func(name string, partitions int) string {
 		name = q.name + "-" + name
 		j.topics = append(j.topics, metadata.NewTopic{Name: name, Partitions: int32(partitions), Replication: -1, Config: w.jobTopicConfig()})

@@ -60,6 +60,7 @@ type chainBatch struct {
 func (w *world) startChain(seed uint64) {
 	rng := rand.New(rand.NewPCG(seed, 0xc4a1))
 	c := &chainClient{chain: randomChain(rng), sequences: map[[2]int]int32{}}
+	c.chain.merges = mergesChanges(seed)
 	c.w, c.plan = w, &jobPlan{name: "chain", sources: len(chainSources), verify: c.chain.verify}
 	if err := c.planQueries(rng); err != nil {
 		w.fail("planning a chain: %v", err)
@@ -111,11 +112,11 @@ func (c *chainClient) planQueries(rng *rand.Rand) error {
 		if l.mayIdle && !c.chain.skewed {
 			idle = []time.Duration{300 * time.Millisecond, 2 * time.Second, 5 * time.Second}[rng.IntN(3)]
 		}
-		buffering := 1
-		if isTable(l.sink) { // a join needs every change of its table
-			buffering = 0
+		statement := l.statement()
+		if isTable(l.sink) && !c.chain.merges { // a join needs every change of its table
+			statement = everyChange + statement + "UNSET 'cache.max.bytes.buffering';"
 		}
-		script = append(script, fmt.Sprintf("SET 'polylog.idle.ms'='%d'; SET 'cache.max.bytes.buffering'='%d'; %s", idle.Milliseconds(), buffering, l.statement()))
+		script = append(script, fmt.Sprintf("SET 'polylog.idle.ms'='%d'; %s", idle.Milliseconds(), statement))
 		c.w.note("chain: %s", script[len(script)-1])
 	}
 	_, err := sandbox.Execute(strings.Join(script, "\n"))
@@ -269,10 +270,35 @@ func (c *chainClient) flushNext(p *process, done func()) {
 	c.refuteFailure(p)
 	p.broker.Metadata.ChangeJob(nil, &jobstate.SetPaused{ID: c.id}, func(*job.Job, error) {
 		p.jobs.Flush(c.ids[number], func(err error) {
-			if err == nil && !p.over() {
-				c.flushed = max(c.flushed, number+1)
+			if err != nil {
+				done()
+				return
 			}
-			done()
+			c.readReports(p, number, func(err error) {
+				if err == nil && !p.over() {
+					c.flushed = max(c.flushed, number+1)
+				}
+				done()
+			})
 		})
+	})
+}
+
+// readReports notes whether a flushed query reports that a join may have missed a past row of a table that merges changes.
+func (c *chainClient) readReports(p *process, number int, done func(error)) {
+	if !c.chain.merges {
+		done(nil)
+		return
+	}
+	p.jobs.Status(c.ids[number], func(s *job.Status, err error) {
+		var l task.Losses
+		if err == nil {
+			l, err = task.LossesOf(c.queries[number].Plan, s)
+		}
+		if err == nil && !p.over() && l.Merged+l.Unordered+l.SlightlyUnordered > 0 {
+			c.w.note("chain: link-%d reports %+v", number, l)
+			c.chain.reported = true
+		}
+		done(err)
 	})
 }

@@ -17,6 +17,8 @@ type chain struct {
 	links []chainLink
 	// skewed means that only each source partition is in the order of time. Otherwise all records are.
 	skewed bool
+	// merges means that the tables merge changes. The result may then be wrong, but only if a query has reported that.
+	merges, reported bool
 }
 
 // chainLink is one query of a chain.
@@ -106,6 +108,9 @@ func runningCounts(records []sqlnaive.Record) (changes []sqlnaive.Record) {
 
 // verify implements jobPlan.verify. The last sink follows the sources.
 func (c *chain) verify(topics []topicRecords) error {
+	if c.reported {
+		return nil
+	}
 	relations := map[string][][]sqlnaive.Record{}
 	put := func(name string, records []sqlnaive.Record) { // in one sorted partition, where none is late
 		records = append(records, slices.Concat(relations[name]...)...)

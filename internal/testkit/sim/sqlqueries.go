@@ -28,6 +28,8 @@ type sqlQuery struct {
 	key func(rng *rand.Rand) int
 	// final means that only the last record of each key in the sink is promised, and not every record.
 	final, windowed bool
+	// merges means that the query has the default of cache.max.bytes.buffering.
+	merges bool
 }
 
 // Event time advances by rowInterval with each record, and windows last windowSize, in ms.
