@@ -60,7 +60,8 @@ func (c *caller) captureWarnings(ctx context.Context, topic string) []string {
 		retention = "Its retention removes the rows that have not changed for long, unless you set cleanup.policy=compact. An"
 	}
 	return []string{fmt.Sprintf("The topic %s has the change events of a PostgreSQL table, so a table over it can come to differ from that one. %s UPDATE "+
-		"replaces the large values that it leaves unchanged by a placeholder, unless that table has REPLICA IDENTITY FULL.", syntax.QuoteString(topic), retention)}
+		"replaces the large values that it leaves unchanged by a placeholder, unless that table has REPLICA IDENTITY FULL. For a table that "+
+		"stays equal to it, use CREATE TABLE ... FROM CONNECTOR.", syntax.QuoteString(topic), retention)}
 }
 
 // alterHint ends a warning with the command that changes a topic's settings.

@@ -156,7 +156,7 @@ func TestTableOverChangeEventsWarns(t *testing.T) {
 	w.awaitStatus("source", "streaming")
 	for _, c := range []struct{ table, topic, with, want string }{
 		{"docs", "shop.public.docs", "", "retention removes the rows"},
-		{"moved", "moved", "", "large values"},
+		{"moved", "moved", "", "FROM CONNECTOR"},
 		{"future", "shop.public.future", ", PARTITIONS=1", "retention keeps"},
 		{"other", "shop.other", ", PARTITIONS=1", "[]"},
 	} {
