@@ -32,7 +32,7 @@ func TestNewJoinsAndAggregatesWaitForTheUpgrade(t *testing.T) {
 			t.Fatalf("%s: %v", text, err)
 		}
 		switch before, err := Statement(statement, text, upgrading{shop(t)}, nil); {
-		case form == "" && (err != nil || marshal(t, before.Plan) != marshal(t, after.Plan)):
+		case form == "" && (err != nil || stateChange(before.Plan, after.Plan) != ""):
 			t.Errorf("%s: the upgrade changes the plan (%v)", text, err)
 		case form != "" && (err == nil || !strings.Contains(err.Error(), form+" needs feature level 4") || after.Plan.Version != Version):
 			t.Errorf("%s: got %v, and then version %d", text, err, after.Plan.Version)

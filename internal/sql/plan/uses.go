@@ -33,6 +33,9 @@ func (p *Plan) UsesOf(stage int) []Use {
 		}
 		t.useLeading(s.Exchange.Keys)
 		next := p.receiver(stage)
+		for i := 1; next.Join != nil && i <= next.Join.Compared; i++ {
+			t.use(t.origins[len(t.origins)-i])
+		}
 		if next.Join != nil && next.Inputs[1] == stage {
 			t.origins = append(make([]*Use, len(p.Stages[next.Inputs[0]].Output())), t.origins[next.Join.Keys:]...)
 		}
