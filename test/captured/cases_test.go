@@ -7,6 +7,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/polylog-mq/polylog/internal/bridge/connect/plugin"
 	"github.com/polylog-mq/polylog/internal/bridge/connect/rest"
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
@@ -20,7 +21,10 @@ import (
 
 const captureNotes = "CREATE TABLE notes FROM CONNECTOR shop TABLE 'public.notes'"
 
-// TestCases gives each case a database with the table notes, whose row 1 has a large value.
+// notesTable has a large value in row 1.
+var notesTable = "CREATE TABLE notes (id int PRIMARY KEY, n int, body text); INSERT INTO notes VALUES (1, 1, " + large(1) + "), (2, 2, NULL)"
+
+// TestCases gives each case a database with notesTable.
 func TestCases(t *testing.T) {
 	t.Parallel()
 	server := pgtest.Start(t, harness.Reserve(t))
@@ -31,7 +35,7 @@ func TestCases(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			run(newWorld(t, server, "CREATE TABLE notes (id int PRIMARY KEY, n int, body text); INSERT INTO notes VALUES (1, 1, "+large(1)+"), (2, 2, NULL)"))
+			run(newWorld(t, server, notesTable))
 		})
 	}
 }
@@ -348,4 +352,28 @@ CREATE STREAM seen AS SELECT v.note, notes.n FROM views v JOIN notes ON v.note =
 	w.change("INSERT INTO notes VALUES (3, 30, '')")
 	w.run("FLUSH notes; INSERT INTO views VALUES (1); INSERT INTO views VALUES (3); FLUSH seen")
 	w.equal("the joined stream", w.rows("SELECT * FROM seen"), []string{"1|1", "3|30"})
+}
+
+// TestRestoredDatabase takes PostgreSQL back in time. Unlike the connector's topics, a table then loses the surplus rows.
+func TestRestoredDatabase(t *testing.T) {
+	t.Parallel()
+	server := pgtest.Start(t, harness.Reserve(t))
+	w := newWorld(t, server, notesTable)
+	reconnect := func() {
+		conn, err := server.Connect(t.Context(), w.name)
+		w.check(err)
+		w.shop.Close()
+		w.shop = conn
+	}
+	w.startSource()
+	w.run(captureNotes + "; FLUSH notes")
+	server.CopyToStandby()
+	reconnect()
+	w.change("UPDATE notes SET id = id + 10")
+	w.mirrors("notes", "id, n, body")
+	server.FailOver()
+	reconnect()
+	w.refuses("FLUSH notes", plugin.AcceptCommand)
+	w.check(w.connectors.AcceptRollback(t.Context(), w.connector("shop")))
+	w.mirrors("notes", "id, n, body")
 }

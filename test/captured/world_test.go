@@ -124,9 +124,10 @@ func newWorld(t *testing.T, server *pgtest.Server, schema string) *world {
 	t.Cleanup(func() {
 		w.running.stop()
 		const drop = "SELECT pg_terminate_backend(active_pid, 5000), pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_name = $1"
-		if _, err := w.shop.Query(context.Background(), drop, w.name); err != nil {
+		if _, err := w.shop.Query(context.WithoutCancel(t.Context()), drop, w.name); err != nil {
 			t.Log(err) // only a run of many seeds needs the slot back
 		}
+		w.shop.Close()
 	})
 	w.restart()
 	return w
@@ -137,7 +138,6 @@ func (w *world) createDatabase(name string) *postgres.Conn {
 	w.check(err)
 	conn, err := w.server.Connect(w.Context(), name)
 	w.check(err)
-	w.Cleanup(conn.Close)
 	return conn
 }
 
@@ -188,6 +188,7 @@ func (w *world) startSource(settings ...string) {
 func (w *world) startSink(table, columns string) {
 	w.Helper()
 	w.copies = w.createDatabase(w.name + "_copies")
+	w.Cleanup(w.copies.Close)
 	w.check(w.copies.Run(w.Context(), "CREATE TABLE "+table+" "+columns))
 	w.connect("copier", rest.Config{
 		"connector.class": "io.debezium.connector.jdbc.JdbcSinkConnector", "topics": strings.ToUpper(table),
