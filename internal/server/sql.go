@@ -43,7 +43,7 @@ func (s *Server) runSQL(jobs *job.Runtime) {
 	s.sql.Store(sql.New(sql.Options{
 		Broker: s.Broker(), Jobs: jobs, Tasks: s.sqlTasks, Peers: s.Calls(), Write: ops.WriteRecords,
 		Clock: s.opts.Clock, Logger: s.log, Budget: s.Budget(),
-		Captures: s.connectors.Load().Service, HasChangeEvents: s.connectors.Load().HasChangeEvents,
+		Captures: s.connectors.Load().Service,
 		Memory: s.sqlMemory, Workers: s.opts.Config.Jobs.Workers,
 	}))
 }

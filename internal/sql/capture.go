@@ -21,6 +21,7 @@ type Captures interface {
 	CheckFeed(tenant string, d *feed.Declaration) error
 	FlushSource(ctx context.Context, tenant, connector string) error
 	FlushSinks(ctx context.Context, tenant, topic string) error
+	HasChangeEvents(ctx context.Context, tenant, topic string) bool
 }
 
 // SourceTable implements plan.CaptureCatalog. An import may come before its connector, or without its database.

@@ -21,7 +21,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/relation"
 )
 
-// Options holds an engine's dependencies. All but Captures, HasChangeEvents and Workers are required.
+// Options holds an engine's dependencies. All but Captures and Workers are required.
 type Options struct {
 	Broker *broker.Broker
 	// Jobs runs the persistent queries.
@@ -41,8 +41,6 @@ type Options struct {
 	Budget *budget.Budget
 	// Memory is the setting sql.memory, which the persistent queries share.
 	Memory *store.Memory
-	// HasChangeEvents reports whether a connector writes the changes of a database's table to a topic. It may block.
-	HasChangeEvents func(ctx context.Context, tenant, topic string) bool
 	// Workers bounds the clients' queries that compute at once. Default: half the cores, at least one.
 	Workers int
 }

@@ -52,7 +52,7 @@ func (c *caller) captureWarnings(ctx context.Context, topic string) []string {
 	opts := &c.engine.opts
 	defer opts.Clock.AfterFunc(statusTimeout, cancel).Stop()
 	t := c.engine.broker.Metadata.TopicOf(c.tenant, topic)
-	if t == nil || opts.HasChangeEvents == nil || !opts.HasChangeEvents(ctx, c.tenant, topic) {
+	if t == nil || opts.Captures == nil || !opts.Captures.HasChangeEvents(ctx, c.tenant, topic) {
 		return nil
 	}
 	retention := "Its retention keeps each row's last event, but an"

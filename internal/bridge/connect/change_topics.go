@@ -11,10 +11,10 @@ import (
 // before ctx ends. The topic's name shows that before the first event, unless a transform changes it.
 func (s *Service) HasChangeEvents(ctx context.Context, tenant, topic string) bool {
 	return slices.ContainsFunc(s.All(), func(c *Connector) bool {
-		prefix := strings.TrimSpace(cmp.Or(c.spec.Config["topic.prefix"], c.spec.Config["database.server.name"]))
-		if c.Tenant() != tenant || c.spec.Sink || c.spec.Deleted != 0 || prefix == "" {
+		if class := s.Class(c.spec.Config[className]); c.Tenant() != tenant || c.spec.Deleted != 0 || class == nil || !class.Captures {
 			return false
 		}
+		prefix := strings.TrimSpace(cmp.Or(c.spec.Config["topic.prefix"], c.spec.Config["database.server.name"]))
 		if table, found := strings.CutPrefix(topic, prefix+"."); found {
 			return strings.Contains(table, ".") // SCHEMA.TABLE, and not the topic of transactions
 		}
