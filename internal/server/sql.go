@@ -44,7 +44,7 @@ func (s *Server) runSQL(jobs *job.Runtime) {
 		Broker: s.Broker(), Jobs: jobs, Tasks: s.sqlTasks, Peers: s.Calls(), Write: ops.WriteRecords,
 		Clock: s.opts.Clock, Logger: s.log, Budget: s.Budget(),
 		Captures: s.connectors.Load().Service,
-		Memory: s.sqlMemory, Workers: s.opts.Config.Jobs.Workers,
+		Memory:   s.sqlMemory, Workers: s.opts.Config.Jobs.Workers,
 	}))
 }
 
