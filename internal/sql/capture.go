@@ -62,21 +62,13 @@ func (c *change) declareFeed() *feed.Declaration {
 	return &feed.Declaration{Connector: capture.Connector, Table: capture.Table, Home: home}
 }
 
-// checkCapture returns why a query that fills or reads a captured table cannot keep its results right, or nil. It does not block.
+// checkCapture returns why a query that fills a captured table cannot keep its results right, or nil. It does not block.
 func (e *Engine) checkCapture(q *storedQuery) error {
-	if q.spec.Plan == nil || e.opts.Captures == nil {
+	if q.spec.Feed == nil || e.opts.Captures == nil {
 		return nil
 	}
-	if q.spec.Feed != nil {
-		if err := e.opts.Captures.CheckFeed(q.Tenant, q.spec.Feed); err != nil {
-			return fmt.Errorf("its table does not follow %s, because %w", q.spec.Feed.Table, err)
-		}
-	}
-	d := e.definitions(q.Tenant)
-	for _, s := range q.spec.Plan.Sources() {
-		if r := d.relation(s.Relation); r != nil && r.declared != nil && r.declared.Captured != nil && !r.declared.StillHas(s) {
-			return fmt.Errorf("its results can be wrong, because columns of %s have changed: drop the query and create it again", syntax.FormatName(s.Relation))
-		}
+	if err := e.opts.Captures.CheckFeed(q.Tenant, q.spec.Feed); err != nil {
+		return fmt.Errorf("its table does not follow %s, because %w", q.spec.Feed.Table, err)
 	}
 	return nil
 }

@@ -120,6 +120,8 @@ func (c *change) attempt(clientCtx context.Context) (_ *Command, err error) {
 	}
 	if p.Rebuild != nil {
 		command.Message += " It rebuilds the table, and FLUSH waits for that."
+	} else if p.Refreshed != nil {
+		command.Message += " It takes a new snapshot."
 	}
 	if p.DeleteTopic {
 		err = c.deleteTopic(ctx, p.Drop, command)
@@ -193,7 +195,7 @@ func (c *change) check() error {
 	if key, ok := c.changedKey(); ok && c.known.byKey[key] != nil {
 		refusals = append(refusals, c.authorizeRelationChange(c.known.byKey[key]))
 	}
-	for _, id := range slices.Concat(p.Terminate, []string{p.Replaces}, p.Rebuild.Queries()) {
+	for _, id := range slices.Concat(p.Terminate, []string{p.Replaces, p.Supersedes}, p.Dependents) {
 		if id != "" {
 			refusals = append(refusals, c.authorizeQueryChange(c.known.query(id)))
 		}

@@ -62,7 +62,7 @@ func (x *execution) runningQueriesOf(ctx context.Context, name syntax.Name) (r *
 			if x.seesRelation(stored) {
 				table = "the table " + syntax.FormatName(stored.Name)
 			}
-			return nil, nil, errorf(Invalid, nil, "the query of %s was terminated: drop the table, and create it again", table)
+			return nil, nil, errorf(Invalid, nil, "the query of %s was terminated: %s", table, stored.declared.RestartAdvice())
 		}
 		for _, q := range writers {
 			if err := x.checkRunning(ctx, q); err != nil {

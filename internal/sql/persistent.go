@@ -57,7 +57,7 @@ func (c *change) checkQuery(p *plan.Result) error {
 			owned++
 		}
 	}
-	if p.Replaces == "" && (p.Rebuild == nil || p.Rebuild.Query == "") && owned >= maxPersistentQueries {
+	if p.Replaces == "" && p.Supersedes == "" && owned >= maxPersistentQueries {
 		return errorf(Overloaded, nil, "%s already owns %d persistent queries: TERMINATE some", c.who, owned)
 	}
 	return nil
@@ -86,11 +86,11 @@ func (c *change) jobCommand(ctx context.Context, ids schemaIDs) (jobstate.Comman
 		Plan: p.Plan, Statement: c.statement.Text, Properties: plan.HonouredProperties(c.Properties), Insert: p.Relation == nil,
 		Types: p.Types, KeySchemaID: ids.key, ValueSchemaID: ids.value, Feed: c.declareFeed(),
 	}
+	if p.Refreshed != nil {
+		q.Statement, q.Properties = p.Refreshed.Statement, p.Refreshed.Properties
+	}
 	if p.Replaces != "" {
 		return task.Replace(e.broker, c.known.query(p.Replaces).Job, q)
-	}
-	if p.Rebuild != nil && p.Rebuild.Refreshed != nil {
-		q.Statement, q.Properties = p.Rebuild.Refreshed.Statement, p.Rebuild.Refreshed.Properties
 	}
 	for began := e.opts.Clock.Mono(); ; {
 		create, err := broker.AwaitValue(func(done func(*jobstate.Create, error)) { task.Define(e.broker, e.opts.Jobs, c.tenant, q, done) })

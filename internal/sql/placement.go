@@ -80,11 +80,18 @@ func (c *change) newPlacement(command jobstate.Command) (*plan.Placement, error)
 	if c.planned.Replaces != "" || placement.Partitions == 1 {
 		return placement, nil
 	}
-	if r := c.known.placingTable(t); r != nil && (r.Name != spec.Plan.Sink.Relation || c.planned.Rebuild != nil) && !placement.Equal(r.Placement) {
+	differs := func(p *plan.Placement) bool {
+		own := *placement
+		if p != nil && c.planned.Rebuild != nil { // the planner has checked that the keys keep their bytes
+			own.KeyColumns = p.KeyColumns
+		}
+		return !own.Equal(p)
+	}
+	if r := c.known.placingTable(t); r != nil && (r.Name != spec.Plan.Sink.Relation || c.planned.Rebuild != nil) && differs(r.Placement) {
 		return nil, fmt.Errorf("the table %s expects the keys of the topic %s as its own query wrote them: first DROP TABLE %[1]s, or choose another KAFKA_TOPIC",
 			syntax.FormatName(r.Name), syntax.QuoteString(t.Name))
 	}
-	if q := c.known.tableReader(t, func(p *plan.Placement) bool { return !placement.Equal(p) }); q != nil {
+	if q := c.known.tableReader(t, differs); q != nil {
 		return nil, fmt.Errorf("the query %s already reads the topic %s as a table, and would not choose the same rows as the new table: "+
 			"TERMINATE %[1]s and create it again afterwards, or choose another KAFKA_TOPIC", q.Name, syntax.QuoteString(t.Name))
 	}

@@ -24,12 +24,13 @@ func (c *change) checkRebuiltTopic() error {
 	if c.planned.Rebuild == nil || t == nil || t.Definition == nil && t.Resharded == nil && len(t.ProtocolAttributes) == 0 {
 		return nil
 	}
-	return fmt.Errorf("only a table in a topic can be rebuilt, and %s is a queue or a stream: drop the table, and create it again", syntax.QuoteString(t.Name))
+	return fmt.Errorf("only a table in a topic can be rebuilt, and %s is a queue or a stream: "+
+		"replace the table with REBUILD=false, or drop it and create it again", syntax.QuoteString(t.Name))
 }
 
 // supersede returns the command of a rebuild, given the one that would create its query.
 func (c *change) supersede(create *jobstate.Create) (jobstate.Command, error) {
-	old := c.known.query(c.planned.Rebuild.Query)
+	old := c.known.query(c.planned.Supersedes)
 	if loss := c.chooseStarts(create, old); loss != "" && !c.planned.Rebuild.AcceptLoss {
 		return nil, fmt.Errorf("a rebuild would lack records that the table was computed from, because %s: "+
 			"to rebuild it from the remaining records, add ACCEPT_LOSS=true to WITH", loss)
@@ -77,10 +78,11 @@ func (c *change) chooseStarts(create *jobstate.Create, old *storedQuery) (loss s
 		}
 		at := &create.Tasks[i].Sources[0]
 		began, wasRead := starts[sourcePartition{source.Topic, source.Table, at.Partition}]
-		if old == nil {
+		name, t := syntax.QuoteString(source.Topic), c.engine.broker.Jobs.Topic(at.Topic)
+		// A topic that is only compacted loses its first records only when its table is created again.
+		if old == nil && t != nil && (!source.Table || t.Settings.Delete) {
 			began, wasRead = jobstate.Source{Topic: at.Topic, Partition: at.Partition, Recoveries: at.Recoveries}, true
 		}
-		name, t := syntax.QuoteString(source.Topic), c.engine.broker.Jobs.Topic(at.Topic)
 		switch {
 		case !wasRead:
 			continue
@@ -106,13 +108,10 @@ func (d *definitions) declared(name string) *plan.Relation {
 	return nil
 }
 
-// refreshDependents follows a statement that has succeeded. It refreshes the tables whose sources a rebuild has given
+// refreshDependents follows a statement that has succeeded. It refreshes the tables whose sources it has given
 // other columns. Their queries fail by themselves until that is done.
 func (c *change) refreshDependents(ctx context.Context) {
-	if c.planned.Rebuild == nil {
-		return
-	}
-	for _, id := range c.planned.Rebuild.Below {
+	for _, id := range c.planned.Below {
 		d := c.engine.definitions(c.tenant)
 		q := d.query(id)
 		if q == nil || q.spec.Plan == nil || !q.spec.Plan.Outdated(d.declared) || c.authorizeQueryChange(q) != nil {

@@ -256,6 +256,19 @@ func TestChangedColumnsRebuildTheTablesBelow(t *testing.T) {
 	other.refuses("REFRESH names", Denied, "only its owner 'owner'")
 }
 
+func TestAWiderKeyReachesTheTablesBelow(t *testing.T) {
+	t.Parallel()
+	const create = "CREATE OR REPLACE TABLE counts WITH (FORMAT='JSON', REBUILD=true) AS SELECT %s AS k, COUNT(*) AS c FROM stock GROUP BY %[1]s"
+	n := startNode(t, plentyOfMemory)
+	n.run(declareStock + fmt.Sprintf(create, "n") + "; CREATE TABLE copied AS SELECT * FROM counts")
+	n.putFlushed("stock", n.engine.now(), "a=1", "b=2", "c=2", "d=3")
+	end := n.endOf("COPIED")
+	n.warnsOf(fmt.Sprintf(create, "CAST(n AS BIGINT)"), "COPIED is rebuilt too")
+	n.run("FLUSH")
+	equal(t, []any{n.endOf("COPIED") - end, answer[Relation](n.client, "DESCRIBE copied").Columns[0].Type}, "[0 BIGINT]")
+	n.refuses(fmt.Sprintf(create, "n"), Invalid, "a rebuild cannot change the key columns")
+}
+
 func TestFlushReportsARebuildThatWaitsForAPausedQuery(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, plentyOfMemory)
@@ -287,8 +300,9 @@ func TestRebuildOfATerminatedQueryAndOfAQueue(t *testing.T) {
 	n := startNode(t, plentyOfMemory)
 	n.fillStock()
 	n.run("TERMINATE ALL")
+	n.refuses("FLUSH picked", Invalid, "was terminated: write CREATE OR REPLACE TABLE with REBUILD=true")
 	n.refuses("CREATE OR REPLACE TABLE picked AS SELECT id, n FROM stock", Invalid, "or add REBUILD=true to WITH")
-	n.run(fmt.Sprintf(rebuildPicked, "n = 7") + "FLUSH")
+	n.run(fmt.Sprintf(rebuildPicked, "n = 7") + "FLUSH picked")
 	n.selects("SELECT n FROM picked", "7")
 
 	n.declareQueue("changes", 60_000)

@@ -121,7 +121,7 @@ func (c *change) checkOldRows(ctx context.Context) error {
 	for _, r := range c.known.relations {
 		if r.declared != nil && r.declared.Table && r.declared.Topic == name { // its readers would not notice the deletion
 			remedy := "or choose another KAFKA_TOPIC"
-			if p := c.planned.Plan; r.declared.Derived && r.Name == p.Sink.Relation && p.CanRebuild() {
+			if p := c.planned.Plan; r.declared.Derived && r.declared.Captured == nil && r.Name == p.Sink.Relation && p.CanRebuild() {
 				remedy = "or add REBUILD=true to WITH"
 			}
 			return fmt.Errorf("the %s has old rows, which cannot be deleted while the table %s reads them: first DROP TABLE %[2]s, %s",

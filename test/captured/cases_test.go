@@ -139,14 +139,16 @@ func changedTypes(w *world) {
 	w.change("ALTER TABLE notes ALTER id TYPE bigint; UPDATE notes SET n = n + 0.25, id = id + 5000000000")
 	w.refuses("FLUSH notes", "cannot hold exactly")
 	replaced := w.run("CREATE OR REPLACE TABLE notes FROM CONNECTOR shop TABLE 'public.notes'")
-	w.contains("the warnings", fmt.Sprint(replaced.Warnings), "reads columns of NOTES that have changed")
+	w.contains("the warnings", fmt.Sprint(replaced.Warnings), "DOUBLED is rebuilt too")
 	w.mirrors("notes", "id, n, body")
-	w.refuses("FLUSH doubled", "columns of NOTES have changed")
+	w.run("FLUSH doubled")
+	w.equal("the rebuilt table", w.rows("SELECT * FROM doubled"), []string{"5000000001|6.5", "5000000002|4.5"})
 
 	w.change("ALTER TABLE notes DROP COLUMN n")
 	w.refuses("FLUSH notes", "it has no column N")
 	w.run("CREATE OR REPLACE TABLE notes FROM CONNECTOR shop TABLE 'public.notes'")
 	w.mirrors("notes", "*")
+	w.refuses("FLUSH doubled", "columns of NOTES have changed")
 	w.change("DROP TABLE notes")
 	w.refuses("FLUSH notes", "the database has no such table")
 }

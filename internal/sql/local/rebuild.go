@@ -27,8 +27,8 @@ func (oldRows) Close() {}
 // remember stores what REFRESH needs of the statement that has created or replaced a query.
 func (s *Sandbox) remember(q *persistentQuery, r *plan.Result) (err error) {
 	switch q.types = r.Types; {
-	case r.Rebuild != nil && r.Rebuild.Refreshed != nil:
-		q.statement, q.properties = r.Rebuild.Refreshed.Statement, r.Rebuild.Refreshed.Properties
+	case r.Refreshed != nil:
+		q.statement, q.properties = r.Refreshed.Statement, r.Refreshed.Properties
 	case r.Relation != nil:
 		q.properties = maps.Clone(s.Properties)
 		q.statement, err = syntax.Substitute(r.Relation.Statement, s.variables)
@@ -36,17 +36,14 @@ func (s *Sandbox) remember(q *persistentQuery, r *plan.Result) (err error) {
 	return err
 }
 
-// supersede lets a query that has not run yet take the place of the one that its rebuild ends. rebuild may be nil.
-func (s *Sandbox) supersede(q *persistentQuery, rebuild *plan.Rebuild) {
-	if rebuild == nil {
-		return
-	}
-	old, err := s.query(rebuild.Query)
-	if err != nil { // it was terminated
+// supersede lets a query that has not run yet take the place of the one that its statement ends, if there is one.
+func (s *Sandbox) supersede(q *persistentQuery, r *plan.Result) {
+	old, err := s.query(r.Supersedes)
+	if err != nil {
 		return
 	}
 	streamOf := func(w *worker) string {
-		if source := w.stage.Source; source != nil && !source.Table && !rebuild.FromStart {
+		if source := w.stage.Source; source != nil && !source.Table && !r.Rebuild.FromStart {
 			return source.Topic
 		}
 		return ""
@@ -62,13 +59,10 @@ func (s *Sandbox) supersede(q *persistentQuery, rebuild *plan.Rebuild) {
 	q.id, q.paused = old.id, old.paused && !old.failed
 }
 
-// refreshDependents refreshes the tables whose sources a rebuild, which may be nil, has given other columns. It pauses
-// the queries that no longer fit, and returns the statement's warnings about both.
-func (s *Sandbox) refreshDependents(rebuild *plan.Rebuild) (warnings []string) {
-	if rebuild == nil {
-		return nil
-	}
-	for _, id := range rebuild.Below {
+// refreshDependents refreshes the tables whose sources a statement has given other columns. It pauses the queries
+// that no longer fit, and returns the statement's warnings about both.
+func (s *Sandbox) refreshDependents(r *plan.Result) (warnings []string) {
+	for _, id := range r.Below {
 		q, err := s.query(id)
 		if err != nil || !q.plan.Outdated(s.Relation) {
 			continue

@@ -19,7 +19,7 @@ const declareItems = `
 	CREATE TABLE labels (code STRING PRIMARY KEY, label STRING) WITH (KAFKA_TOPIC='labels', VALUE_FORMAT='DELIMITED', PARTITIONS=2);
 	CREATE STREAM events (id STRING KEY, kind STRING, n INT) WITH (KAFKA_TOPIC='items', VALUE_FORMAT='DELIMITED');`
 
-// rebuildCases has pairs of queries with the same key. The last two need a stage of their own to reconcile.
+// rebuildCases has pairs of queries with the same key. The last three need a stage of their own to reconcile.
 var rebuildCases = map[string]struct{ with, before, after string }{
 	"filter": {"", "SELECT id, n FROM items WHERE n % 2 = 0", "SELECT id, n FROM items WHERE n % 3 = 0"},
 	"columns": {
@@ -29,7 +29,11 @@ var rebuildCases = map[string]struct{ with, before, after string }{
 		"KEY_FORMAT='JSON',", "SELECT kind, COUNT(*) AS n FROM items GROUP BY kind",
 		"SELECT kind, COUNT(*) AS n FROM items WHERE n % 5 > 0 GROUP BY kind HAVING COUNT(*) > 2",
 	},
-	"join":   {"", "SELECT id, n FROM items", "SELECT id, label FROM items JOIN labels ON kind = code"},
+	"join": {"", "SELECT id, n FROM items", "SELECT id, label FROM items JOIN labels ON kind = code"},
+	"both keys": {
+		"KEY_FORMAT='JSON',", "SELECT ROWKEY, label, n FROM labels LEFT JOIN items ON code = kind",
+		"SELECT ROWKEY, label, n FROM labels LEFT JOIN items ON code = kind WHERE n % 3 > 0",
+	},
 	"no key": {"", "SELECT COUNT(*) AS n FROM items", "SELECT SUM(n) AS n FROM items"},
 	"top": {
 		"KEY_FORMAT='JSON',", "SELECT kind, ROW_NUMBER() OVER (PARTITION BY kind ORDER BY n DESC) AS place, n FROM events QUALIFY place <= 3",

@@ -138,7 +138,7 @@ func (s *Sandbox) ExecuteStatement(statement syntax.Statement, text string) (Res
 	}
 	id, err := s.apply(planned)
 	if err == nil {
-		planned.Warnings = append(planned.Warnings, s.refreshDependents(planned.Rebuild)...)
+		planned.Warnings = append(planned.Warnings, s.refreshDependents(planned)...)
 	}
 	return Result{QueryID: id, Warnings: planned.Warnings}, err
 }
@@ -233,7 +233,7 @@ func (s *Sandbox) start(r *plan.Result, to *sink) (id string, err error) {
 		q.close()
 		return "", err
 	}
-	s.supersede(q, r.Rebuild)
+	s.supersede(q, r)
 	s.queries, s.created = append(s.queries, q), s.created+1
 	return q.id, nil
 }

@@ -214,9 +214,6 @@ func (p *planner) chooseCaptureFormats(r, old *Relation, w *with) error {
 
 // replaceCaptured checks CREATE OR REPLACE. The query keeps its rows, and compares them with a new snapshot.
 func (p *planner) replaceCaptured(s *syntax.Create, old, r *Relation) error {
-	keepsBytes := func(was, is types.Field) bool {
-		return was.Name == is.Name && (was.Type.Equal(is.Type) || r.KeyFormat.Name == format.JSON && was.Type.Kind == types.Int && is.Type.Kind == types.BigInt)
-	}
 	changed := ""
 	switch {
 	case old.Captured == nil:
@@ -225,7 +222,7 @@ func (p *planner) replaceCaptured(s *syntax.Create, old, r *Relation) error {
 		changed = "the connector"
 	case old.Topic != r.Topic:
 		changed = "the topic"
-	case !slices.EqualFunc(old.fields(PartKey), r.fields(PartKey), keepsBytes):
+	case !keepsKeyBytes(old, r):
 		changed = "the key columns"
 	case old.KeyFormat != r.KeyFormat || old.ValueFormat != r.ValueFormat:
 		changed = "the formats"
@@ -234,19 +231,9 @@ func (p *planner) replaceCaptured(s *syntax.Create, old, r *Relation) error {
 		return syntax.Errorf(s.Name, "CREATE OR REPLACE cannot change %s: drop the %s %s and create it again", changed, old.Kind(), syntax.FormatName(old.Name))
 	}
 	for _, q := range p.catalog.Queries() {
-		if !q.Insert && q.Plan.Sink.Relation == r.Name {
+		if q.fills(r.Name) {
 			p.result.Replaces = q.ID
-		} else if slices.ContainsFunc(q.Plan.Sources(), func(s *Source) bool { return s.Relation == r.Name && !r.StillHas(s) }) {
-			p.warn(fmt.Sprintf("The query %s reads columns of %s that have changed, so its results can be wrong: drop it and create it again.", q.ID, syntax.FormatName(r.Name)))
 		}
 	}
-	return nil
-}
-
-// StillHas reports whether a relation has all columns that a plan's source knows of it, with the same types.
-func (r *Relation) StillHas(s *Source) bool {
-	return !slices.ContainsFunc(slices.Concat(s.KeyColumns, s.ValueColumns), func(f types.Field) bool {
-		i := r.column(f.Name)
-		return i < 0 || !r.Columns[i].Type.Equal(f.Type)
-	})
+	return p.findDependents(s, r)
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/polylog-mq/polylog/internal/sql/format"
 	"github.com/polylog-mq/polylog/internal/sql/syntax"
 	"github.com/polylog-mq/polylog/internal/sql/types"
 )
@@ -15,46 +16,30 @@ import (
 
 // Rebuild describes a statement that computes an existing table again.
 type Rebuild struct {
-	// Query is the id of the query that the new one supersedes. It is "" if that query was terminated.
-	Query string
-	// Refreshed is set by REFRESH. The new query has its Statement and Properties.
-	Refreshed *Query
 	// FromStart means that streams are read from their start, and not from where the old query began.
 	FromStart bool
 	// AcceptLoss means that the sources may lack records which the old query has read.
 	AcceptLoss bool
-	// Dependents has the ids of the queries that the statement makes Outdated.
-	Dependents []string
-	// Below has the ids of all queries that the table's rows reach, each after its writers. After the statement, the
-	// caller refreshes in that order those that are Outdated.
-	Below []string
-}
-
-// Queries returns the ids of the queries that a rebuild ends, which may include "". r may be nil.
-func (r *Rebuild) Queries() []string {
-	if r == nil {
-		return nil
-	}
-	return append([]string{r.Query}, r.Dependents...)
 }
 
 // CanRebuild reports whether a query, which may be nil, computes a table that can be rebuilt. With windows the result
-// depends on when records arrive, and some rows are due only after the query has caught up.
+// depends on when records arrive, and some rows are due only after the query has caught up. A captured table
+// has snapshots instead.
 func (p *Plan) CanRebuild() bool {
-	return p != nil && p.Sink != nil && p.Sink.Table && p.Sink.KeyFormat.Window == "" && !p.HasWindows()
+	return p != nil && p.Sink != nil && p.Sink.Table && p.Sink.KeyFormat.Window == "" && !p.HasWindows() && p.Stages[0].Capture == nil
 }
 
 // Reconciles reports whether a query, which may be nil, was created by a rebuild.
 func (p *Plan) Reconciles() bool { return p != nil && p.Stages[len(p.Stages)-1].Reconciles }
 
-// Outdated reports whether a rebuild has changed or dropped columns that the source decodes. r is the source's
-// stream or table as it is now, or nil.
+// Outdated reports whether columns that the source decodes have been changed or dropped, which is possible only in a
+// rebuilt or a captured table. r is the source's stream or table as it is now, or nil.
 func (s *Source) Outdated(r *Relation) bool {
 	if r == nil || !r.Table || !r.Derived {
 		return false
 	}
 	columns := r.fields(PartValue)
-	return !sameFields(s.ValueColumns, columns[:min(len(columns), len(s.ValueColumns))])
+	return !sameFields(s.KeyColumns, r.fields(PartKey)) || !sameFields(s.ValueColumns, columns[:min(len(columns), len(s.ValueColumns))])
 }
 
 // Outdated reports whether one of the plan's sources is.
@@ -71,7 +56,9 @@ func (p *planner) chooseRebuild(s *syntax.Create, old *Relation) error {
 	if err != nil {
 		return err
 	}
-	p.rebuilds = w.rebuild
+	if p.rebuilds = w.rebuild; !w.has("REBUILD") && s.Table && old != nil && old.Derived {
+		p.rebuilds = p.mayUseLatest() && readsOnly(s.Query, p.capturedTables())
+	}
 	switch at := w.at("REBUILD"); {
 	case !p.rebuilds && w.acceptLoss:
 		return syntax.Errorf(w.at("ACCEPT_LOSS"), "ACCEPT_LOSS is for a rebuild: add REBUILD=true, or remove it")
@@ -86,6 +73,33 @@ func (p *planner) chooseRebuild(s *syntax.Create, old *Relation) error {
 		p.result.Rebuild = &Rebuild{FromStart: p.props.offsetReset == "earliest", AcceptLoss: w.acceptLoss}
 		return p.useLatest(at, "a rebuild")
 	}
+}
+
+// capturedTables returns the names of the captured tables, and of the tables that queries compute
+// from nothing else. Their sources lose no rows, so replacing such a table rebuilds it by default.
+func (p *planner) capturedTables() map[string]bool {
+	names, queries := map[string]bool{}, p.catalog.Queries()
+	isOther := func(s *Source) bool { return !names[s.Relation] }
+	for found := true; found; {
+		found = false
+		for _, q := range queries {
+			if sink := q.Plan.Sink; sink.Table && !names[sink.Relation] && !slices.ContainsFunc(q.Plan.Sources(), isOther) {
+				names[sink.Relation], found = true, true
+			}
+		}
+	}
+	return names
+}
+
+// readsOnly reports whether all sources of a query have one of some names.
+func readsOnly(q *syntax.Query, names map[string]bool) bool {
+	isOther := func(s syntax.Source) bool {
+		if s.Query != nil {
+			return !readsOnly(s.Query, names)
+		}
+		return !names[s.Name]
+	}
+	return len(q.Union) == 0 && !isOther(q.From) && !slices.ContainsFunc(q.Joins, func(j syntax.Join) bool { return isOther(j.Source) })
 }
 
 const streamNotRebuilt = "only a table can be rebuilt, because a stream's records cannot be taken back: " +
@@ -122,43 +136,64 @@ func (p *Plan) reconcile() {
 	p.Stages[len(p.Stages)-1].Reconciles = true
 }
 
-// lastingChange names a change that not even a rebuild allows, or returns "".
-func lastingChange(old, r *Relation) string {
-	keys := *old
-	keys.Columns = old.Columns[:len(old.fields(PartKey))]
-	return relationChange(&keys, r)
+// keepsKeyBytes reports whether a table's keys are encoded as before. Only JSON gives an INTEGER and a BIGINT the same bytes.
+func keepsKeyBytes(old, r *Relation) bool {
+	return slices.EqualFunc(old.fields(PartKey), r.fields(PartKey), func(was, is types.Field) bool {
+		return was.Name == is.Name && (was.Type.Equal(is.Type) || r.KeyFormat.Name == format.JSON && was.Type.Kind == types.Int && is.Type.Kind == types.BigInt)
+	})
 }
 
-// checkRebuild checks the rebuild of old as r, and completes Result.Rebuild.
-func (p *planner) checkRebuild(s *syntax.Create, old, r *Relation) error {
-	name, rebuild, queries := syntax.FormatName(r.Name), p.result.Rebuild, p.catalog.Queries()
-	if changed := lastingChange(old, r); changed != "" {
-		return syntax.Errorf(s.Name, "a rebuild cannot change %s: drop the %s %s and create it again", changed, old.Kind(), name)
+// lastingChange names a change that not even a rebuild allows, or returns "".
+func lastingChange(old, r *Relation) string {
+	switch {
+	case old.Captured != nil:
+		return "where the rows come from"
+	case old.Table == r.Table && !keepsKeyBytes(old, r):
+		return "the key columns"
 	}
+	sameColumns := *old
+	sameColumns.Columns = r.Columns
+	return relationChange(&sameColumns, r)
+}
+
+// checkRebuild checks the rebuild of old as r.
+func (p *planner) checkRebuild(s *syntax.Create, old, r *Relation) error {
+	if changed := lastingChange(old, r); changed != "" {
+		return syntax.Errorf(s.Name, "a rebuild cannot change %s: drop the %s %s and create it again", changed, old.Kind(), syntax.FormatName(r.Name))
+	}
+	for _, q := range p.catalog.Queries() {
+		if q.fills(r.Name) {
+			p.result.Supersedes = q.ID
+		}
+	}
+	return p.findDependents(s, r)
+}
+
+// findDependents sets Result.Dependents and Below for a statement that may change the columns of a table.
+func (p *planner) findDependents(s *syntax.Create, r *Relation) error {
 	var obstacles []string
+	queries := p.catalog.Queries()
 	for _, q := range queries {
 		switch {
-		case q.fills(r.Name):
-			rebuild.Query = q.ID
 		case !slices.ContainsFunc(q.Plan.Sources(), func(s *Source) bool { return s.Relation == r.Name && s.Outdated(r) }):
 		case q.Plan.CanRebuild():
-			rebuild.Dependents = append(rebuild.Dependents, q.ID)
+			p.result.Dependents = append(p.result.Dependents, q.ID)
 		default:
 			obstacles = append(obstacles, q.ID)
 		}
 	}
 	if obstacles != nil {
-		return syntax.Errorf(s.Name, "the rebuild changes columns of %s, but queries that write streams or have windows read them, and cannot be "+
-			"rebuilt with it: only add columns after the existing ones, or first TERMINATE %s", name, strings.Join(obstacles, ", "))
+		return syntax.Errorf(s.Name, "the statement changes columns of %s, but queries that write streams or have windows read them, and cannot be "+
+			"rebuilt: only add columns after the existing ones, or first TERMINATE %s", syntax.FormatName(r.Name), strings.Join(obstacles, ", "))
 	}
-	rebuild.Below = queriesBelow(p.result.Plan, queries)
+	p.result.Below = queriesBelow(p.result.Plan, queries)
 	return nil
 }
 
 // fills reports whether a query was created with a stream or table.
 func (q *Query) fills(relation string) bool { return !q.Insert && q.Plan.Sink.Relation == relation }
 
-// queriesBelow returns Rebuild.Below.
+// queriesBelow returns Result.Below.
 func queriesBelow(p *Plan, queries []Query) (ids []string) {
 	seen := map[string]bool{}
 	var visit func(*Plan)
@@ -176,7 +211,8 @@ func queriesBelow(p *Plan, queries []Query) (ids []string) {
 	return ids
 }
 
-// refresh plans REFRESH: the rebuild of a table with the statement and the properties of its query.
+// refresh plans REFRESH: the rebuild of a table with the statement and the properties of its query, or a new snapshot
+// of a captured table.
 func refresh(s *syntax.Refresh, catalog Catalog) (*Result, error) {
 	r, err := (&planner{catalog: catalog}).relation(s.Name, s.Name.Text)
 	if err == nil {
@@ -193,7 +229,9 @@ func refresh(s *syntax.Refresh, catalog Catalog) (*Result, error) {
 	case !r.Derived:
 		return nil, syntax.Errorf(s.Name, "no query computes the table %s, so there is nothing to refresh", name)
 	case i < 0:
-		return nil, syntax.Errorf(s.Name, "the query of %s was terminated: write CREATE OR REPLACE TABLE %[1]s WITH (REBUILD=true) AS SELECT", name)
+		return nil, syntax.Errorf(s.Name, "the query of %s was terminated: %s", name, r.RestartAdvice())
+	case r.Captured != nil: // any change of its job takes a snapshot
+		return &Result{Relation: r, Subjects: subjectsOf(r), Plan: queries[i].Plan, Replaces: queries[i].ID, Refreshed: &queries[i]}, nil
 	}
 	q := &queries[i]
 	tree, err := syntax.Parse(q.Statement)
@@ -211,8 +249,16 @@ func refresh(s *syntax.Refresh, catalog Catalog) (*Result, error) {
 	} else if err != nil {
 		return nil, err
 	}
-	result.Rebuild.Refreshed = q
+	result.Refreshed = q
 	return result, nil
+}
+
+// RestartAdvice says how a table whose query was terminated gets a query again.
+func (r *Relation) RestartAdvice() string {
+	if r.Captured != nil || r.KeyFormat.Window != "" {
+		return "drop the table, and create it again"
+	}
+	return "write CREATE OR REPLACE TABLE with REBUILD=true"
 }
 
 // formerTypes is a Catalog with the named types that a query was created with, as in Result.Types.
@@ -230,7 +276,7 @@ func (c formerTypes) Type(name string) *types.Type {
 	return c.Catalog.Type(name)
 }
 
-// DependentWarning tells the user of a rebuild that an Outdated table was refreshed too, or why it was not.
+// DependentWarning tells the user of a statement that an Outdated table was refreshed too, or why it was not.
 func DependentWarning(table string, err error) string {
 	if err != nil {
 		return fmt.Sprintf("The query of %s stops, because it reads columns that have changed: %v.", syntax.FormatName(table), err)

@@ -214,7 +214,7 @@ func (p *Plan) markSinkKey() {
 func (p *planner) checkSoleWriter(at syntax.Node) error {
 	plan := p.result.Plan
 	for _, q := range p.catalog.Queries() {
-		replaced := q.ID == p.result.Replaces || p.result.Rebuild != nil && q.ID == p.result.Rebuild.Query
+		replaced := q.ID == p.result.Replaces || q.ID == p.result.Supersedes
 		for _, topic := range plan.Targets() {
 			if !replaced && slices.Contains(q.Plan.Targets(), topic) && (plan.writesTableTo(topic) || q.Plan.writesTableTo(topic)) {
 				return syntax.Errorf(at, "the query %s already writes to the topic %s, and only one query may write to a table's topic: "+

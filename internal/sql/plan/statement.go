@@ -86,8 +86,15 @@ type Result struct {
 	// Plan is to be run. If Replaces names a query, the plan takes over its position and state.
 	Plan     *Plan
 	Replaces string
-	// Rebuild is set if Plan computes the existing table Relation again.
-	Rebuild *Rebuild
+	// Rebuild is set if Plan computes the existing table Relation again. Supersedes then names the query that ends,
+	// unless that was terminated.
+	Rebuild    *Rebuild
+	Supersedes string
+	// Refreshed is set by REFRESH. The query of Plan has its Statement and Properties.
+	Refreshed *Query
+	// Dependents has the ids of the queries that the statement makes Outdated. Below has those of all queries that the
+	// table's rows reach, each after its writers. Afterwards the caller refreshes, in that order, those that are Outdated.
+	Dependents, Below []string
 	// QueryID is the id that INSERT INTO ... WITH (QUERY_ID = ...) chose, which no query has.
 	QueryID string
 	// Insert is the record of INSERT INTO ... VALUES.

@@ -69,7 +69,7 @@ func (o *oldRows) Open(partition int, from record.Offset) (_ exec.Input, err err
 // Close implements exec.OldRows. A flush waits until every input has reached its end.
 func (o *oldRows) Close() { o.opened.SeekTo(math.MaxInt64) }
 
-// checkColumns fails a query whose source a rebuild has given other columns. The rebuild's statement refreshes such
+// checkColumns fails a query whose source has been given other columns. The statement that does so refreshes such
 // queries, but it may end before that, or find that a query no longer fits.
 func (e *environment) checkColumns() error {
 	source := e.spec.Plan.Stages[e.id.Stage].Source
