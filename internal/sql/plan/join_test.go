@@ -7,11 +7,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/sql/syntax"
 )
 
-// upgrading is the catalog of a cluster in which some nodes cannot run the highest Version.
-type upgrading struct{ *memory }
-
-func (upgrading) RunsLatest() bool { return false }
-
 func TestNewJoinsAndAggregatesWaitForTheUpgrade(t *testing.T) {
 	const sums = "(SELECT region, SUM(credit) AS total FROM customers GROUP BY region) s"
 	for text, form := range map[string]string{

@@ -23,7 +23,7 @@ type sampler struct {
 	latest  atomic.Pointer[exec.Round]
 
 	mu      sync.Mutex
-	readers []*feed
+	readers []*sourceRounds
 	// begun counts the rounds. requested means that a reader waits for the next one.
 	begun              uint64
 	running, requested bool
@@ -60,17 +60,17 @@ func (k *Kind) hasWriters(topic record.TopicID) bool {
 	return k.samplers[topic] != nil
 }
 
-func (s *sampler) add(f *feed) {
+func (s *sampler) add(f *sourceRounds) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.readers = append(s.readers, f)
 	s.schedule()
 }
 
-func (s *sampler) remove(f *feed) {
+func (s *sampler) remove(f *sourceRounds) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.readers = slices.DeleteFunc(s.readers, func(other *feed) bool { return other == f }); len(s.readers) == 0 {
+	if s.readers = slices.DeleteFunc(s.readers, func(other *sourceRounds) bool { return other == f }); len(s.readers) == 0 {
 		s.schedule()
 	}
 }
@@ -113,7 +113,7 @@ func (s *sampler) runRound() {
 		s.mu.Unlock()
 		return
 	}
-	requested, complete := s.requested, slices.ContainsFunc(s.readers, func(f *feed) bool { return f.source.Timestamp != nil })
+	requested, complete := s.requested, slices.ContainsFunc(s.readers, func(f *sourceRounds) bool { return f.source.Timestamp != nil })
 	s.begun, s.running, s.requested = s.begun+1, true, false
 	s.mu.Unlock()
 	s.survey(complete, func(r *exec.Round, err error) {
@@ -124,7 +124,7 @@ func (s *sampler) runRound() {
 }
 
 // endRound returns the readers to wake.
-func (s *sampler) endRound(r *exec.Round, requested bool, err error) []*feed {
+func (s *sampler) endRound(r *exec.Round, requested bool, err error) []*sourceRounds {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	defer s.schedule()

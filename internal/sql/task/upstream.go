@@ -23,7 +23,7 @@ type Chain struct {
 	sources []record.TopicID
 	derived []bool
 	wake    func()
-	feeds   []*feed
+	feeds   []*sourceRounds
 }
 
 // NewChain returns the chain of a query. sources has the topic of each stage, or 0. wake is called on any
@@ -52,11 +52,11 @@ func (c *Chain) follows(stage int) bool {
 
 // Feed returns the rounds for one source task.
 func (c *Chain) Feed(id exec.TaskID) exec.Rounds {
-	return &feed{chain: c, id: id, source: c.plan.Stages[id.Stage].Source}
+	return &sourceRounds{chain: c, id: id, source: c.plan.Stages[id.Stage].Source}
 }
 
-// feed implements exec.Rounds.
-type feed struct {
+// sourceRounds implements exec.Rounds.
+type sourceRounds struct {
 	chain  *Chain
 	id     exec.TaskID
 	source *plan.Source
@@ -66,10 +66,10 @@ type feed struct {
 }
 
 // Chained implements exec.Rounds.
-func (f *feed) Chained() bool { return f.chain.follows(f.id.Stage) }
+func (f *sourceRounds) Chained() bool { return f.chain.follows(f.id.Stage) }
 
 // Request implements exec.Rounds.
-func (f *feed) Request() uint64 {
+func (f *sourceRounds) Request() uint64 {
 	if c := f.chain; f.sampler == nil {
 		f.sampler, c.feeds = c.kind.samplerOf(c.sources[f.id.Stage]), append(c.feeds, f)
 		f.sampler.add(f)
@@ -80,7 +80,7 @@ func (f *feed) Request() uint64 {
 }
 
 // Latest implements exec.Rounds.
-func (f *feed) Latest() *exec.Round {
+func (f *sourceRounds) Latest() *exec.Round {
 	if f.sampler == nil {
 		f.Request()
 	}
