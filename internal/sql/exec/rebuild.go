@@ -254,6 +254,7 @@ func (r *rebuild) loadRecord(old *record.Record) error {
 
 // reconcile writes some of the results that differ from the old rows, and after those some of the tombstones.
 func (r *rebuild) reconcile() (err error) {
+	r.c.changed = true // a State without a changelog does not say so
 	if r.old.Sweeping() {
 		r.old.Sweep(func(key, _ []byte) bool {
 			to, hash := r.setKey(key)

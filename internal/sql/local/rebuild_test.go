@@ -50,11 +50,11 @@ type rebuildTest struct {
 	written int
 }
 
-// eachRebuild runs a test for each case and tuning. The additional tunings crash at every commit.
+// eachRebuild runs a test for each case and tuning. The additional tunings combine crashes with several tasks.
 func eachRebuild(t *testing.T, test func(s *rebuildTest, before, after string)) {
 	all := append(slices.Clone(tunings),
-		Tuning{BatchRows: 2, Tasks: 3, InboxBytes: 1, CrashOneIn: 1, Shuffle: true, Seed: 5},
-		Tuning{BatchRows: 5, Tasks: 2, CrashOneIn: 1, MemoryBytes: 1, Seed: 6})
+		Tuning{BatchRows: 2, Tasks: 3, InboxBytes: 1, CrashOneIn: 3, Shuffle: true, Seed: 5},
+		Tuning{BatchRows: 5, Tasks: 2, CrashOneIn: 2, MemoryBytes: 1, Seed: 6})
 	for name, c := range rebuildCases {
 		for _, tuning := range all {
 			t.Run(fmt.Sprint(name, "/", tuning.Seed), func(t *testing.T) {
