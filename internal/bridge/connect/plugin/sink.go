@@ -156,7 +156,10 @@ type KeyWindow struct {
 }
 
 // The fields that a windowed key gets after its own. They are the names of the bounds in SQL.
-const WindowStart, WindowEnd = "WINDOWSTART", "WINDOWEND"
+const (
+	WindowStart = "WINDOWSTART"
+	WindowEnd   = "WINDOWEND"
+)
 
 // WindowBound is the schema of those fields.
 var WindowBound = &data.Schema{Type: data.TypeInt64, Name: data.TimestampName, Version: 1}
