@@ -46,7 +46,7 @@ var layers = []layer{
 	{folder: "internal/broker", order: []string{"shard deadletter", "sqsmessage ignored", "*", "sns", "."}},
 	{folder: "internal/cluster", order: []string{"transport backup", "membership"}},
 	{folder: "internal/security", order: []string{"*"}},
-	{folder: "internal/protocol", order: []string{"listen", "aws", "*"}},
+	{folder: "internal/protocol", order: []string{"listen", "aws rabbit", "*"}},
 	{folder: "internal/bridge", order: []string{"secret", "job link", "*"}},
 	{folder: "internal/sql", order: []string{"types", "syntax function format store", "expr diskstore", "plan", "exec", "*", "."}},
 	{folder: "internal/ops", order: []string{"*", "draft health reach", ".", "browse checkup groups mirrors schemas search", "definitions"}},

@@ -1,0 +1,91 @@
+package message
+
+import (
+	"slices"
+
+	"github.com/polylog-mq/polylog/internal/broker/deadletter"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
+	"github.com/polylog-mq/polylog/internal/record"
+)
+
+// Message is a message in the terms of AMQP 0-9-1. Its bytes alias a frame, a record or a Converter.
+type Message struct {
+	Exchange, Key []byte
+	Properties    []byte // encoded field.Properties
+	Body          []byte
+	// Sections holds the sections of a message that was published with AMQP 1.0, without Body; else nil.
+	Sections []byte
+
+	dead bool // the record has a dead-letter history
+}
+
+// Clone returns a deep copy of the message.
+func (m *Message) Clone() Message {
+	c := *m
+	c.Exchange, c.Key, c.Properties = slices.Clone(m.Exchange), slices.Clone(m.Key), slices.Clone(m.Properties)
+	c.Body, c.Sections = slices.Clone(m.Body), slices.Clone(m.Sections)
+	return c
+}
+
+// Delivery is a message with what its queue or stream knows about it.
+type Delivery struct {
+	Message
+	Redelivered bool
+	// Attempts is the number of failed deliveries. AMQP 0-9-1 shows it only if ShowsAttempts is set.
+	Attempts      int32
+	ShowsAttempts bool
+	// Offset is the message's position if Streamed is set.
+	Streamed bool
+	Offset   record.Offset
+	// Deaths is the dead-letter history, latest first.
+	Deaths []deadletter.Death
+	// Annotations are those that AMQP 1.0 consumers have added when they returned the message.
+	Annotations []byte
+}
+
+// Clone returns a copy of the delivery that aliases no buffer.
+func (d *Delivery) Clone() Delivery {
+	c := *d
+	c.Message, c.Annotations = d.Message.Clone(), slices.Clone(d.Annotations)
+	return c
+}
+
+// Read sets d to the message of a record of the named queue. The caller adds what the record does not hold.
+func (c *Converter) Read(d *Delivery, r *record.Record, queue string) {
+	*d = Delivery{Message: c.FromRecord(r, queue), Offset: r.Offset}
+	if d.dead {
+		d.Deaths, _ = deadletter.Deaths(r) // ignore a foreign header of that name
+	}
+}
+
+// FieldOffset is the header that holds the offset of a stream's message.
+const FieldOffset = "x-stream-offset"
+
+// Present returns a delivery as AMQP 0-9-1 shows it, with the history and the offset among its
+// headers. The result is valid until the next call. c must not be the Converter that read d.
+func (c *Converter) Present(d *Delivery) Message {
+	m, returned := d.Message, int32(0)
+	if d.ShowsAttempts {
+		returned = d.Attempts
+	}
+	if m.dead || returned > 0 {
+		c.annotate(&m, d.Deaths, returned)
+	}
+	if d.Streamed {
+		c.stamp(&m, d.Offset)
+	}
+	return m
+}
+
+// stamp writes a message's offset into its headers.
+func (c *Converter) stamp(m *Message, o record.Offset) {
+	var p field.Properties
+	if p.Parse(m.Properties) != nil {
+		p = field.Properties{} // unparsable properties from another protocol
+	}
+	c.table = p.Headers.Without(c.table[:0], FieldOffset).AppendInt(FieldOffset, int64(o))
+	p.Flags |= field.HasHeaders
+	p.Headers = c.table
+	c.stamped = p.AppendTo(c.stamped[:0])
+	m.Properties = c.stamped
+}
