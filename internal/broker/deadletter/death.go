@@ -24,6 +24,8 @@ const (
 	// properties.
 	HeaderProperties  = record.HeaderAMQPProperties
 	HeaderBlindCopies = record.HeaderAMQPBlindCopies
+	// HeaderAnnotations holds the annotations that a consumer gave the record in an earlier queue.
+	HeaderAnnotations = "amqp.annotations"
 )
 
 // Death records that a record was dead-lettered from a queue for a reason, once or more, like
@@ -111,6 +113,23 @@ func WithOrigin(r *record.Record, partition record.PartitionID, offset record.Of
 		out.Headers.Add(HeaderOrigin, binary.BigEndian.AppendUint64(place, uint64(offset)))
 	}
 	return out
+}
+
+// WithAnnotations returns a copy of r with the given HeaderAnnotations in place of an earlier one, or r
+// itself if annotations is empty. Key and value are shared.
+func WithAnnotations(r *record.Record, annotations []byte) *record.Record {
+	if len(annotations) == 0 {
+		return r
+	}
+	out := *r
+	out.Headers = record.Headers{}
+	for name, value := range r.Headers.All() {
+		if string(name) != HeaderAnnotations {
+			out.Headers.Add(string(name), value)
+		}
+	}
+	out.Headers.Add(HeaderAnnotations, annotations)
+	return &out
 }
 
 // Letter returns the record to publish for a dead-lettered record.

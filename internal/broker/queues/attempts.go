@@ -116,7 +116,7 @@ func (d *dispatcher) finishRepeat(g *request, ids []LeaseID, found map[record.Of
 			d.ExtendTimedLease(id, g.receive.For)
 			got = append(got, Delivery{
 				Lease: id, Record: f.record, Redelivered: true, Attempts: d.Set().Attempts(id.Offset), Priority: f.priority,
-				First: d.Set().TimedLease(id.Offset).First,
+				First: d.Set().TimedLease(id.Offset).First, Annotations: d.Annotations(id.Offset),
 			})
 		}
 	}

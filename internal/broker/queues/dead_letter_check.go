@@ -4,6 +4,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/broker/deadletter"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/filterpolicy"
 	"github.com/polylog-mq/polylog/internal/record"
@@ -78,14 +79,14 @@ func (q *Queue) findRefusal(done func(waiting int64, reason error)) {
 			done(0, nil)
 			return
 		}
-		waiting, firstTimedLease := q.set.DeadLettering(), q.set.FirstLeased(dead.Offset)
-		q.owner.shard.RunRead(q.part, func() { done(waiting, q.checkDead(dead, firstTimedLease, &settings)) })
+		waiting, firstTimedLease, annotations := q.set.DeadLettering(), q.set.FirstLeased(dead.Offset), q.set.Annotations(dead.Offset)
+		q.owner.shard.RunRead(q.part, func() { done(waiting, q.checkDead(dead, firstTimedLease, annotations, &settings)) })
 	})
 }
 
 // checkDead reads a dead letter and checks it against its present targets. It may wait for
 // the disk. A record that is still being loaded from the bucket is not stuck.
-func (q *Queue) checkDead(dead lease.Dead, firstTimedLease record.LogTime, settings *lease.Settings) error {
+func (q *Queue) checkDead(dead lease.Dead, firstTimedLease record.LogTime, annotations []byte, settings *lease.Settings) error {
 	var buffer readBuffer
 	defer buffer.release()
 	rec, err := q.readOne(&buffer, dead.Offset)
@@ -98,7 +99,8 @@ func (q *Queue) checkDead(dead lease.Dead, firstTimedLease record.LogTime, setti
 	x := q.owner.all
 	router := x.NewRouter(q.Tenant())
 	router.Inside()
-	out, targets, err := deadLetter(router, q, settings, &rec.record, dead.Reason, firstTimedLease, record.LogTime(x.node.Clock.Now().UnixMilli()))
+	annotated := deadletter.WithAnnotations(&rec.record, annotations)
+	out, targets, err := deadLetter(router, q, settings, annotated, dead.Reason, firstTimedLease, record.LogTime(x.node.Clock.Now().UnixMilli()))
 	if err == nil {
 		_, err = checkLetter(&out, targets)
 	}

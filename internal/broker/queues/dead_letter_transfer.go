@@ -103,7 +103,7 @@ func (t *deadLetterTransfer) add(dead lease.Dead, rec *bufferedRecord) (int, err
 		t.deaths, t.sizes, t.deliveries = append(t.deaths, dead), append(t.sizes, 0), append(t.deliveries, undelivered)
 		return 0, nil
 	}
-	letter, err := d.buildDeadLetter(&rec.record, dead)
+	letter, err := d.buildDeadLetter(d.annotated(&rec.record), dead)
 	if err != nil {
 		return 0, err
 	}

@@ -71,6 +71,10 @@ type dispatcher struct {
 	confirmedAt time.Duration
 	timeouts    timeoutSampler
 	reserved    *reservation // suspends deliveries while it is not nil
+	// creditDrains are the unanswered drains of consumers. exhausted is set if the latest pump has
+	// stopped because no record was ready and readable.
+	creditDrains []*creditDrain
+	exhausted    bool
 
 	// heads caches the expiry deadline of the first record of each priority.
 	heads []headExpiry
@@ -229,7 +233,7 @@ func (d *dispatcher) work() {
 	if d.closed {
 		return
 	}
-	d.failures.blocked = false
+	d.failures.blocked, d.exhausted = false, false
 	if d.q.failover != nil || d.queue.suspended() {
 		d.q.report(d) // outcomes of timed leases need not wait: those leases are in the log
 		return
@@ -241,7 +245,12 @@ func (d *dispatcher) work() {
 		d.raised.waiting = d.countDelayedAgain()
 	}
 	d.flushDeliveries()
+	wasFull := d.pending.full()
 	d.deliverConfirmed()
+	more = more || wasFull && !d.pending.full()
+	if len(d.creditDrains) > 0 {
+		d.advanceCreditDrains()
+	}
 	d.releaseMemory()
 	d.drain()
 	d.transferDead()
@@ -353,7 +362,10 @@ func (d *dispatcher) delivery(w lease.Want, f *bufferedRecord, g *lease.Grant) D
 		s.redelivered.Add(1)
 	}
 	d.queue.part.NoteDelivered(&f.record, g.Redelivered)
-	return Delivery{Lease: g.Lease, Record: f.record, Redelivered: g.Redelivered, Attempts: g.Attempts, Priority: w.Priority, First: g.First}
+	return Delivery{
+		Lease: g.Lease, Record: f.record, Redelivered: g.Redelivered, Attempts: g.Attempts, Priority: w.Priority, First: g.First,
+		Annotations: d.Annotations(f.record.Offset),
+	}
 }
 
 // found converts a buffered record to the lease.Found that the lease.Dispatcher needs.

@@ -76,7 +76,7 @@ func (d *dispatcher) markForDrain(s *lease.Drain) (n int) {
 			d.expired(w, f, at)
 			continue
 		}
-		if d.drainLetter(&f.record) == nil {
+		if d.drainLetter(d.annotated(&f.record)) == nil {
 			d.drainState = DrainStuck
 			return n
 		}

@@ -11,4 +11,5 @@ var (
 	ErrLeaseLost       = errors.New("the lease has another owner")
 	ErrNotEmpty        = errors.New("not empty")
 	ErrTooLong         = errors.New("the lease would exceed its maximum duration")
+	ErrAnnotationsFull = errors.New("the outcome was applied without its annotations, because the queue's shard holds too many: consume or purge annotated messages")
 )

@@ -215,6 +215,7 @@ func (f *forwarder) unregister(c *Consumer) {
 	if f.sessions[s] = slices.DeleteFunc(f.sessions[s], func(o *Consumer) bool { return o == c }); len(f.sessions[s]) == 0 {
 		delete(f.sessions, s)
 	}
+	c.endDrain()
 }
 
 // attach starts a consumer at the shard's leader.
@@ -224,6 +225,7 @@ func (f *forwarder) attach(c *Consumer) {
 	}
 	if f.q.shard.Leads() {
 		c.queue.consume(c, func(err error) { f.attached(c, err) })
+		f.requestDrain(c)
 		return
 	}
 	spec := &c.spec
@@ -237,6 +239,7 @@ func (f *forwarder) attach(c *Consumer) {
 		f.sendClock()
 	}
 	f.send(reqConsume, c.number, body)
+	f.requestDrain(c)
 	f.watchAttach(c)
 }
 
@@ -326,6 +329,8 @@ func (f *forwarder) handleLeaderMessage(typ msgType, number uint64, r *codec.Rea
 		if c := f.consumers[number]; c != nil {
 			f.attached(c, readError(r))
 		}
+	case respDrained:
+		f.drained(f.consumers[number])
 	case respRevoked:
 		f.revoke(readLeases(r))
 	case respCounts:
@@ -356,6 +361,7 @@ func (f *forwarder) delivered(number uint64, reading time.Duration, ds []Deliver
 		}
 		f.sendClock() // the queue may have become strict since the consumer began
 		f.send(reqReturn, number, appendLeases(nil, ids))
+		c.interruptDrain()
 		return
 	}
 	if c.credit > 0 {

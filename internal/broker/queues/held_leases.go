@@ -57,14 +57,15 @@ func (f *forwarder) heldLeases() (all []sessionLease) {
 }
 
 // settle applies a session's outcome to leases. The leases count as held until the outcome is
-// committed, so that it can be repeated to the next leader.
-func (f *forwarder) settle(s *Session, v Outcome, ids []LeaseID, done func(error)) {
+// committed, so that it can be repeated to the next leader. annotations are as for shardQueues.annotate.
+func (f *forwarder) settle(s *Session, v Outcome, ids []LeaseID, annotations []byte, done func(error)) {
 	q := f.q
 	if !q.shard.Shared() && len(f.held) == 0 {
 		if done == nil {
+			q.annotate(s, ids, annotations)
 			q.applyOutcomes(s, v, ids)
 		} else {
-			q.commitOutcomes(s, v, ids, true, done)
+			q.commitOutcomes(s, v, ids, annotations, true, done)
 		}
 		return
 	}
@@ -77,6 +78,9 @@ func (f *forwarder) settle(s *Session, v Outcome, ids []LeaseID, done func(error
 		}
 	}
 	c := &call{typ: reqSettle, body: appendLeases(codec.AppendBool(append(codec.AppendUvarint(nil, s.number), byte(v)), done != nil), ids)}
+	if annotations != nil {
+		c.body = codec.AppendBytes(c.body, annotations)
+	}
 	c.background = done == nil
 	c.done = func(_ *codec.Reader, err error) {
 		if f.drop(s, ids); done != nil {
@@ -85,7 +89,7 @@ func (f *forwarder) settle(s *Session, v Outcome, ids []LeaseID, done func(error
 	}
 	c.local = func() {
 		n := f.track(c)
-		q.commitOutcomes(s, v, ids, done != nil, func(err error) {
+		q.commitOutcomes(s, v, ids, annotations, done != nil, func(err error) {
 			if f.calls[n] == c && !isNotLeader(err) {
 				delete(f.calls, n)
 				c.done(nil, err)
@@ -142,6 +146,7 @@ func (f *forwarder) evict(c *Consumer) {
 func (f *forwarder) endSession(s *Session, done func()) {
 	for _, c := range f.sessions[s] {
 		delete(f.consumers, c.number)
+		c.endDrain()
 	}
 	delete(f.sessions, s)
 	// Leases with an outcome stay until it is committed, even under another leader.

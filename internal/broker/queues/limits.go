@@ -4,7 +4,11 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/state/lease"
 )
+
+// MaxAnnotations bounds the annotations of a record, in bytes.
+const MaxAnnotations = lease.MaxAnnotations
 
 // Limits.
 const (

@@ -21,7 +21,10 @@ func (f *forwarder) pauseIfOverdrawn() {
 		return
 	}
 	f.paused = true
-	f.sendCredits()
+	for _, n := range shard.SortedKeys(f.consumers) {
+		f.sendCredit(f.consumers[n])
+		f.consumers[n].interruptDrain()
+	}
 	f.endLongPolls()
 	// This request cancels nothing, because no consumer has the number 0; only its reply
 	// matters. The reply arrives after the deliveries in transit, which must be subtracted from
@@ -40,7 +43,9 @@ func (f *forwarder) resumeLater() {
 			return
 		}
 		f.paused = false
-		f.sendCredits()
+		for _, n := range shard.SortedKeys(f.consumers) {
+			f.restoreCredit(f.consumers[n])
+		}
 	})
 }
 
@@ -60,12 +65,6 @@ func (f *forwarder) creditOf(c *Consumer) int64 {
 // sendCredit replaces a consumer's credit at the leader.
 func (f *forwarder) sendCredit(c *Consumer) {
 	f.send(reqLimit, c.number, codec.AppendVarint(nil, f.creditOf(c)))
-}
-
-func (f *forwarder) sendCredits() {
-	for _, n := range shard.SortedKeys(f.consumers) {
-		f.sendCredit(f.consumers[n])
-	}
 }
 
 // endLongPolls makes the leader answer this node's long polls now. Each answer has only the

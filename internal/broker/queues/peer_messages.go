@@ -56,6 +56,8 @@ const (
 	// These need member.Seals.
 	reqSeal
 	reqLiveStats // reqStats that fails for a sealed queue
+
+	reqDrain // needs member.AMQP10
 )
 
 // Responses from the leader to the client's node.
@@ -70,6 +72,7 @@ const (
 	respCounts   // the counts of some queues
 	respRead     // a read of a queue's tiered or malformed records has failed, or works again
 	respSettings // the settings of a topic that is consumed as a queue, for a node without a replica
+	respDrained  // answers a reqDrain, behind the consumer's last delivery
 )
 
 // newMessage returns a message's header.
@@ -92,6 +95,7 @@ var wireErrors = [...]error{
 	route.ErrInvalidArgument, shard.ErrNotQueue, ErrExclusive, ErrConsumerTimeout, ErrSettled, ErrLeaseOver,
 	ErrLeaseLost, ErrTooLong, shard.ErrStorage, errStalled,
 	route.ErrInUse, ErrNotEmpty, // only for a reqSeal
+	ErrAnnotationsFull, // only for a reqSettle with annotations
 }
 
 // These errors keep their identity and their text.
@@ -194,10 +198,12 @@ func readErrors(r *codec.Reader) []error {
 	return each
 }
 
-// appendDeliveries appends deliveries, each with its record as a batch.
+// appendDeliveries appends deliveries, each with its record as a batch. They must end the message, because
+// their annotations follow only if there are any, which needs member.AMQP10.
 func appendDeliveries(dst []byte, ds []Delivery) []byte {
 	dst = codec.AppendUvarint(dst, uint(len(ds)))
 	var b record.Builder
+	annotated := false
 	for i := range ds {
 		d := &ds[i]
 		dst = appendLease(dst, d.Lease)
@@ -211,6 +217,10 @@ func appendDeliveries(dst []byte, ds []Delivery) []byte {
 		}
 		record.SetBaseOffset(batch, d.Record.Offset)
 		dst = codec.AppendBytes(dst, batch)
+		annotated = annotated || len(d.Annotations) > 0
+	}
+	for i := 0; annotated && i < len(ds); i++ {
+		dst = codec.AppendBytes(dst, ds[i].Annotations)
 	}
 	return dst
 }
@@ -231,6 +241,9 @@ func readDeliveries(r *codec.Reader) []Delivery {
 			r.Fail("a delivery: %v", err)
 			return nil
 		}
+	}
+	for i := 0; r.Len() > 0 && i < len(ds); i++ {
+		ds[i].Annotations = r.Bytes(MaxAnnotations)
 	}
 	return ds
 }

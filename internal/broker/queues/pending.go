@@ -163,6 +163,15 @@ func (d *dispatcher) deliverPending(x *pendingDelivery) {
 	}
 }
 
+// releasePending requeues the records of a cancelled consumer that it has not received yet.
+func (d *dispatcher) releasePending(c *Consumer) {
+	for _, x := range d.pending.list {
+		for i := 0; i < len(x.deliveries) && x.consumer == c; i++ {
+			d.Settle(x.holder(), x.deliveries[i].Lease, lease.Release)
+		}
+	}
+}
+
 // holder returns the holder of the leases, nil if they are timed leases.
 func (x *pendingDelivery) holder() *lease.Holder {
 	switch {

@@ -46,6 +46,8 @@ type remoteConsumer struct {
 	// acknowledged.
 	credit, inFlight int64
 	size             int64 // estimated bytes per record
+	// drained is set from the end of a drain until new credit arrives. Returned deliveries then restore no credit.
+	drained bool
 }
 
 // handleRequest handles a request from another node.
@@ -112,7 +114,8 @@ func (p *proxy) retain(round uint64, consumers map[uint64]bool, leases []session
 	clear(p.receives)
 	for _, n := range shard.SortedKeys(p.consumers) {
 		// Withdraw the consumer's credit: the node resends reqConsume next, with the remaining
-		// credit.
+		// credit, and repeats an unanswered reqDrain.
+		p.consumers[n].c.creditDrain = nil
 		if p.consumers[n].c.limit(0); !consumers[n] {
 			p.cancel(n)
 		}
@@ -243,6 +246,9 @@ func (p *proxy) serve(typ msgType, number uint64, r *codec.Reader) {
 		return
 	case reqGrant, reqLimit, reqDelivered:
 		p.flowControl(typ, number, r)
+		return
+	case reqDrain:
+		p.drain(number)
 		return
 	case reqSettle:
 		p.settle(number, r)
@@ -403,6 +409,7 @@ func (p *proxy) consume(q *Queue, number uint64, r *codec.Reader) {
 // nextGrant returns how many records the dispatcher may deliver in addition to those
 // in flight.
 func (x *remoteConsumer) nextGrant() int64 {
+	x.drained = x.drained && x.credit == 0
 	window := min(max(maxInFlightBytes/x.size, 1), maxInFlightRecords) // at least one record, however large
 	n := max(window-x.inFlight, 0)
 	if x.credit >= 0 {
@@ -463,7 +470,7 @@ func (p *proxy) requeue(x *remoteConsumer, ids []LeaseID) {
 		return
 	}
 	x.inFlight = max(x.inFlight-int64(len(ids)), 0)
-	if x.credit >= 0 {
+	if x.credit >= 0 && !x.drained {
 		x.credit += int64(len(ids))
 	}
 	p.q.applyOutcomes(x.c.spec.Session, Release, ids)
@@ -473,7 +480,11 @@ func (p *proxy) requeue(x *remoteConsumer, ids []LeaseID) {
 // settle applies the outcomes that the other node sent.
 func (p *proxy) settle(number uint64, r *codec.Reader) {
 	s, v, urgent, ids := p.session(r.Uvarint(math.MaxUint64)), Outcome(r.Byte()), r.Bool(), readLeases(r)
-	p.q.commitOutcomes(s, v, ids, urgent, func(err error) { p.reply(number, err, nil) })
+	var annotations []byte
+	if r.Len() > 0 {
+		annotations = append([]byte{}, r.Bytes(MaxAnnotations)...)
+	}
+	p.q.commitOutcomes(s, v, ids, annotations, urgent, func(err error) { p.reply(number, err, nil) })
 }
 
 func (p *proxy) receive(q *Queue, number uint64, r *codec.Reader) {

@@ -19,6 +19,7 @@ func (d *dispatcher) pump() (more bool) {
 			return false // the next record may not be admitted yet
 		}
 		if !ok {
+			d.exhausted = true
 			d.flushRequests()
 			return false
 		}
@@ -41,6 +42,7 @@ func (d *dispatcher) pump() (more bool) {
 			continue
 		}
 		if d.delayedAgain(w, f) { // so are all later records
+			d.exhausted = true
 			d.flushRequests()
 			return false
 		}

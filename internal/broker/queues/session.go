@@ -106,6 +106,9 @@ type Delivery struct {
 	// First is when a Receive first returned the record, 0 if unknown. Deliveries to consumers
 	// do not set it.
 	First record.LogTime
+	// Annotations are those of the record's latest SettleAnnotated in this queue, or empty. They are
+	// read-only, and valid for as long as the bytes of Record.
+	Annotations []byte
 }
 
 // ConsumerSpec describes a consumer.
@@ -147,6 +150,9 @@ type Consumer struct {
 	onAttach func(*Consumer, error)
 	// latest is a lease from the consumer's latest delivery, if its queue is strict.
 	latest LeaseID
+	// drainCall is set at the consumer's node during a Drain, and creditDrain at the leader.
+	drainCall   *drainCall
+	creditDrain *creditDrain
 
 	lease      lease.Consumer
 	dispatcher *dispatcher // nil before it consumes and after it has ended
@@ -172,6 +178,9 @@ func (q *Queue) consume(c *Consumer, done func(error)) {
 		c.dispatcher = d
 		done(nil)
 		d.workNow()
+		if c.creditDrain != nil {
+			d.beginCreditDrain(c.creditDrain)
+		}
 	})
 }
 
@@ -229,6 +238,7 @@ func (c *Consumer) cancel(done func()) {
 	if d := c.dispatcher; d != nil {
 		c.dispatcher = nil
 		d.Remove(&c.lease)
+		d.releasePending(c)
 		d.workNow()
 	}
 	done()
@@ -281,7 +291,7 @@ func (x *Queues) Settle(s *Session, v Outcome, leases []LeaseID, done func(error
 	}
 	for _, q := range shards {
 		ids := byShard[q]
-		q.shard.Post(func() { q.forwarder.settle(s, v, ids, all) })
+		q.shard.Post(func() { q.forwarder.settle(s, v, ids, nil, all) })
 	}
 }
 
@@ -319,14 +329,17 @@ func (q *shardQueues) applyOutcomes(s *Session, v Outcome, ids []LeaseID) (lost 
 
 // commitOutcomes is like applyOutcomes, and calls done when the outcomes are committed. If
 // urgent is true, the report is sent at once. After ErrNotLeader the caller must resend the
-// outcomes to the next leader.
-func (q *shardQueues) commitOutcomes(s *Session, v Outcome, ids []LeaseID, urgent bool, done func(error)) {
+// outcomes to the next leader. annotations are as for q.annotate.
+func (q *shardQueues) commitOutcomes(s *Session, v Outcome, ids []LeaseID, annotations []byte, urgent bool, done func(error)) {
 	q.afterFailover(func() {
+		fits := q.annotate(s, ids, annotations)
 		lost := q.applyOutcomes(s, v, ids)
 		committed := func(err error) {
 			switch {
 			case err == nil && lost:
 				err = replica.ErrUnknown
+			case err == nil && !fits:
+				err = ErrAnnotationsFull
 			case errors.Is(err, replica.ErrUnknown) && q.shard.Shared():
 				err = replica.ErrNotLeader
 			}

@@ -81,6 +81,7 @@ func (d *dispatcher) recentFailure(o record.Offset) error {
 func (d *dispatcher) blockedAt(w lease.Want) {
 	d.failures.blocked = true
 	failure := d.recentFailure(w.From)
+	d.exhausted = failure != nil
 	if len(d.requests) == 0 || failure == nil && (w.From >= d.part.LastReplica().TieredEnd() || w.From >= d.part.LastReplica().LocalStart()) {
 		return
 	}

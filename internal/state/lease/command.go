@@ -48,8 +48,11 @@ type Change struct {
 	// term.
 	TimedLeases []TimedLeaseChange
 	Term        record.Term
+	// Annotated lists the new annotations of records, in order. It is applied first.
+	Annotated []*Annotated
 
-	records int64 // how many of the dispatcher's pending records this change holds
+	records         int64 // how many of the dispatcher's pending records this change holds
+	annotationBytes int   // the total size of Annotated
 }
 
 // Return is a return of a record that counts as a delivery attempt.
@@ -124,6 +127,7 @@ const (
 	kindOpen        = 2
 	kindTimedLeases = 3 // a report in which each change ends with its timed leases
 	kindWithReasons = 4 // a report in which each change ends with its timed leases and its removals
+	kindAnnotated   = 5 // a report of another kind, followed by the annotations of each change
 )
 
 // AppendTo implements Command.
@@ -134,6 +138,14 @@ func (c *Open) AppendTo(dst []byte) []byte {
 
 // AppendTo implements Command.
 func (c *Report) AppendTo(dst []byte) []byte {
+	if c.hasAnnotations() {
+		return c.appendAnnotations(c.appendChanges(append(dst, kindAnnotated)))
+	}
+	return c.appendChanges(dst)
+}
+
+// appendChanges appends the report without its annotations.
+func (c *Report) appendChanges(dst []byte) []byte {
 	kind := byte(kindReport)
 	if c.WithReasons {
 		kind = kindWithReasons
@@ -226,25 +238,12 @@ func Decode(b []byte) (Command, error) {
 	r := reader{codec.NewReader(b)}
 	var cmd Command
 	switch kind := r.Byte(); kind {
-	case kindReport, kindTimedLeases, kindWithReasons:
-		c := &Report{Changes: make([]Change, r.Count(maxChanges, 6)), WithReasons: kind == kindWithReasons}
-		for i := range c.Changes {
-			r.change(&c.Changes[i])
-			if kind != kindReport {
-				r.timedLeases(&c.Changes[i])
-			}
-			if c.WithReasons {
-				r.removed(&c.Changes[i])
-			}
-		}
-		if !c.WithReasons && (kind == kindTimedLeases) != c.hasTimedLeases() {
-			r.Fail("report kind %d", kind)
-		}
-		cmd = c
+	case kindAnnotated:
+		cmd = r.annotatedReport()
 	case kindOpen:
 		cmd = &Open{Partition: r.partition(), Settings: r.settings()}
 	default:
-		r.Fail("command kind %d", kind)
+		cmd = r.report(kind)
 	}
 	if err := r.Close(); err != nil {
 		return nil, fmt.Errorf("decoding a command of lease sets: %w", err)
@@ -254,6 +253,28 @@ func Decode(b []byte) (Command, error) {
 
 // reader reads commands and pages.
 type reader struct{ codec.Reader }
+
+// report reads a report of the given kind, which has no annotations.
+func (r *reader) report(kind byte) *Report {
+	if kind != kindReport && kind != kindTimedLeases && kind != kindWithReasons {
+		r.Fail("command kind %d", kind)
+		return &Report{}
+	}
+	c := &Report{Changes: make([]Change, r.Count(maxChanges, 6)), WithReasons: kind == kindWithReasons}
+	for i := range c.Changes {
+		r.change(&c.Changes[i])
+		if kind != kindReport {
+			r.timedLeases(&c.Changes[i])
+		}
+		if c.WithReasons {
+			r.removed(&c.Changes[i])
+		}
+	}
+	if !c.WithReasons && (kind == kindTimedLeases) != c.hasTimedLeases() {
+		r.Fail("report kind %d", kind)
+	}
+	return c
+}
 
 func (r *reader) partition() record.PartitionID {
 	return record.PartitionID(r.Uvarint(math.MaxUint64))

@@ -31,8 +31,11 @@ func (c *Consumer) Credit() int64 {
 	if c.unlimited {
 		return -1
 	}
-	return c.credit
+	return max(c.credit, 0) // a negative grant can take more than is left
 }
+
+// HasCredit reports whether the consumer may receive another record.
+func (c *Consumer) HasCredit() bool { return c.unlimited || c.credit > 0 }
 
 // Holder owns leases: one session at one dispatcher.
 type Holder struct {
@@ -155,7 +158,7 @@ func (c *consumers) grant(x *Consumer, n int64) {
 
 // updateEligibility adds x to the round-robin, or removes it, according to its credit.
 func (c *consumers) updateEligibility(x *Consumer) {
-	may := x.class != nil && (x.unlimited || x.credit > 0) && (!c.single || c.first() == x)
+	may := x.class != nil && x.HasCredit() && (!c.single || c.first() == x)
 	switch {
 	case may && !x.waiting:
 		x.class.push(x)

@@ -53,6 +53,8 @@ type Dispatcher struct {
 	marksInFlight int
 	// adopted are the leases taken over from earlier leaders.
 	adopted map[record.Offset]adoption
+	// annotating holds the latest annotations that unapplied changes give to records.
+	annotating map[record.Offset]*Annotated
 
 	// leasedBytes and pendingBytes are the body sizes of the leased and the
 	// pending records.

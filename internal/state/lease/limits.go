@@ -36,6 +36,17 @@ const (
 	maxSources = 1 << 16
 )
 
+// Limits of annotations.
+const (
+	// MaxAnnotations bounds the annotations of one record, and MaxShardAnnotations those of a shard, in
+	// bytes. In the shard's total, each annotated record counts annotationOverhead more.
+	MaxAnnotations      = 4 << 10
+	MaxShardAnnotations = 8 << 20
+	annotationOverhead  = 128
+	// annotationBytesPerItem is how many bytes of annotations count as one item of a report.
+	annotationBytesPerItem = 64
+)
+
 // Limits of a dispatcher.
 const (
 	// minWindow and maxWindow bound how many offsets the delivery window of a priority extends

@@ -31,6 +31,7 @@ const (
 	pageArrivals      = 'm' // dead-letter arrivals at a partition without a set
 	pageDeadLettering = 'd' // up to deadPerPage records that wait for their dead-letter target
 	pageTimedLeases   = 'l' // the timed leases of timedLeasesPerPage offsets
+	pageAnnotations   = 'n' // the annotations of one record; its number is the offset
 	pageLedger        = 'r' // a set's removals
 	pageAccounting    = 'a' // exists after StartAccounting; its id is 0
 )
@@ -132,6 +133,10 @@ func (s *State) encodePage(dst []byte, k pageKey) ([]byte, bool) {
 		if set.ledger != nil {
 			return set.ledger.AppendTo(dst), true
 		}
+	case pageAnnotations:
+		if x := set.annotatedAt(record.Offset(k.chunk)); x != nil {
+			return x.encode(dst), true
+		}
 	case pageTTLs:
 		return set.ttls.encode(dst, k.chunk)
 	case pageDeadLettering:
@@ -203,6 +208,7 @@ type restoring struct {
 	deadLettering map[record.PartitionID][]Dead
 	timedLeases   map[pageKey]*timedLeasePage
 	ledgers       map[record.PartitionID]*removal.Ledger
+	annotated     map[pageKey]*Annotated
 }
 
 // RestorePage takes a page of a checkpoint, in any order, into a new State. It
@@ -216,6 +222,7 @@ func (s *State) RestorePage(key, value []byte) error {
 			map[record.PartitionID][]Dead{},
 			map[pageKey]*timedLeasePage{},
 			map[record.PartitionID]*removal.Ledger{},
+			map[pageKey]*Annotated{},
 		}
 	}
 	r := &reader{codec.NewReader(value)}
@@ -230,6 +237,8 @@ func (s *State) RestorePage(key, value []byte) error {
 		s.accounting = true
 	case pageLedger:
 		s.restoring.ledgers[k.id] = removal.ReadLedger(&r.Reader)
+	case pageAnnotations:
+		s.restoring.annotated[k] = r.annotated(record.Offset(k.chunk))
 	case pageArrivals:
 		s.logs[k.id] = r.arrivals()
 	case pageChunk:
@@ -261,7 +270,7 @@ func parseKey(key []byte) (k pageKey, ok bool) {
 	k.kind = key[0]
 	switch {
 	case !k.numbered() && len(key) == 9:
-	case (k.kind == pageChunk || k.kind == pageTTLs || k.kind == pageDeadLettering || k.kind == pageTimedLeases) && len(key) == 17:
+	case (k.kind == pageChunk || k.kind == pageTTLs || k.kind == pageDeadLettering || k.kind == pageTimedLeases || k.kind == pageAnnotations) && len(key) == 17:
 		k.chunk = binary.BigEndian.Uint64(key[9:])
 	default:
 		return k, false
@@ -383,8 +392,9 @@ func (s *State) Restored() error {
 		}
 		set.ledger = ledger
 	}
+	err := s.restoreAnnotations()
 	s.restoring = restoring{}
-	return nil
+	return err
 }
 
 func sortedPages[V any](m map[pageKey]V) []pageKey {

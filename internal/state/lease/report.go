@@ -27,9 +27,11 @@ func (d *Dispatcher) CanDelayReport() bool {
 func (d *Dispatcher) Take(limit int) Change {
 	c := Change{
 		Partition: d.set.id, Bytes: d.unreported.Bytes,
-		Settled: cut(&d.unreported.Settled, limit), Returned: cut(&d.unreported.Returned, limit),
-		DeadLettered: cut(&d.unreported.DeadLettered, limit), Marks: cut(&d.unreported.Marks, limit),
+		Settled: cut(&d.unreported.Settled, limit), Marks: cut(&d.unreported.Marks, limit),
 		TimedLeases: cut(&d.unreported.TimedLeases, limit), Term: d.term,
+	}
+	if d.takeAnnotations(&c, limit); len(d.unreported.Annotated) == 0 { // an outcome must not overtake its annotations
+		c.Returned, c.DeadLettered = cut(&d.unreported.Returned, limit), cut(&d.unreported.DeadLettered, limit)
 	}
 	if d.unreported.Items() == len(d.unreported.Removed) { // a purge must not overtake the outcomes that its ranges cover
 		c.Removed = cut(&d.unreported.Removed, limit)
@@ -89,9 +91,10 @@ func (c *Change) count() int64 {
 	return n
 }
 
-// Items returns the total length of the change's lists.
+// Items returns the total length of the change's lists. Annotations also count by their size.
 func (c *Change) Items() int {
-	return len(c.Settled) + len(c.Removed) + len(c.Returned) + len(c.DeadLettered) + len(c.Marks) + len(c.TimedLeases)
+	return len(c.Settled) + len(c.Removed) + len(c.Returned) + len(c.DeadLettered) + len(c.Marks) + len(c.TimedLeases) +
+		len(c.Annotated) + c.annotationBytes/annotationBytesPerItem
 }
 
 // mergeSettled sorts and merges the settled ranges.
@@ -124,6 +127,8 @@ func (d *Dispatcher) Refused(c *Change) {
 	out.Marks = append(c.Marks, out.Marks...)
 	d.marksInFlight -= len(c.Marks)
 	out.TimedLeases = append(c.TimedLeases, out.TimedLeases...)
+	out.Annotated = append(c.Annotated, out.Annotated...)
+	out.annotationBytes += c.annotationBytes
 	d.pending += c.count()
 }
 
@@ -137,6 +142,7 @@ func (d *Dispatcher) Applied(c *Change) {
 	for i := range c.TimedLeases {
 		d.timedLeaseApplied(&c.TimedLeases[i])
 	}
+	d.annotationsApplied(c)
 	d.forgetSettledGaps()
 	maps.DeleteFunc(d.discarding, func(o record.Offset, _ struct{}) bool { return d.set.Settled(o) })
 	if len(d.pendingLevels) == 0 {

@@ -29,6 +29,7 @@ type Set struct {
 	deadLettering deadLettering
 	timedLeases   timedLeases
 	arrived       arrivals
+	annotated     []*Annotated    // of unsettled records, ascending by offset
 	ledger        *removal.Ledger // nil if it is empty
 
 	cut uint32 // the value of State.cut when the root page was last marked dirty
@@ -171,6 +172,7 @@ func (s *State) settle(set *Set, lo, hi record.Offset) (fresh int64) {
 	}
 	s.touch(set)
 	s.dropTimedLeases(set, lo, hi)
+	s.dropAnnotations(set, lo, hi)
 	if lo == set.firstUnsettled {
 		return s.raiseFirstUnsettled(set, hi+1)
 	}

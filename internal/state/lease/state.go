@@ -24,6 +24,8 @@ type State struct {
 	// s.endsKept entries.
 	ends     timedLeaseEnds
 	endsKept int
+	// annotationBytes is the total size of the annotations of all sets.
+	annotationBytes int
 
 	// accounting is set by StartAccounting. now is the log time of the command that is being applied, which
 	// dates its removals.
@@ -176,6 +178,7 @@ func (s *State) Drop(id record.PartitionID) {
 	for _, k := range slices.Sorted(maps.Keys(set.timedLeases.pages)) {
 		s.touchTimedLeases(set, k)
 	}
+	s.dropAnnotations(set, 0, set.next)
 	delete(s.sets, id)
 }
 
@@ -225,6 +228,9 @@ func (s *State) Apply(now record.LogTime, hold bool, r *Report, fx *Effects) {
 func (s *State) change(now record.LogTime, hold bool, set *Set, c *Change, fx *Effects) {
 	s.touch(set)
 	fx.Changed = addOnce(fx.Changed, set)
+	for _, x := range c.Annotated {
+		s.annotate(set, x)
+	}
 	for i, m := range c.Marks {
 		set.mark(m, i > 0 && c.Marks[i-1].Priority == m.Priority && m.Below < c.Marks[i-1].Below)
 	}

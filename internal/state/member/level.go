@@ -46,6 +46,8 @@ const (
 	UnchangedDeletion
 	// ExactTables means that SQL may store captured tables, rebuilds, and plans that level 3 would misread.
 	ExactTables
+	// AMQP10 means that clients may use AMQP 1.0, so consumers can drain their credit and annotate records.
+	AMQP10
 	capabilities
 )
 
@@ -64,6 +66,7 @@ var levels = [capabilities]uint32{
 	ShareGroupHolds:      4,
 	UnchangedDeletion:    4,
 	ExactTables:          4,
+	AMQP10:               4,
 }
 
 // Level returns the feature level that brings the capability.
