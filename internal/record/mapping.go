@@ -37,5 +37,23 @@ func InternalHeader(name []byte) bool {
 	return false
 }
 
+// Headers for AMQP 1.0. Clients may use the same names for data of their own, so these are internal
+// only if their value starts with Marker.
+const (
+	HeaderAMQPSections    = "amqp.sections"
+	HeaderAMQPAnnotations = "amqp.annotations"
+
+	// Marker cannot start a UTF-8 text. Its last byte is the version of the value's format.
+	Marker = "\xffPL\x01"
+)
+
+// HiddenHeader reports whether a header is internal, by its name alone or with its Marker.
+func HiddenHeader(name, value []byte) bool {
+	if string(name) == HeaderAMQPSections || string(name) == HeaderAMQPAnnotations {
+		return bytes.HasPrefix(value, []byte(Marker))
+	}
+	return InternalHeader(name)
+}
+
 // Equal reports whether two lists have the same headers in the same order and encoding.
 func (h Headers) Equal(o Headers) bool { return bytes.Equal(h.raw, o.raw) }

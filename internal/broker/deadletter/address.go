@@ -63,7 +63,7 @@ func headersOf(r *record.Record) route.Table {
 	}
 	var t route.Table
 	for name, value := range r.Headers.All() {
-		if string(name) != HeaderDeaths && !record.InternalHeader(name) && len(name) <= maxFieldName {
+		if string(name) != HeaderDeaths && !record.HiddenHeader(name, value) && len(name) <= maxFieldName {
 			t = route.AppendText(t, string(name), string(value))
 		}
 	}

@@ -43,7 +43,7 @@ func (m *Message) FederatedRecord(e *Envelope) record.Record {
 	r := bare.Record(e.Time)
 	for i, a := range m.Attributes {
 		list.Attributes = append(list.Attributes, listedAttribute{a.Name, a.Type, digest(a.Value)})
-		if isInterpreted(a.Name) {
+		if isInterpreted(a.Name, a.Value) {
 			a.Name = headerManifest + ":" + strconv.Itoa(i)
 		}
 		r.Headers.Add(a.Name, a.Value)
@@ -53,13 +53,13 @@ func (m *Message) FederatedRecord(e *Envelope) record.Record {
 	return r
 }
 
-// isInterpreted reports whether a server on the way would act on a header of that name, or drop it.
-func isInterpreted(name string) bool {
+// isInterpreted reports whether a server on the way would act on the header, or drop it.
+func isInterpreted(name string, value []byte) bool {
 	switch name {
 	case "CC", "BCC", "x-received-from", headerDeduplication, headerTrace, headerSender, deadletter.HeaderDeaths:
 		return true
 	}
-	return len(name) > math.MaxUint8 || record.InternalHeader([]byte(name))
+	return len(name) > math.MaxUint8 || record.HiddenHeader([]byte(name), value)
 }
 
 // restoreFederated replaces the attributes with those of the record's manifest, if it has one. Any client can write a

@@ -47,7 +47,7 @@ func EnvelopeOf(rec *record.Record) (e Envelope) {
 			e.Properties = append(e.Properties, Field{strings.TrimPrefix(key, "sqs."), value})
 		case strings.HasPrefix(key, "redis."):
 			e.Protocol = "Redis"
-		case slices.Contains(ownHeaders, key):
+		case slices.Contains(ownHeaders, key), record.HiddenHeader(name, value):
 			if key == deadletter.HeaderExchange || key == deadletter.HeaderRoutingKey {
 				e.Properties = append(e.Properties, Field{strings.TrimPrefix(key, "amqp."), value})
 			}

@@ -127,17 +127,20 @@ func (v Value) Descriptor() (descriptor Value) {
 	return descriptor
 }
 
-// PeekDescriptor returns the descriptor at the start of b, whose value may be incomplete, or
-// DescNone.
-func PeekDescriptor(b []byte) Descriptor {
+// PeekDescriptor returns the descriptor at the start of b, whose value may be incomplete, and the
+// offset of that value. It returns DescNone if there is no descriptor.
+func PeekDescriptor(b []byte) (d Descriptor, size int) {
 	if len(b) == 0 || b[0] != codeDescribed {
-		return DescNone
+		return DescNone, 0
 	}
-	descriptor, _, err := Parse(b[1:])
+	if len(b) >= 3 && b[1] == codeSmallUlong && b[2] != 0 { // the usual form
+		return Descriptor(b[2]), 3
+	}
+	descriptor, rest, err := Parse(b[1:])
 	if err != nil {
-		return DescNone
+		return DescNone, 0
 	}
-	return descriptor.number()
+	return descriptor.number(), len(b) - len(rest)
 }
 
 // number returns the Descriptor that v stands for.

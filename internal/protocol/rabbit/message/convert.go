@@ -11,7 +11,7 @@ import (
 )
 
 // A message as a record (docs/reference/mapping.md): the body is the value and the key
-// is null. The first three headers preserve the message exactly for AMQP consumers; the
+// is null. The amqp.* headers preserve the message exactly for AMQP consumers; the
 // others are for other protocols.
 const (
 	headerExchange   = deadletter.HeaderExchange
@@ -44,6 +44,8 @@ type Converter struct {
 	encoded []byte
 	parsed  field.Properties
 	stamped []byte
+
+	translated []byte
 }
 
 // textProperty is a string property that is also stored as a record header with the same value.
@@ -69,17 +71,20 @@ func textProperties(p *field.Properties) [8]textProperty {
 // ToRecord converts a message, whose parsed properties are p, to a record. The record aliases the
 // converter's buffers and the arguments, and is valid until the next call.
 func (c *Converter) ToRecord(m *Message, p *field.Properties, now int64) record.Record {
-	c.setHeaders(m.Exchange, m.Key, m.Properties, p)
+	c.setHeaders(m, p)
 	return record.Record{Timestamp: now, Value: notNil(m.Body), Headers: c.headers}
 }
 
 // setHeaders fills c.headers with the record headers for a message.
-func (c *Converter) setHeaders(exchange, key, encoded []byte, p *field.Properties) {
+func (c *Converter) setHeaders(m *Message, p *field.Properties) {
 	h := &c.headers
 	h.Reset()
-	h.Add(headerExchange, notNil(exchange))
-	h.Add(headerRoutingKey, notNil(key))
-	h.Add(headerProperties, encoded)
+	h.Add(headerExchange, notNil(m.Exchange))
+	h.Add(headerRoutingKey, notNil(m.Key))
+	if len(m.Sections) > 0 {
+		h.Add(record.HeaderAMQPSections, m.Sections)
+	}
+	h.Add(headerProperties, m.Properties)
 	for _, f := range textProperties(p) {
 		if p.Flags&f.flag != 0 {
 			h.Add(f.name, notNil(*f.text))
@@ -94,7 +99,7 @@ func (c *Converter) setHeaders(exchange, key, encoded []byte, p *field.Propertie
 		h.Add(headerTimestamp, c.text)
 	}
 	for name, v := range p.Headers.All() {
-		if record.InternalHeader(name) { // clients must not forge internal headers
+		if record.HiddenHeader(name, v.Raw) { // clients must not forge internal headers
 			continue
 		}
 		c.text = appendText(c.text[:0], v)
@@ -125,6 +130,10 @@ func (c *Converter) FromRecord(r *record.Record, topic string) Message {
 			m.Exchange = value
 		case headerRoutingKey:
 			m.Key = value
+		case record.HeaderAMQPSections:
+			if record.HiddenHeader(name, value) {
+				m.Sections = value
+			}
 		case headerProperties:
 			m.Properties = value
 		}
@@ -133,8 +142,9 @@ func (c *Converter) FromRecord(r *record.Record, topic string) Message {
 		}
 	}
 	if c.parsed.Parse(m.Properties) == nil {
-		c.setHeaders(m.Exchange, m.Key, m.Properties, &c.parsed)
+		c.setHeaders(&m, &c.parsed)
 		if r.Key != nil || !r.Headers.Equal(c.headers) {
+			m.altered = true
 			if changed := c.withChanges(c.parsed, r); changed != nil {
 				m.Properties = changed
 			}
@@ -143,6 +153,7 @@ func (c *Converter) FromRecord(r *record.Record, topic string) Message {
 		return m
 	}
 	m.Exchange, m.Key = nil, append(c.text[:0], topic...)
+	m.Sections, m.altered = nil, true
 	c.text = m.Key
 	m.Properties = c.foreign(r)
 	return m
@@ -157,7 +168,7 @@ func (c *Converter) foreign(r *record.Record) []byte {
 	}
 	for name, value := range r.Headers.All() {
 		switch {
-		case string(name) == deadletter.HeaderDeaths, record.InternalHeader(name):
+		case string(name) == deadletter.HeaderDeaths, record.HiddenHeader(name, value):
 		case string(name) == headerContentType && len(value) <= field.MaxName:
 			p.Flags |= field.HasContentType
 			p.ContentType = value

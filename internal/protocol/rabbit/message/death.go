@@ -56,13 +56,7 @@ func (c *Converter) annotate(m *Message, history []deadletter.Death, returned in
 // CC keys are listed among the routing keys of the first x-death entry, and the CC header is
 // removed if dead-lettering replaced the routing key.
 func appendDeaths(t field.Table, p *field.Properties, history []deadletter.Death) field.Table {
-	first, rekeyed := len(history)-1, false
-	for i := range history {
-		if history[i].Time < history[first].Time {
-			first = i
-		}
-		rekeyed = rekeyed || history[i].Rekeyed
-	}
+	first, rekeyed := FirstDeath(history)
 	earlier := earlierDeaths(t)
 	republished := earlier != nil
 	for _, name := range deathFields {
@@ -99,6 +93,19 @@ func appendDeaths(t field.Table, p *field.Properties, history []deadletter.Death
 		t = appendDeath(t, fieldFirst, &history[first])
 	}
 	return appendDeath(t, fieldLast, &history[0])
+}
+
+// FirstDeath returns the index of the earliest entry of a history, and whether any entry has
+// replaced the routing keys.
+func FirstDeath(history []deadletter.Death) (first int, rekeyed bool) {
+	first = len(history) - 1
+	for i := range history {
+		if history[i].Time < history[first].Time {
+			first = i
+		}
+		rekeyed = rekeyed || history[i].Rekeyed
+	}
+	return first, rekeyed
 }
 
 func appendDeath(t field.Table, prefix string, d *deadletter.Death) field.Table {

@@ -29,7 +29,7 @@ func (c *Converter) withChanges(p field.Properties, r *record.Record) []byte {
 		case headerExchange, headerRoutingKey, deadletter.HeaderDeaths:
 			continue
 		}
-		if record.InternalHeader(name) || published[header{string(name), string(value)}] {
+		if record.HiddenHeader(name, value) || published[header{string(name), string(value)}] {
 			continue
 		}
 		if changed = true; !setProperty(&p, name, value) {

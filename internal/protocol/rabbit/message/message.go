@@ -13,10 +13,11 @@ type Message struct {
 	Exchange, Key []byte
 	Properties    []byte // encoded field.Properties
 	Body          []byte
-	// Sections holds the sections of a message that was published with AMQP 1.0, without Body; else nil.
+	// Sections is the encoded Envelope of a message that was published with AMQP 1.0; else nil.
 	Sections []byte
 
-	dead bool // the record has a dead-letter history
+	dead    bool // the record has a dead-letter history
+	altered bool // the record is not exactly what ToRecord returns
 }
 
 // Clone returns a deep copy of the message.
@@ -39,7 +40,8 @@ type Delivery struct {
 	Offset   record.Offset
 	// Deaths is the dead-letter history, latest first.
 	Deaths []deadletter.Death
-	// Annotations are those that AMQP 1.0 consumers have added when they returned the message.
+	// Annotations are those that AMQP 1.0 consumers have added when they returned the message; see
+	// ParseAnnotations. Read sets those that a dead letter carries. If the queue has any, they replace them.
 	Annotations []byte
 }
 
@@ -56,6 +58,13 @@ func (c *Converter) Read(d *Delivery, r *record.Record, queue string) {
 	if d.dead {
 		d.Deaths, _ = deadletter.Deaths(r) // ignore a foreign header of that name
 	}
+	if d.altered {
+		for name, value := range r.Headers.All() {
+			if string(name) == record.HeaderAMQPAnnotations && record.HiddenHeader(name, value) {
+				d.Annotations = value
+			}
+		}
+	}
 }
 
 // FieldOffset is the header that holds the offset of a stream's message.
@@ -67,6 +76,9 @@ func (c *Converter) Present(d *Delivery) Message {
 	m, returned := d.Message, int32(0)
 	if d.ShowsAttempts {
 		returned = d.Attempts
+	}
+	if len(m.Sections)+len(d.Annotations) > 0 {
+		c.translate(&m, d.Annotations)
 	}
 	if m.dead || returned > 0 {
 		c.annotate(&m, d.Deaths, returned)

@@ -333,7 +333,7 @@ func hasField(fields [][]byte, name []byte) bool {
 func appendHeaders(dst [][]byte, r *record.Record, escape func(name []byte) bool) [][]byte {
 	for name, value := range r.Headers.All() {
 		switch {
-		case record.InternalHeader(name):
+		case record.HiddenHeader(name, value):
 		case escape(name):
 			dst = append(dst, append([]byte(record.RenamedPrefix), name...), value)
 		default:
