@@ -2,7 +2,7 @@ package ops
 
 import (
 	"github.com/polylog-mq/polylog/internal/broker/queues"
-	"github.com/polylog-mq/polylog/internal/protocol/amqp"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/refusal"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
@@ -44,7 +44,7 @@ func fromAMQP(err error) error {
 		return nil
 	}
 	const accessRefused = 403
-	code, text := amqp.Explain(err, "", "")
+	code, text := refusal.Explain(err, "", "")
 	if code == accessRefused {
 		return kindError{Denied, amqpError{text, err}}
 	}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
-	"github.com/polylog-mq/polylog/internal/protocol/amqp"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
@@ -122,7 +122,7 @@ func (o *Operator) CloseConnection(ctx context.Context, name string, node uint64
 }
 
 // AMQPConnections returns the AMQP connections of all nodes that answer.
-func AMQPConnections(ctx context.Context, n Node) []amqp.ConnectionInfo {
+func AMQPConnections(ctx context.Context, n Node) []rabbit.ConnectionInfo {
 	ctx, cancel := context.WithTimeout(ctx, ConnectionReportTime)
 	defer cancel()
 	if s := n.AMQP(); s != nil {
@@ -132,7 +132,7 @@ func AMQPConnections(ctx context.Context, n Node) []amqp.ConnectionInfo {
 }
 
 // DescribeHolder names a session's connection and channel, or only its node unless the connection is visible.
-func DescribeHolder(connections []amqp.ConnectionInfo, id queues.SessionID, visible func(*amqp.ConnectionInfo) bool) string {
+func DescribeHolder(connections []rabbit.ConnectionInfo, id queues.SessionID, visible func(*rabbit.ConnectionInfo) bool) string {
 	if c, ch := findSession(connections, id); c != nil && visible(c) {
 		return fmt.Sprintf("%s at %s, channel %d", cmp.Or(c.User, "the server"), c.Client, ch.Number)
 	}
@@ -140,20 +140,20 @@ func DescribeHolder(connections []amqp.ConnectionInfo, id queues.SessionID, visi
 }
 
 // HolderName returns the name that a session's client has given its connection, or "".
-func HolderName(connections []amqp.ConnectionInfo, id queues.SessionID) string {
+func HolderName(connections []rabbit.ConnectionInfo, id queues.SessionID) string {
 	if c, _ := findSession(connections, id); c != nil {
 		return DescribeAMQPConnection(c).GivenName
 	}
 	return ""
 }
 
-func findSession(connections []amqp.ConnectionInfo, id queues.SessionID) (*amqp.ConnectionInfo, *amqp.ChannelInfo) {
+func findSession(connections []rabbit.ConnectionInfo, id queues.SessionID) (*rabbit.ConnectionInfo, *rabbit.ChannelInfo) {
 	for i := range connections {
 		c := &connections[i]
-		if c.Node != amqp.NameOfNode(id.Node) {
+		if c.Node != rabbit.NameOfNode(id.Node) {
 			continue
 		}
-		if at := slices.IndexFunc(c.Channels, func(ch amqp.ChannelInfo) bool { return ch.Session == id.Number }); at >= 0 {
+		if at := slices.IndexFunc(c.Channels, func(ch rabbit.ChannelInfo) bool { return ch.Session == id.Number }); at >= 0 {
 			return c, &c.Channels[at]
 		}
 	}

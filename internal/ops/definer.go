@@ -9,7 +9,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/sns"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/ops/draft"
-	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/dynamic"
 	"github.com/polylog-mq/polylog/internal/state/route"
@@ -134,7 +134,7 @@ func (d *Definer) PutRule(ctx context.Context, r access.Rule) error {
 // PutPolicy creates or replaces a policy, with the definition that StoredPolicy returns.
 func (d *Definer) PutPolicy(ctx context.Context, p *metadata.Policy) (created bool, err error) {
 	p = new(*p)
-	p.Definition = route.Table(StoredPolicy(wire.Table(p.Definition), p.Operator))
+	p.Definition = route.Table(StoredPolicy(field.Table(p.Definition), p.Operator))
 	if d.draft != nil {
 		created, err = d.draft.PutPolicy(p)
 	} else {

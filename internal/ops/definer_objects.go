@@ -8,9 +8,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
-	"github.com/polylog-mq/polylog/internal/protocol/amqp"
-	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 	"github.com/polylog-mq/polylog/internal/protocol/kinesis"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/declare"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
 	"github.com/polylog-mq/polylog/internal/protocol/sqs"
 	"github.com/polylog-mq/polylog/internal/state/redisstream"
 	"github.com/polylog-mq/polylog/internal/state/route"
@@ -68,8 +68,8 @@ func (d *Definer) QueueSpec(vhost, name string, q route.Queue) (*broker.QueueSpe
 
 // queueSpecOf converts a declaration as if an AMQP client had sent it.
 func queueSpecOf(b *broker.Broker, vhost, name string, q *route.Queue) (*broker.QueueSpec, error) {
-	m := &wire.QueueDeclare{Queue: []byte(name), Durable: q.Durable, AutoDelete: q.AutoDelete, Arguments: wire.Table(q.Arguments)}
-	spec, err := amqp.QueueSpecOf(b, vhost, name, m)
+	m := &declare.Queue{Name: name, Durable: q.Durable, AutoDelete: q.AutoDelete, Arguments: field.Table(q.Arguments)}
+	spec, err := declare.QueueSpecOf(b, vhost, name, m)
 	return spec, fromAMQP(err)
 }
 

@@ -9,7 +9,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
-	"github.com/polylog-mq/polylog/internal/protocol/amqp"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/declare"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
@@ -106,7 +106,7 @@ func (o *Operator) DeclareExchange(ctx context.Context, name string, n *apitypes
 	if spec.Arguments, err = fieldTable(n.Table, n.Arguments); err != nil {
 		return x, false, err
 	}
-	if err := cmp.Or(o.require(spec.Needs()), fromAMQP(amqp.CheckExchange(o.broker, spec))); err != nil {
+	if err := cmp.Or(o.require(spec.Needs()), fromAMQP(declare.CheckExchange(o.broker, spec))); err != nil {
 		return x, false, err
 	}
 	if created, err = NewDefiner(o.broker, o.userClient(ctx)).DeclareExchange(ctx, spec); err != nil {
@@ -130,7 +130,7 @@ func (o *Operator) DeleteExchange(ctx context.Context, name string, ifUnused boo
 	if _, err := o.exchange(access.Delete, name); err != nil {
 		return err
 	}
-	if err := amqp.CheckExchangeDeletion(o.Tenant, name); err != nil {
+	if err := declare.CheckExchangeDeletion(o.Tenant, name); err != nil {
 		return fromAMQP(err)
 	}
 	return broker.AwaitContext(ctx, func(done func(error)) {
@@ -199,7 +199,7 @@ func (o *Operator) changeBinding(ctx context.Context, b *apitypes.Binding, chang
 		return err
 	}
 	if o.viaManagement() || o.RequireAdministrator() != nil {
-		if err := amqp.CheckBinding(o.broker, &o.Who, x); err != nil {
+		if err := declare.CheckBinding(o.broker, &o.Who, x); err != nil {
 			return fromAMQP(err)
 		}
 	}

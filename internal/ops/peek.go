@@ -10,8 +10,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/ops/inspect"
-	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
@@ -31,7 +31,7 @@ func (o *Operator) PeekQueue(ctx context.Context, name string, from record.Offse
 		return nil, err
 	}
 	memory := listen.AnswerMemoryOf(ctx)
-	if err := memory.Expect(amqp.MessageSize(q)); err != nil {
+	if err := memory.Expect(rabbit.MessageSize(q)); err != nil {
 		return nil, err
 	}
 	scan, maxPriority := inspect.Waiting, q.OwnSettings().MaxPriority

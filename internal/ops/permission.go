@@ -4,7 +4,7 @@ import (
 	"cmp"
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
-	"github.com/polylog-mq/polylog/internal/protocol/amqp"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/refusal"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
@@ -72,7 +72,7 @@ func (o *Operator) decide(who access.Principal, right access.Right) (err error) 
 	who.Tenant = shard.TenantKey(o.Tenant)
 	if o.viaManagement() { // it knows no Kafka names, and words its refusals as AMQP does
 		if err := o.broker.Authorize(who, a, r); err != nil {
-			return fromAMQP(amqp.AccessRefused(who.Name, r, err))
+			return fromAMQP(refusal.Denied(who.Name, r, err))
 		}
 		return nil
 	}

@@ -7,7 +7,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
-	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
@@ -15,13 +15,13 @@ import (
 // Polylog's, because the state machine, also that of earlier releases, refuses a key that it does not know. The keys
 // stay, and are refused, if a backoff cannot express them, if the policy also has a backoff of its own, or if it is an
 // operator policy, which cannot have one.
-func StoredPolicy(definition wire.Table, operator bool) wire.Table {
+func StoredPolicy(definition field.Table, operator bool) field.Table {
 	const prefix = shard.DelayedRetryPolicyKeys
 	retry, ok := shard.DelayedRetry(route.Table(definition), prefix)
 	if !ok || operator || !route.Table(definition).Valid() {
 		return definition
 	}
-	var stored wire.Table
+	var stored field.Table
 	for name, v := range definition.All() {
 		switch key := string(name); key {
 		case "retry-first-ms", "retry-cap-ms", "retry-factor":

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
-	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 	"github.com/polylog-mq/polylog/internal/protocol/kinesis"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit"
 )
 
 // Protocol is a running protocol.
@@ -60,7 +60,7 @@ type Histogram interface {
 
 // AMQPClientName returns the name that an AMQP client has given itself, or else its user or
 // its address.
-func AMQPClientName(c *amqp.ConnectionInfo) string {
+func AMQPClientName(c *rabbit.ConnectionInfo) string {
 	for _, name := range []string{"connection_name", "product"} {
 		if v, ok := c.Properties.Get(name); ok {
 			if text, ok := v.Str(); ok && len(text) > 0 {
@@ -72,7 +72,7 @@ func AMQPClientName(c *amqp.ConnectionInfo) string {
 }
 
 // DescribeAMQPConnection converts the AMQP server's description of a connection. It leaves Node 0.
-func DescribeAMQPConnection(c *amqp.ConnectionInfo) apitypes.Connection {
+func DescribeAMQPConnection(c *rabbit.ConnectionInfo) apitypes.Connection {
 	out := apitypes.Connection{
 		Name: c.Name, Protocol: "amqp", Address: c.Client, User: c.User, Client: AMQPClientName(c), Software: amqpSoftware(c),
 		State: apitypes.ConnectionRunning, TLS: c.TLS != nil, Connected: c.Since.UnixMilli(), Vhost: c.Vhost, Channels: len(c.Channels),
@@ -93,7 +93,7 @@ func DescribeAMQPConnection(c *amqp.ConnectionInfo) apitypes.Connection {
 }
 
 // amqpSoftware returns the name and version of a client's library, "" if it has not sent them.
-func amqpSoftware(c *amqp.ConnectionInfo) string {
+func amqpSoftware(c *rabbit.ConnectionInfo) string {
 	name, ok := c.Properties.Get("product")
 	if !ok {
 		return ""

@@ -9,6 +9,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/client"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
@@ -33,12 +34,12 @@ func (o *Operator) Publish(ctx context.Context, exchange string, m *Publishing) 
 		return false, err
 	}
 	const persistent = 2
-	p := &wire.Properties{Flags: wire.HasDeliveryMode, DeliveryMode: persistent, ContentType: []byte(m.ContentType), Headers: wire.Table(headers)}
+	p := &field.Properties{Flags: field.HasDeliveryMode, DeliveryMode: persistent, ContentType: []byte(m.ContentType), Headers: field.Table(headers)}
 	if m.ContentType != "" {
-		p.Flags |= wire.HasContentType
+		p.Flags |= field.HasContentType
 	}
 	if len(headers) > 0 {
-		p.Flags |= wire.HasHeaders
+		p.Flags |= field.HasHeaders
 	}
 	c, err := o.connectAMQP(ctx)
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
-	"github.com/polylog-mq/polylog/internal/protocol/amqp"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/declare"
 	"github.com/polylog-mq/polylog/internal/protocol/sqs"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/access"
@@ -173,7 +173,7 @@ func (o *Operator) DeclareQueue(ctx context.Context, name string, n *apitypes.Ne
 
 // amqpQueueSpec validates the declaration of a queue or stream, and converts it.
 func (o *Operator) amqpQueueSpec(d *Definer, name string, n *apitypes.NewQueue) (*broker.QueueSpec, error) {
-	if err := amqp.CheckQueueName(o.broker, o.Tenant, name); err != nil {
+	if err := declare.CheckQueueName(o.broker, o.Tenant, name); err != nil {
 		return nil, fromAMQP(err)
 	}
 	arguments, stream := apitypes.Arguments{}, n.Type == apitypes.TypeStream

@@ -6,6 +6,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp"
+	"github.com/polylog-mq/polylog/internal/protocol/amqp10"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit"
 	"github.com/polylog-mq/polylog/internal/server/config"
 )
 
@@ -21,11 +23,15 @@ func amqpProtocol() *protocol {
 
 func startAMQP(s *Server) (service, error) {
 	c := &s.opts.Config.AMQP
-	s.amqp = amqp.New(amqp.Options{
+	shared := rabbit.New(rabbit.Options{
 		Broker: s.Broker(), Cluster: &s.calls, Access: s.Broker(), Clock: s.opts.Clock, Logger: s.log,
-		Product: c.Product, Version: c.ProductVersion, Software: "Polylog " + s.opts.Version,
-		LoginFrom: amqp.LoginFrom(c.LoginFrom), MaxMessage: int64(c.MaxMessageSize), Audit: s.audit, Budget: s.Budget(),
+		LoginFrom: rabbit.LoginFrom(c.LoginFrom), MaxMessage: int64(c.MaxMessageSize), Audit: s.audit, Budget: s.Budget(),
 		RequireLogin: s.opts.Config.RequireLogin,
+	})
+	software := "Polylog " + s.opts.Version
+	s.amqp = amqp.New(shared, amqp.Options{
+		Logger: s.log, Product: c.Product, Version: c.ProductVersion, Software: software,
+		AMQP10: (&amqp10.Options{Product: c.Product, Version: c.AMQP10Version, Software: software}).Speak,
 	})
 	return amqpService{s.amqp}, nil
 }
@@ -51,4 +57,4 @@ func (a amqpService) Connections(ctx context.Context) (all []apitypes.Connection
 }
 
 // CountConnections implements ops.Clients.
-func (a amqpService) CountConnections() int { return int(a.Counts().Connections) }
+func (a amqpService) CountConnections() int { return int(a.Stats().Counts().Connections) }

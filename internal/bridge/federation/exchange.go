@@ -16,6 +16,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/client"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
@@ -39,7 +40,7 @@ type relay struct {
 	to           link.End
 	name, source string
 	reach        route.Reach // selects the bindings to propagate
-	info         wire.Table  // this server's entry for x-bound-from
+	info         field.Table // this server's entry for x-bound-from
 	bound        map[binding]struct{}
 	made         time.Time // when all bindings were last sent
 }
@@ -49,8 +50,8 @@ type binding struct{ key, arguments string }
 
 // internal returns the argument with which RabbitMQ marks federation's internal queues and
 // exchanges.
-func internal() wire.Table {
-	return wire.Table(nil).AppendString("x-internal-purpose", "federation")
+func internal() field.Table {
+	return field.Table(nil).AppendString("x-internal-purpose", "federation")
 }
 
 func (x *exchangeEnd) prepare(ctx context.Context, s *link.Session) (link.Publisher, error) {
@@ -121,7 +122,7 @@ func (x *exchangeEnd) declare(ctx context.Context, s *link.Session, queue string
 	there, err := exists(c, x.key.remote)
 	if here := x.opts.Broker.Metadata.Exchange(x.key.vhost, x.key.name); err == nil && !there && here != nil {
 		err = c.Call(&wire.ExchangeDeclare{
-			Exchange: []byte(x.key.remote), Type: []byte(here.Type), Durable: here.Durable, AutoDelete: here.AutoDelete, Arguments: wire.Table(here.Arguments),
+			Exchange: []byte(x.key.remote), Type: []byte(here.Type), Durable: here.Durable, AutoDelete: here.AutoDelete, Arguments: field.Table(here.Arguments),
 		}, &wire.ExchangeDeclareOk{})
 	}
 	if err != nil {
@@ -189,7 +190,7 @@ func (x *exchangeEnd) relayTo(ctx context.Context, c link.End, queue string) err
 func (x *exchangeEnd) mirror(ctx context.Context, c link.End, name string) {
 	r := &relay{to: c, name: name, source: x.key.remote, reach: route.Reach{Hops: math.MaxInt64, Tenant: c.URI.Vhost}}
 	r.reach.Cluster = clusterOf(c)
-	r.info = wire.Table(nil).AppendString("cluster-name", x.key.cluster).AppendString("vhost", x.key.vhost)
+	r.info = field.Table(nil).AppendString("cluster-name", x.key.cluster).AppendString("vhost", x.key.vhost)
 	r.info = r.info.AppendString("exchange", x.key.vhost+":"+x.key.name+name[len(name)-len(" A"):])
 	x.mirroring.Lock()
 	x.relay = r
@@ -226,14 +227,14 @@ func (x *exchangeEnd) reconcile(ctx context.Context) {
 	for b := range wanted {
 		if _, is := r.bound[b]; !is || again {
 			r.to.Send(client.Channel, &wire.ExchangeBind{
-				Destination: []byte(r.name), Source: []byte(r.source), RoutingKey: []byte(b.key), Arguments: wire.Table(b.arguments), NoWait: true,
+				Destination: []byte(r.name), Source: []byte(r.source), RoutingKey: []byte(b.key), Arguments: field.Table(b.arguments), NoWait: true,
 			})
 		}
 	}
 	for b := range r.bound {
 		if _, stays := wanted[b]; !stays {
 			r.to.Send(client.Channel, &wire.ExchangeUnbind{
-				Destination: []byte(r.name), Source: []byte(r.source), RoutingKey: []byte(b.key), Arguments: wire.Table(b.arguments), NoWait: true,
+				Destination: []byte(r.name), Source: []byte(r.source), RoutingKey: []byte(b.key), Arguments: field.Table(b.arguments), NoWait: true,
 			})
 		}
 	}
@@ -248,10 +249,10 @@ const boundFrom = "x-bound-from"
 // propagated. A binding from another server is propagated only if it has hops left and
 // did not come from this upstream.
 func (r *relay) beyond(b *metadata.Binding, hops int64) (there binding, ok bool) {
-	arguments := wire.Table(b.Arguments.WithSNSAttributes(nil)) // filters and envelopes apply here, to what arrives
+	arguments := field.Table(b.Arguments.WithSNSAttributes(nil)) // filters and envelopes apply here, to what arrives
 	before, _ := arguments.Get(boundFrom)
 	for last := range before.Elements() {
-		v, _ := wire.Table(last.Raw).Get("hops")
+		v, _ := field.Table(last.Raw).Get("hops")
 		left, _ := v.Int()
 		hops = min(hops, left-1)
 		break
@@ -259,7 +260,7 @@ func (r *relay) beyond(b *metadata.Binding, hops int64) (there binding, ok bool)
 	if hops <= 0 || !r.reach.Takes(b.Arguments, boundFrom) {
 		return there, false
 	}
-	info := append(wire.Table(nil), r.info...)
+	info := append(field.Table(nil), r.info...)
 	return binding{b.Key, string(link.Through(arguments, boundFrom, info.AppendInt("hops", hops)))}, true
 }
 
@@ -267,15 +268,15 @@ func (r *relay) beyond(b *metadata.Binding, hops int64) (there binding, ok bool)
 func (x *exchangeEnd) publish(s *link.Session) link.Publisher {
 	name := []byte(x.key.name)
 	reach := route.Reach{Hops: x.up.hops, Cluster: x.key.cluster, Tenant: x.key.vhost}
-	var hops [2]wire.Table // x-received-from entries: for redelivered messages, and for others
+	var hops [2]field.Table // x-received-from entries: for redelivered messages, and for others
 	for i, again := range []bool{true, false} {
-		hops[i] = wire.Table(nil).AppendString("uri", s.Source.URI.String()).AppendString("exchange", x.key.name).AppendBool("redelivered", again)
+		hops[i] = field.Table(nil).AppendString("uri", s.Source.URI.String()).AppendString("exchange", x.key.name).AppendBool("redelivered", again)
 		if cluster, ok := s.Source.Server().Get("cluster_name"); ok {
 			hops[i] = hops[i].AppendValue("cluster-name", cluster)
 		}
 		hops[i] = hops[i].AppendString("vhost", s.Source.URI.Vhost)
 	}
-	return x.publisher(s, func(to *wire.BasicPublish, d *wire.BasicDeliver, p *wire.Properties) bool {
+	return x.publisher(s, func(to *wire.BasicPublish, d *wire.BasicDeliver, p *field.Properties) bool {
 		if !reach.Takes(route.Table(p.Headers), route.ReceivedFrom) { // a plain fanout relay does not filter by hop count
 			return false
 		}
@@ -284,7 +285,7 @@ func (x *exchangeEnd) publish(s *link.Session) link.Publisher {
 		if d.Redelivered {
 			hop = hops[0]
 		}
-		p.Headers, p.Flags = link.Through(p.Headers, route.ReceivedFrom, hop), p.Flags|wire.HasHeaders
+		p.Headers, p.Flags = link.Through(p.Headers, route.ReceivedFrom, hop), p.Flags|field.HasHeaders
 		return true
 	})
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
@@ -94,9 +95,9 @@ func TestLinksOfChangedUpstream(t *testing.T) {
 }
 
 // hops returns an array with one table for each of the given strings, stored under name.
-func hops(name string, all ...string) (list wire.Array) {
+func hops(name string, all ...string) (list field.Array) {
 	for _, text := range all {
-		list = list.Append(wire.Value{Tag: wire.TagTable, Raw: wire.Table(nil).AppendString(name, text).AppendString("vhost", "/").AppendInt("hops", 2)})
+		list = list.Append(field.Value{Tag: field.TagTable, Raw: field.Table(nil).AppendString(name, text).AppendString("vhost", "/").AppendInt("hops", 2)})
 	}
 	return list
 }
@@ -113,15 +114,15 @@ func TestBindingsGoOn(t *testing.T) {
 	} {
 		b := &metadata.Binding{Key: "k"}
 		if c.from != nil {
-			b.Arguments = route.Table(wire.Table(nil).AppendArray(boundFrom, hops("cluster-name", c.from...)))
+			b.Arguments = route.Table(field.Table(nil).AppendArray(boundFrom, hops("cluster-name", c.from...)))
 		}
 		there, goes := r.beyond(b, c.hops)
 		var left int64
 		over := 0
-		list, _ := wire.Table(there.arguments).Get(boundFrom)
+		list, _ := field.Table(there.arguments).Get(boundFrom)
 		for hop := range list.Elements() {
 			if over++; over == 1 {
-				v, _ := wire.Table(hop.Raw).Get("hops")
+				v, _ := field.Table(hop.Raw).Get("hops")
 				left, _ = v.Int()
 			}
 		}
@@ -143,10 +144,10 @@ func TestSubscriptionsGoOnAsPlainBindings(t *testing.T) {
 // A message's headers record the queues that it passed through, how often, and its original
 // exchange and routing key.
 func TestQueueNotes(t *testing.T) {
-	from := func(uri string) wire.Table {
-		return wire.Table(nil).AppendString("uri", uri).AppendString("queue", "q")
+	from := func(uri string) field.Table {
+		return field.Table(nil).AppendString("uri", uri).AppendString("queue", "q")
 	}
-	p := &wire.Properties{Headers: wire.Table(nil).AppendArray("CC", nil)}
+	p := &field.Properties{Headers: field.Table(nil).AppendArray("CC", nil)}
 	for _, uri := range []string{"amqp://a", "amqp://b", "amqp://a"} {
 		note(p, from(uri), &wire.BasicDeliver{Exchange: []byte("x of " + uri), RoutingKey: []byte("k")})
 	}
@@ -159,8 +160,8 @@ func TestQueueNotes(t *testing.T) {
 	got := ""
 	list, _ := p.Headers.Get(route.ReceivedFrom)
 	for hop := range list.Elements() {
-		uri, _ := wire.Table(hop.Raw).Get("uri")
-		visits, _ := wire.Table(hop.Raw).Get("visit-count")
+		uri, _ := field.Table(hop.Raw).Get("uri")
+		visits, _ := field.Table(hop.Raw).Get("visit-count")
 		n, _ := visits.Int()
 		got += string(uri.Raw) + strings.Repeat("*", int(n)) + " "
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/client"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
@@ -158,10 +159,10 @@ func (k key) id() string {
 // publisher returns a Publisher that uses the given callback to set each message's exchange,
 // routing key and properties. If the callback returns false, an unroutable empty message is
 // published instead, because every delivery needs exactly one publish.
-func (m *member) publisher(s *link.Session, to func(*wire.BasicPublish, *wire.BasicDeliver, *wire.Properties) bool) link.Publisher {
+func (m *member) publisher(s *link.Session, to func(*wire.BasicPublish, *wire.BasicDeliver, *field.Properties) bool) link.Publisher {
 	frameMax := s.Dest.FrameMax()
 	return func(b []byte, d *wire.BasicDeliver, c client.Content) ([]byte, error) {
-		var p wire.Properties
+		var p field.Properties
 		if err := p.Parse(c.Properties); err != nil {
 			return nil, fmt.Errorf("reading the properties of a message: %w", err)
 		}
@@ -170,7 +171,7 @@ func (m *member) publisher(s *link.Session, to func(*wire.BasicPublish, *wire.Ba
 			publish, c.Body = wire.BasicPublish{}, nil // unroutable: no queue has an empty name
 		}
 		if !m.up.trust {
-			p.Flags &^= wire.HasUserID
+			p.Flags &^= field.HasUserID
 		}
 		b = publish.Append(b, client.Channel)
 		b = wire.AppendContentHeader(b, client.Channel, uint64(len(c.Body)), &p)

@@ -8,6 +8,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/bridge/link"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/client"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
@@ -16,7 +17,7 @@ type queueEnd struct{ *member }
 
 func (q *queueEnd) prepare(ctx context.Context, s *link.Session) (link.Publisher, error) {
 	can, _ := s.Source.Server().Get("capabilities")
-	if v, _ := wire.Table(can.Raw).Get("consumer_priorities"); v.Tag != wire.TagBool || v.Raw[0] == 0 {
+	if v, _ := field.Table(can.Raw).Get("consumer_priorities"); v.Tag != field.TagBool || v.Raw[0] == 0 {
 		return nil, errors.New("the upstream does not support consumer priorities")
 	}
 	if err := q.declare(s.Source); err != nil {
@@ -27,8 +28,8 @@ func (q *queueEnd) prepare(ctx context.Context, s *link.Session) (link.Publisher
 	}
 	go q.follow(ctx, s.Source)
 	name := []byte(q.key.name)
-	from := wire.Table(nil).AppendString("uri", s.Source.URI.String()).AppendString("queue", q.key.name)
-	return q.publisher(s, func(to *wire.BasicPublish, d *wire.BasicDeliver, p *wire.Properties) bool {
+	from := field.Table(nil).AppendString("uri", s.Source.URI.String()).AppendString("queue", q.key.name)
+	return q.publisher(s, func(to *wire.BasicPublish, d *wire.BasicDeliver, p *field.Properties) bool {
 		// Without the mandatory flag, messages to a deleted queue would be dropped silently.
 		to.Mandatory, to.RoutingKey = true, name
 		note(p, from, d)
@@ -41,7 +42,7 @@ func (q *queueEnd) prepare(ctx context.Context, s *link.Session) (link.Publisher
 func (q *queueEnd) declare(c link.End) error {
 	here := q.key.queue.Definition()
 	_, err := c.EnsureQueue(wire.QueueDeclare{
-		Queue: []byte(q.key.remote), Durable: here.Durable, AutoDelete: here.AutoDelete, Arguments: wire.Table(here.Arguments),
+		Queue: []byte(q.key.remote), Durable: here.Durable, AutoDelete: here.AutoDelete, Arguments: field.Table(here.Arguments),
 	})
 	return err
 }
@@ -56,7 +57,7 @@ func (q *queueEnd) follow(ctx context.Context, c link.End) {
 		case wanted && !consumes:
 			c.Send(client.Channel, &wire.BasicConsume{
 				Queue: []byte(q.key.remote), ConsumerTag: tag, NoAck: q.up.ack == link.NoAck, NoWait: true,
-				Arguments: wire.Table(nil).AppendInt("x-priority", -1),
+				Arguments: field.Table(nil).AppendInt("x-priority", -1),
 			})
 		case !wanted && consumes:
 			c.Send(client.Channel, &wire.BasicCancel{ConsumerTag: tag, NoWait: true})
@@ -75,20 +76,20 @@ func (q *queueEnd) tidy(context.Context)      {}
 
 // note records the upstream in a message's headers and, on the first hop, its original
 // exchange and routing key.
-func note(p *wire.Properties, from wire.Table, d *wire.BasicDeliver) {
+func note(p *field.Properties, from field.Table, d *wire.BasicDeliver) {
 	visits := int64(1)
 	before, federated := p.Headers.Get(route.ReceivedFrom)
-	if federated = federated && before.Tag == wire.TagArray; !federated {
+	if federated = federated && before.Tag == field.TagArray; !federated {
 		p.Headers = p.Headers.Without(nil, "x-original-exchange").Without(nil, "x-original-routing-key")
 		p.Headers = p.Headers.AppendString("x-original-exchange", string(d.Exchange)).AppendString("x-original-routing-key", string(d.RoutingKey))
 	}
 	if copies, ok := p.Headers.Get("CC"); ok { // do not route it to the CC queues again
 		p.Headers = p.Headers.Without(nil, "CC").AppendValue("x-original-cc", copies)
 	}
-	var others wire.Array // header entries for the other queues that the message passed through
+	var others field.Array // header entries for the other queues that the message passed through
 	for hop := range before.Elements() {
-		t := wire.Table(hop.Raw)
-		if hop.Tag != wire.TagTable || !same(t, from, "uri") || !same(t, from, "queue") {
+		t := field.Table(hop.Raw)
+		if hop.Tag != field.TagTable || !same(t, from, "uri") || !same(t, from, "queue") {
 			others = others.Append(hop)
 			continue
 		}
@@ -100,13 +101,13 @@ func note(p *wire.Properties, from wire.Table, d *wire.BasicDeliver) {
 	if federated {
 		p.Headers = p.Headers.Without(nil, route.ReceivedFrom).AppendArray(route.ReceivedFrom, others)
 	}
-	hop := append(wire.Table(nil), from...)
+	hop := append(field.Table(nil), from...)
 	p.Headers = link.Through(p.Headers, route.ReceivedFrom, hop.AppendBool("redelivered", d.Redelivered).AppendInt("visit-count", visits))
-	p.Flags |= wire.HasHeaders
+	p.Flags |= field.HasHeaders
 }
 
 // same reports whether the named field has the same value in both tables.
-func same(a, b wire.Table, name string) bool {
+func same(a, b field.Table, name string) bool {
 	v, _ := a.Get(name)
 	w, _ := b.Get(name)
 	return string(v.Raw) == string(w.Raw)

@@ -10,7 +10,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/bridge/link"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/client"
-	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
 )
 
 // Config is a shovel's configuration.
@@ -33,10 +33,10 @@ type Source struct {
 	URIs          []*client.URI // the shovel connects to any reachable URI
 	Queue         string
 	Exchange, Key string
-	Arguments     wire.Table // queue arguments, used if the queue is created
-	Consumer      wire.Table // arguments of the consumer
-	Predeclared   bool       // never create the queue
-	Prefetch      uint16     // 0: no limit
+	Arguments     field.Table // queue arguments, used if the queue is created
+	Consumer      field.Table // arguments of the consumer
+	Predeclared   bool        // never create the queue
+	Prefetch      uint16      // 0: no limit
 	// Count is how many messages are moved before the shovel deletes itself: Never,
 	// QueueLength or a number.
 	Count int64
@@ -53,10 +53,10 @@ const (
 type Destination struct {
 	URIs                 []*client.URI
 	Queue, Exchange, Key *string
-	Arguments            wire.Table
+	Arguments            field.Table
 	Predeclared          bool
 	// Properties override the properties of each message.
-	Properties wire.Properties
+	Properties field.Properties
 	// ForwardHeaders adds the header x-shovelled, and Timestamp adds the header
 	// x-shovelled-timestamp.
 	ForwardHeaders, Timestamp bool
@@ -158,7 +158,7 @@ func given(to **string, v any) error {
 	return link.Text(*to, v)
 }
 
-func table(to *wire.Table, v any) error {
+func table(to *field.Table, v any) error {
 	if list, ok := v.([]any); ok && len(list) == 0 { // some tools write an empty object as []
 		return nil
 	}
@@ -166,7 +166,7 @@ func table(to *wire.Table, v any) error {
 	if !ok {
 		return link.Actually("an object", v)
 	}
-	t, err := wire.FromJSON(o)
+	t, err := field.FromJSON(o)
 	if err != nil {
 		return fmt.Errorf("cannot be sent: %w", err)
 	}
@@ -180,34 +180,34 @@ func publishProperties(c *Config, v any) error {
 		return link.Actually("an object", v)
 	}
 	p := &c.Destination.Properties
-	*p = wire.Properties{}
+	*p = field.Properties{}
 	texts := map[string]struct {
 		flag uint16
 		to   *[]byte
 	}{
-		"content_type": {wire.HasContentType, &p.ContentType}, "content_encoding": {wire.HasContentEncoding, &p.ContentEncoding},
-		"correlation_id": {wire.HasCorrelationID, &p.CorrelationID}, "reply_to": {wire.HasReplyTo, &p.ReplyTo},
-		"expiration": {wire.HasExpiration, &p.Expiration}, "message_id": {wire.HasMessageID, &p.MessageID},
-		"type": {wire.HasType, &p.Type}, "user_id": {wire.HasUserID, &p.UserID}, "app_id": {wire.HasAppID, &p.AppID},
-		"cluster_id": {wire.HasClusterID, &p.ClusterID},
+		"content_type": {field.HasContentType, &p.ContentType}, "content_encoding": {field.HasContentEncoding, &p.ContentEncoding},
+		"correlation_id": {field.HasCorrelationID, &p.CorrelationID}, "reply_to": {field.HasReplyTo, &p.ReplyTo},
+		"expiration": {field.HasExpiration, &p.Expiration}, "message_id": {field.HasMessageID, &p.MessageID},
+		"type": {field.HasType, &p.Type}, "user_id": {field.HasUserID, &p.UserID}, "app_id": {field.HasAppID, &p.AppID},
+		"cluster_id": {field.HasClusterID, &p.ClusterID},
 	}
 	for _, name := range slices.Sorted(maps.Keys(o)) {
 		var err error
 		var s string
 		var n float64
-		switch field, isText := texts[name]; {
+		switch text, isText := texts[name]; {
 		case isText:
 			err = link.Text(&s, o[name])
-			*field.to, p.Flags = []byte(s), p.Flags|field.flag
+			*text.to, p.Flags = []byte(s), p.Flags|text.flag
 		case name == "delivery_mode":
 			n, err = link.Number(o[name])
-			p.DeliveryMode, p.Flags = uint8(n), p.Flags|wire.HasDeliveryMode
+			p.DeliveryMode, p.Flags = uint8(n), p.Flags|field.HasDeliveryMode
 		case name == "priority":
 			n, err = link.Number(o[name])
-			p.Priority, p.Flags = uint8(n), p.Flags|wire.HasPriority
+			p.Priority, p.Flags = uint8(n), p.Flags|field.HasPriority
 		case name == "timestamp":
 			n, err = link.Number(o[name])
-			p.Timestamp, p.Flags = uint64(n), p.Flags|wire.HasTimestamp
+			p.Timestamp, p.Flags = uint64(n), p.Flags|field.HasTimestamp
 		default:
 			return fmt.Errorf("has unrecognised terms: %s", name)
 		}

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/bridge/link"
-	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
 )
 
 func TestParse(t *testing.T) {
@@ -26,10 +26,10 @@ func TestParse(t *testing.T) {
 				"dest-protocol":"amqp091","dest-queue":"d","dest-queue-args":{"x-queue-type":"quorum"},"dest-predeclared":true,
 				"dest-add-forward-headers":true,"dest-add-timestamp-header":true,"dest-publish-properties":{"delivery_mode":2,"type":"t"}`,
 			Config{
-				Source: Source{Exchange: "x", Key: "k", Consumer: wire.Table(nil).AppendInt("x-priority", 5), Prefetch: 7, Count: QueueLength},
+				Source: Source{Exchange: "x", Key: "k", Consumer: field.Table(nil).AppendInt("x-priority", 5), Prefetch: 7, Count: QueueLength},
 				Destination: Destination{
-					Queue: text("d"), Arguments: wire.Table(nil).AppendString("x-queue-type", "quorum"), Predeclared: true, ForwardHeaders: true, Timestamp: true,
-					Properties: wire.Properties{Flags: wire.HasDeliveryMode | wire.HasType, DeliveryMode: 2, Type: []byte("t")},
+					Queue: text("d"), Arguments: field.Table(nil).AppendString("x-queue-type", "quorum"), Predeclared: true, ForwardHeaders: true, Timestamp: true,
+					Properties: field.Properties{Flags: field.HasDeliveryMode | field.HasType, DeliveryMode: 2, Type: []byte("t")},
 				},
 				Ack: link.OnPublish, Delay: 500 * time.Millisecond,
 			},

@@ -8,6 +8,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/bridge/link"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/client"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
 )
 
 // The headers that a shovel can add.
@@ -21,13 +22,13 @@ type publisher struct {
 	to       *Destination
 	frameMax uint32
 	// hop is this shovel's entry for the x-shovelled header.
-	hop    wire.Table
+	hop    field.Table
 	method wire.BasicPublish
 	// keepsUserID decides whether a message keeps the user-id from its source; nil keeps all.
 	keepsUserID func(id []byte) bool
 }
 
-func newPublisher(to *Destination, frameMax uint32, hop wire.Table) *publisher {
+func newPublisher(to *Destination, frameMax uint32, hop field.Table) *publisher {
 	p := &publisher{to: to, frameMax: frameMax, hop: hop}
 	if to.Queue != nil {
 		// Without the mandatory flag, messages to a deleted queue would be dropped silently.
@@ -59,12 +60,12 @@ func (p *publisher) append(b []byte, d *wire.BasicDeliver, m client.Content) ([]
 		b = wire.AppendRawContentHeader(b, client.Channel, uint64(len(m.Body)), m.Properties)
 		return wire.AppendBody(b, client.Channel, m.Body, p.frameMax), nil
 	}
-	var properties wire.Properties
+	var properties field.Properties
 	if err := properties.Parse(m.Properties); err != nil {
 		return nil, fmt.Errorf("reading the properties of a message: %w", err)
 	}
-	if properties.Flags&wire.HasUserID != 0 && p.keepsUserID != nil && !p.keepsUserID(properties.UserID) {
-		properties.Flags &^= wire.HasUserID
+	if properties.Flags&field.HasUserID != 0 && p.keepsUserID != nil && !p.keepsUserID(properties.UserID) {
+		properties.Flags &^= field.HasUserID
 	}
 	if copies, ok := properties.Headers.Get("CC"); ok && oneQueue {
 		properties.Headers = properties.Headers.Without(nil, "CC").AppendValue("x-original-cc", copies)
@@ -76,13 +77,13 @@ func (p *publisher) append(b []byte, d *wire.BasicDeliver, m client.Content) ([]
 }
 
 // note adds the configured headers.
-func (p *publisher) note(to *wire.Properties) {
+func (p *publisher) note(to *field.Properties) {
 	if p.to.ForwardHeaders {
 		to.Headers = link.Through(to.Headers, routingHeader, p.hop)
-		to.Flags |= wire.HasHeaders
+		to.Flags |= field.HasHeaders
 	}
 	if p.to.Timestamp {
 		to.Headers = to.Headers.Without(nil, timestampHeader).AppendInt(timestampHeader, time.Now().Unix())
-		to.Flags |= wire.HasHeaders
+		to.Flags |= field.HasHeaders
 	}
 }

@@ -5,26 +5,27 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/client"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
 )
 
 // published returns the publish that a shovel builds from a delivery with exchange "x", routing
 // key "k" and the given headers.
-func published(t *testing.T, value string, headers wire.Table) (wire.BasicPublish, wire.Properties) {
+func published(t *testing.T, value string, headers field.Table) (wire.BasicPublish, field.Properties) {
 	t.Helper()
 	c, err := Parse("name", []byte(`{"src-uri":"amqp://","dest-uri":"amqp://","src-queue":"q"`+value+`}`))
 	if err != nil {
 		t.Fatal(err)
 	}
-	properties := wire.Properties{Flags: wire.HasType | wire.HasHeaders, Type: []byte("t"), Headers: headers}
+	properties := field.Properties{Flags: field.HasType | field.HasHeaders, Type: []byte("t"), Headers: headers}
 	d := wire.BasicDeliver{Exchange: []byte("x"), RoutingKey: []byte("k")}
-	p := newPublisher(&c.Destination, wire.MinFrameMax, wire.Table(nil).AppendString("by", "me"))
+	p := newPublisher(&c.Destination, wire.MinFrameMax, field.Table(nil).AppendString("by", "me"))
 	b, err := p.append(nil, &d, client.Content{Properties: properties.AppendTo(nil), Body: []byte("body")})
 	if err != nil {
 		t.Fatal(err)
 	}
 	var m wire.BasicPublish
 	var h wire.ContentHeader
-	var got wire.Properties
+	var got field.Properties
 	method, n, _, _ := wire.ParseFrame(b, 0)
 	header, _, _, _ := wire.ParseFrame(b[n:], 0)
 	if _, args, _ := wire.SplitMethod(method.Payload); m.Parse(args) != nil || h.Parse(header.Payload) != nil || got.Parse(h.Properties) != nil || h.Size != 4 {
@@ -49,13 +50,13 @@ func TestPublisher(t *testing.T) {
 			t.Errorf("%s: published as %+v, %+v", c.value, m, p)
 		}
 	}
-	before := wire.Array(nil).Append(wire.Value{Tag: wire.TagTable, Raw: wire.Table(nil).AppendString("by", "another")})
-	headers := wire.Table(nil).AppendArray(routingHeader, before).AppendBool("mine", true)
+	before := field.Array(nil).Append(field.Value{Tag: field.TagTable, Raw: field.Table(nil).AppendString("by", "another")})
+	headers := field.Table(nil).AppendArray(routingHeader, before).AppendBool("mine", true)
 	_, p := published(t, `,"dest-add-forward-headers":true,"dest-add-timestamp-header":true,"dest-publish-properties":{"type":"u","priority":3}`, headers)
 	through := ""
 	hops, _ := p.Headers.Get(routingHeader)
 	for hop := range hops.Elements() {
-		by, _ := wire.Table(hop.Raw).Get("by")
+		by, _ := field.Table(hop.Raw).Get("by")
 		through += string(by.Raw) + " "
 	}
 	_, mine := p.Headers.Get("mine")
@@ -66,7 +67,7 @@ func TestPublisher(t *testing.T) {
 }
 
 func TestCopiesDoNotAddDestinations(t *testing.T) {
-	headers := wire.Table(nil).AppendArray("CC", wire.Array(nil).Append(wire.Value{Tag: wire.TagString, Raw: []byte("other")}))
+	headers := field.Table(nil).AppendArray("CC", field.Array(nil).Append(field.Value{Tag: field.TagString, Raw: []byte("other")}))
 	for value, routes := range map[string]bool{
 		`,"dest-queue":"d"`: false, `,"dest-exchange":"","dest-exchange-key":"d"`: false, `,"dest-exchange":"x"`: true,
 	} {

@@ -2,7 +2,7 @@ package shovel
 
 import (
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
-	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
@@ -29,7 +29,7 @@ func (to *Destination) Needs(vhost string, exists func(queue string) bool) []acc
 }
 
 // queueNeeds returns the rights to use a queue, and to declare it whenever it is missing.
-func queueNeeds(use access.Action, queue access.Resource, arguments wire.Table, predeclared bool, exists func(string) bool) []access.Right {
+func queueNeeds(use access.Action, queue access.Resource, arguments field.Table, predeclared bool, exists func(string) bool) []access.Right {
 	needs := []access.Right{{Action: use, Resource: queue}}
 	if predeclared {
 		return needs

@@ -5,6 +5,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/bridge/link"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
 )
 
 // prepare declares a session's queues and returns how many messages to move. The parameter left
@@ -36,7 +37,7 @@ func (c *Config) prepare(s *link.Session, left int64) (count uint64, err error) 
 }
 
 // ensure declares a queue if it is missing, and returns its message count.
-func ensure(c link.End, queue string, arguments wire.Table, predeclared bool) (waiting uint32, err error) {
+func ensure(c link.End, queue string, arguments field.Table, predeclared bool) (waiting uint32, err error) {
 	return c.EnsureQueue(wire.QueueDeclare{Queue: []byte(queue), Passive: predeclared, Durable: true, Arguments: arguments})
 }
 

@@ -13,7 +13,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/client"
-	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
@@ -108,8 +108,8 @@ func (sh *shovel) once(ctx context.Context, config *Config, count int64) (moved 
 }
 
 // hop builds this shovel's entry for the x-shovelled header.
-func (sh *shovel) hop(config *Config, from, to *client.URI) wire.Table {
-	t := wire.Table(nil).AppendString("shovelled-by", sh.opts.Broker.Metadata.ClusterName()).AppendString("shovel-type", "dynamic")
+func (sh *shovel) hop(config *Config, from, to *client.URI) field.Table {
+	t := field.Table(nil).AppendString("shovelled-by", sh.opts.Broker.Metadata.ClusterName()).AppendString("shovel-type", "dynamic")
 	t = t.AppendString("shovel-name", sh.key.Name).AppendString("shovel-vhost", route.TenantName(sh.key.Tenant))
 	t = t.AppendString("src-uri", from.String()).AppendString("dest-uri", to.String())
 	if source := &config.Source; source.Exchange != "" {

@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"github.com/polylog-mq/polylog/internal/bridge/link"
-	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/client"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit"
 )
 
 // userIDRule returns the function that decides whether a message keeps its user-id, or nil if
@@ -22,7 +22,7 @@ func (sh *shovel) userIDRule(from, to *client.URI, ack link.AckMode) func(id []b
 	case to.Local():
 		return func(id []byte) bool {
 			u := sh.opts.Broker.Metadata.User(to.User)
-			return string(id) == to.User || u != nil && u.HasTag(amqp.ImpersonatorTag)
+			return string(id) == to.User || u != nil && u.HasTag(rabbit.ImpersonatorTag)
 		}
 	case sh.userIDRefused, ack != link.OnConfirm: // without confirms, a refusal would lose the messages in transit
 		return func(id []byte) bool { return string(id) == to.User }

@@ -37,7 +37,7 @@ var advice = map[Protocol]string{
 	HTTP:      "connect to an HTTP port (http.listen, aws.listen, registry.listen or sql.listen, or their tls-listen)",
 	Peer:      "give nodes each other's node port (cluster.listen) in cluster.seeds and cluster.advertise",
 	TLS:       "turn TLS off in the client, or connect to its protocol's TLS port (such as kafka.tls-listen)",
-	amqp10:    "AMQP 1.0 is not supported: use an AMQP 0-9-1 client at the AMQP port",
+	amqp10:    "connect to the AMQP port (amqp.listen or amqp.tls-listen)",
 	otherAMQP: "use an AMQP 0-9-1 client at the AMQP port",
 	stream:    "the stream protocol is not supported: use a stream queue with an AMQP 0-9-1 client, or a Kafka client",
 	mqtt:      "MQTT is not supported: use an AMQP 0-9-1, Kafka or Redis client",
@@ -126,4 +126,9 @@ func identifyHello(head []byte) Protocol {
 		}
 	}
 	return TLS
+}
+
+// IsAMQP10 reports whether a connection starts with a complete header of AMQP 1.0.
+func IsAMQP10(head []byte) bool {
+	return len(head) >= len(amqpHeader) && bytes.HasPrefix(head, []byte("AMQP")) && identifyAMQP(head) == amqp10
 }

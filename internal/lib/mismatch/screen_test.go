@@ -69,7 +69,7 @@ func TestRefusalsAndTheirLog(t *testing.T) {
 		served               Protocol
 		head, answer, logged string
 	}{
-		{Kafka, "AMQP\x03\x01\x00\x00secret", amqpHeader, "AMQP 1.0 is not supported"},
+		{Kafka, "AMQP\x03\x01\x00\x00secret", amqpHeader, "connect to the AMQP port"},
 		{Kafka, "*2\r\n$4\r\nAUTH\r\n$6\r\nsecret\r\n", "-ERR this port speaks Kafka, not Redis; connect to the Redis port", "redis.listen"},
 		{Kafka, "\x00\x00\x00\x14\x00\x11\x00\x01\x00\x00\x00\x07\x00\x00\x00\x01\x00\x06secret", "\x00\x00\x00\x0e\x80\x11\x00\x01\x00\x00\x00\x07\x00\x0d", "stream queue"},
 		{Redis, "GET /?secret HTTP/1.1\r\n\r\n", "HTTP/1.1 400 ", "http.listen"},

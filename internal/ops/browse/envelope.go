@@ -6,7 +6,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker/deadletter"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
-	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
@@ -32,7 +32,7 @@ type Envelope struct {
 
 // EnvelopeOf separates the sender's headers from the protocol's properties.
 func EnvelopeOf(rec *record.Record) (e Envelope) {
-	var p wire.Properties
+	var p field.Properties
 	encoded, ofAMQP := rec.Headers.Get(deadletter.HeaderProperties)
 	ofAMQP = ofAMQP && p.Parse(encoded) == nil
 	e.Protocol = "Kafka, Kinesis, SQS or the console" // these producers do not always add a header
@@ -57,10 +57,10 @@ func EnvelopeOf(rec *record.Record) (e Envelope) {
 			e.Headers = append(e.Headers, Field{key, value})
 		}
 	}
-	if ofAMQP && p.Flags&wire.HasDeliveryMode != 0 {
+	if ofAMQP && p.Flags&field.HasDeliveryMode != 0 {
 		e.Properties = append(e.Properties, Field{"delivery-mode", []byte(map[bool]string{true: "2, persistent", false: "1, transient"}[p.DeliveryMode == 2])})
 	}
-	if ofAMQP && p.Flags&wire.HasExpiration != 0 {
+	if ofAMQP && p.Flags&field.HasExpiration != 0 {
 		e.Properties = append(e.Properties, Field{"expiration", []byte(string(p.Expiration) + " ms")})
 	}
 	return e
@@ -68,11 +68,11 @@ func EnvelopeOf(rec *record.Record) (e Envelope) {
 
 // isProperty reports whether the record header with this name holds an AMQP property, rather
 // than an entry of the AMQP headers table.
-func isProperty(p *wire.Properties, name string) bool {
+func isProperty(p *field.Properties, name string) bool {
 	flag, ok := map[string]uint16{
-		"content-type": wire.HasContentType, "content-encoding": wire.HasContentEncoding, "correlation-id": wire.HasCorrelationID,
-		"reply-to": wire.HasReplyTo, "message-id": wire.HasMessageID, "type": wire.HasType, "user-id": wire.HasUserID, "app-id": wire.HasAppID,
-		"priority": wire.HasPriority, "timestamp": wire.HasTimestamp,
+		"content-type": field.HasContentType, "content-encoding": field.HasContentEncoding, "correlation-id": field.HasCorrelationID,
+		"reply-to": field.HasReplyTo, "message-id": field.HasMessageID, "type": field.HasType, "user-id": field.HasUserID, "app-id": field.HasAppID,
+		"priority": field.HasPriority, "timestamp": field.HasTimestamp,
 	}[name]
 	return ok && p.Flags&flag != 0
 }

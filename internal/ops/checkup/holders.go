@@ -9,7 +9,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/health"
-	"github.com/polylog-mq/polylog/internal/protocol/amqp"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
@@ -141,7 +141,7 @@ func intersect(a, b []queues.Span) (both []health.Offsets) {
 // nameHolders adds the client to the findings of hung workers. It follows the judgement, because it asks a majority of
 // the shard and all nodes, which a healthy queue should not cost.
 func (c *round) nameHolders(ctx context.Context, found []health.Finding) {
-	connections := sync.OnceValue(func() []amqp.ConnectionInfo { return ops.AMQPConnections(ctx, c.node) })
+	connections := sync.OnceValue(func() []rabbit.ConnectionInfo { return ops.AMQPConnections(ctx, c.node) })
 	limited, cancel := context.WithTimeout(ctx, ops.RefreshTimeout)
 	defer cancel()
 	left := maxHolderSearches
@@ -155,7 +155,7 @@ func (c *round) nameHolders(ctx context.Context, found []health.Finding) {
 		if id.Node == 0 {
 			continue
 		}
-		client := ops.DescribeHolder(connections(), id, func(*amqp.ConnectionInfo) bool { return true })
+		client := ops.DescribeHolder(connections(), id, func(*rabbit.ConnectionInfo) bool { return true })
 		f.Evidence = append(f.Evidence, health.Fact{Name: "client", Value: client, Connection: true})
 		if name := ops.HolderName(connections(), id); name != "" {
 			f.Evidence = append(f.Evidence, health.Fact{Name: "connection name", Value: name, Connection: true})

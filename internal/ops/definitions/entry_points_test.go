@@ -14,6 +14,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/client"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
 	"github.com/polylog-mq/polylog/internal/testkit/script"
 )
 
@@ -290,7 +291,7 @@ func (m *managed) declare(part, entry string) string {
 	d := json.NewDecoder(strings.NewReader(entry))
 	d.UseNumber()
 	decodeErr := d.Decode(&x)
-	args, tableErr := wire.FromJSON(x.Arguments)
+	args, tableErr := field.FromJSON(x.Arguments)
 	nc, err := new(net.Dialer).DialContext(m.t.Context(), "tcp", m.amqp)
 	if err = cmp.Or(decodeErr, tableErr, err); err != nil {
 		m.t.Fatal(err)

@@ -17,10 +17,10 @@ import (
 // Document is a definitions file, in the format of RabbitMQ's definitions.json. RabbitMQ ignores the lists that only
 // Polylog has.
 type Document struct {
-	fields []field
+	fields []documentField
 }
 
-type field struct {
+type documentField struct {
 	name  string
 	value any
 }
@@ -52,7 +52,7 @@ func Export(o *ops.Operator, vhost string) (*Document, error) {
 		return nil, err
 	}
 	e := newExport(o.Node(), vhost)
-	d := &Document{[]field{
+	d := &Document{[]documentField{
 		{"rabbit_version", amqp.DefaultVersion}, {"rabbitmq_version", amqp.DefaultVersion}, {"product_name", productName}, {"product_version", e.node.Version()},
 	}}
 	for _, k := range kinds {
@@ -60,7 +60,7 @@ func Export(o *ops.Operator, vhost string) (*Document, error) {
 			continue
 		}
 		if list := k.entries(e); len(list) > 0 || k.about().always {
-			d.fields = append(d.fields, field{k.about().part, list})
+			d.fields = append(d.fields, documentField{k.about().part, list})
 		}
 	}
 	if e.err != nil {

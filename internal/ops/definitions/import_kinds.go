@@ -14,7 +14,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/textfile"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
-	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
 	"github.com/polylog-mq/polylog/internal/state/parameter"
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
@@ -157,7 +157,7 @@ func (im *importing) hasPolicy(p *Policy, operator bool) bool {
 		}
 	}
 	old, ok := im.policies[policyID{p.Vhost, p.Name, operator}]
-	definition, err := wire.FromJSON(p.Definition)
+	definition, err := field.FromJSON(p.Definition)
 	return ok && err == nil && old.Pattern == p.Pattern && old.ApplyTo == cmp.Or(p.ApplyTo, "all") && old.Priority == p.Priority && old.Author == p.Author &&
 		text(old.Definition) == text(ObjectOf(ops.StoredPolicy(definition, operator)))
 }
@@ -171,7 +171,7 @@ func kept(err error) error {
 }
 
 func (x *Exchange) spec() (*metadata.ExchangeSpec, error) {
-	args, err := wire.FromJSON(x.Arguments)
+	args, err := field.FromJSON(x.Arguments)
 	return &metadata.ExchangeSpec{
 		Tenant: x.Vhost, Name: x.Name, Type: x.Type, Durable: bool(x.Durable), AutoDelete: bool(x.AutoDelete), Internal: bool(x.Internal),
 		Arguments: route.Table(args),
@@ -211,7 +211,7 @@ func (x *exportedQueue) definition(im *importing) definition {
 }
 
 func (x *Binding) binding() (*metadata.Binding, error) {
-	args, err := wire.FromJSON(x.Arguments)
+	args, err := field.FromJSON(x.Arguments)
 	if err == nil && x.Kind != "queue" && x.Kind != "exchange" {
 		err = fmt.Errorf("destination_type is queue or exchange, not '%s'", x.Kind)
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/ops"
-	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
 	"github.com/polylog-mq/polylog/internal/state/parameter"
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
@@ -59,7 +59,7 @@ func Policies(b *broker.Broker, vhosts []string, operator bool) []Policy {
 		answered := make(chan []*metadata.Policy, 1)
 		b.Metadata.Policies(vhost, operator, func(found []*metadata.Policy) { answered <- found })
 		for _, p := range <-answered {
-			all = append(all, Policy{vhost, p.Name, p.Pattern, p.ApplyTo, ObjectOf(wire.Table(p.Definition)), p.Priority, p.Author})
+			all = append(all, Policy{vhost, p.Name, p.Pattern, p.ApplyTo, ObjectOf(field.Table(p.Definition)), p.Priority, p.Author})
 		}
 	}
 	return all
@@ -67,7 +67,7 @@ func Policies(b *broker.Broker, vhosts []string, operator bool) []Policy {
 
 // put creates or replaces a policy for an import, which checks no permissions.
 func (p *Policy) put(ctx context.Context, d *ops.Definer, operator bool) error {
-	t, err := wire.FromJSON(p.Definition)
+	t, err := field.FromJSON(p.Definition)
 	if err != nil {
 		return err
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/ops"
-	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
@@ -34,7 +34,7 @@ type Exchange struct {
 func DescribeExchange(vhost string, x *metadata.Exchange) Exchange {
 	return Exchange{
 		Name: x.Name, Vhost: vhost, Type: x.Type, Durable: Flag(x.Durable), AutoDelete: Flag(x.AutoDelete), Internal: Flag(x.Internal),
-		Arguments: ObjectOf(wire.Table(x.Arguments)),
+		Arguments: ObjectOf(field.Table(x.Arguments)),
 	}
 }
 
@@ -55,13 +55,13 @@ func DescribeQueue(queue *queues.Queue) (info Queue, exclusive, declared bool) {
 	}
 	return Queue{
 		Name: queue.Name(), Vhost: queue.Tenant(), Durable: Flag(d.Durable), AutoDelete: Flag(d.AutoDelete),
-		Arguments: ObjectOf(wire.Table(d.Arguments)),
+		Arguments: ObjectOf(field.Table(d.Arguments)),
 	}, d.Exclusive, true
 }
 
 // declare creates the queue.
 func (x *Queue) declare(ctx context.Context, d *ops.Definer) error {
-	args, err := wire.FromJSON(x.Arguments)
+	args, err := field.FromJSON(x.Arguments)
 	if err != nil {
 		return err
 	}
@@ -88,11 +88,11 @@ type Binding struct {
 	ByName bool   `json:"polylog_by_name,omitempty"`
 
 	// Table holds the stored bytes of Arguments. It is nil in a binding that was read from JSON.
-	Table wire.Table `json:"-"`
+	Table field.Table `json:"-"`
 }
 
 func describeBinding(vhost string, x *metadata.Binding) Binding {
-	t := wire.Table(x.Arguments)
+	t := field.Table(x.Arguments)
 	info := Binding{
 		Source: x.Source, Vhost: vhost, Destination: x.Destination, Kind: "queue", Key: x.Key, Arguments: ObjectOf(t),
 		Properties: PropertiesKey(x.Key, t), Table: t, Author: x.Author, ByName: x.ByName,
@@ -104,7 +104,7 @@ func describeBinding(vhost string, x *metadata.Binding) Binding {
 }
 
 // PropertiesKey names a binding among those of the same source and destination.
-func PropertiesKey(key string, args wire.Table) string {
+func PropertiesKey(key string, args field.Table) string {
 	if len(args) == 0 {
 		if key == "" {
 			return "~"

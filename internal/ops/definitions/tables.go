@@ -9,12 +9,12 @@ import (
 	"math"
 	"unicode/utf8"
 
-	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
 )
 
 // ObjectOf converts a field table to a JSON object, as RabbitMQ does. Other types become the
 // nearest JSON type.
-func ObjectOf(t wire.Table) map[string]any {
+func ObjectOf(t field.Table) map[string]any {
 	o := map[string]any{}
 	for name, v := range t.All() {
 		o[string(name)] = plain(v)
@@ -22,7 +22,7 @@ func ObjectOf(t wire.Table) map[string]any {
 	return o
 }
 
-func plain(v wire.Value) any {
+func plain(v field.Value) any {
 	if n, ok := v.Int(); ok {
 		return n
 	}
@@ -36,17 +36,17 @@ func plain(v wire.Value) any {
 		return sec
 	}
 	switch v.Tag {
-	case wire.TagTable:
-		return ObjectOf(wire.Table(v.Raw))
-	case wire.TagArray:
+	case field.TagTable:
+		return ObjectOf(field.Table(v.Raw))
+	case field.TagArray:
 		items := []any{}
 		for e := range v.Elements() {
 			items = append(items, plain(e))
 		}
 		return items
-	case wire.TagDecimal:
+	case field.TagDecimal:
 		return float64(int32(binary.BigEndian.Uint32(v.Raw[1:]))) / math.Pow10(int(v.Raw[0]))
-	case wire.TagVoid:
+	case field.TagVoid:
 		return nil
 	}
 	if utf8.Valid(v.Raw) {

@@ -11,8 +11,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/regex"
-	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/client"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
@@ -38,7 +38,7 @@ func (u *User) authorizeTrust(p *metadata.Parameter) error {
 	for _, fields := range upstreamSettings(p) {
 		var trust bool
 		if link.Boolean(&trust, fields["trust-user-id"]) == nil && trust && !u.impersonates() {
-			return fmt.Errorf("user '%s' may not set trust-user-id: that needs the tag %s", u.Who.Name, amqp.ImpersonatorTag)
+			return fmt.Errorf("user '%s' may not set trust-user-id: that needs the tag %s", u.Who.Name, rabbit.ImpersonatorTag)
 		}
 	}
 	return nil

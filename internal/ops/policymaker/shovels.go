@@ -10,9 +10,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/bridge/shovel"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
-	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/client"
-	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
@@ -99,13 +99,13 @@ func (u *User) authorizeKey(a access.Action, vhost, exchange string, key *string
 // impersonates reports whether the user may publish with another user's user-id.
 func (u *User) impersonates() bool {
 	stored := u.Broker.Metadata.User(u.Who.Name)
-	return stored != nil && stored.HasTag(amqp.ImpersonatorTag)
+	return stored != nil && stored.HasTag(rabbit.ImpersonatorTag)
 }
 
 // authorizeUserID authorizes the properties that a shovel sets on its messages.
-func (u *User) authorizeUserID(p *wire.Properties) error {
-	if p.Flags&wire.HasUserID == 0 || string(p.UserID) == u.Who.Name || u.impersonates() {
+func (u *User) authorizeUserID(p *field.Properties) error {
+	if p.Flags&field.HasUserID == 0 || string(p.UserID) == u.Who.Name || u.impersonates() {
 		return nil
 	}
-	return fmt.Errorf("user '%s' may not publish with the user_id '%s': that needs the tag %s", u.Who.Name, p.UserID, amqp.ImpersonatorTag)
+	return fmt.Errorf("user '%s' may not publish with the user_id '%s': that needs the tag %s", u.Who.Name, p.UserID, rabbit.ImpersonatorTag)
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/ops/inspect"
-	"github.com/polylog-mq/polylog/internal/protocol/amqp"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/record/removal"
 	"github.com/polylog-mq/polylog/internal/state/lease"
@@ -39,13 +39,13 @@ type searchFacts struct {
 	// pending has the matches whose Redis groups have answered, with the consumer of each group that has the entry pending.
 	pending map[*inspect.Match]map[string]string
 	// connections lists the AMQP connections, on first use.
-	connections func() []amqp.ConnectionInfo
+	connections func() []rabbit.ConnectionInfo
 }
 
 // gatherFacts asks about the matches and the removed ranges of a result.
 func (o *Operator) gatherFacts(ctx context.Context, found *inspect.Found) *searchFacts {
 	f := &searchFacts{statuses: map[*inspect.Match]queues.Status{}, accounts: map[*queues.Queue]*shard.Accounts{}}
-	f.connections = sync.OnceValue(func() []amqp.ConnectionInfo { return ops.AMQPConnections(ctx, o.node) })
+	f.connections = sync.OnceValue(func() []rabbit.ConnectionInfo { return ops.AMQPConnections(ctx, o.node) })
 	brief, cancel := context.WithTimeout(ctx, ops.RefreshTimeout)
 	defer cancel()
 	matches, byShard, inLog := map[*queues.Queue][]*inspect.Match{}, map[record.ShardID][]*queues.Queue{}, false
@@ -221,7 +221,7 @@ func (o *Operator) removedState(q *queues.Queue, r removal.Range) apitypes.Messa
 
 // describeHolder names a session's connection and channel, if the principal may see them.
 func (o *Operator) describeHolder(id queues.SessionID, f *searchFacts) string {
-	return ops.DescribeHolder(f.connections(), id, func(c *amqp.ConnectionInfo) bool {
+	return ops.DescribeHolder(f.connections(), id, func(c *rabbit.ConnectionInfo) bool {
 		return c.Vhost == o.Tenant && (c.User == o.Who.Name || o.RequireMonitoring() == nil)
 	})
 }

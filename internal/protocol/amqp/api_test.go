@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/refusal"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
@@ -51,8 +53,8 @@ func (f forbid) Authorize(_ access.Principal, a access.Action, r access.Resource
 func TestPermissions(t *testing.T) {
 	b := openBroker(t)
 	name := []byte("q")
-	dead := wire.Table(nil).AppendString("x-dead-letter-exchange", "d")
-	alternate := wire.Table(nil).AppendString("alternate-exchange", "d")
+	dead := field.Table(nil).AppendString("x-dead-letter-exchange", "d")
+	alternate := field.Table(nil).AppendString("alternate-exchange", "d")
 	examples := map[wire.ID][]wire.Method{
 		wire.IDExchangeDeclare: {&wire.ExchangeDeclare{Exchange: name, Type: []byte("fanout"), Arguments: alternate}, &wire.ExchangeDeclare{Exchange: name, Passive: true}},
 		wire.IDExchangeDelete:  {&wire.ExchangeDelete{Exchange: name}},
@@ -82,7 +84,7 @@ func TestPermissions(t *testing.T) {
 						if err := wire.Parse(&c, args); err != nil {
 							t.Fatal(err)
 						}
-						refused = refused || c.ReplyCode == uint16(codeAccessRefused) && bytes.Contains(c.ReplyText, []byte("refused for user 'guest'"))
+						refused = refused || c.ReplyCode == uint16(refusal.AccessRefused) && bytes.Contains(c.ReplyText, []byte("refused for user 'guest'"))
 					}
 				}
 				if want := slices.Contains(r.needs, permission{a, on}); refused != want {
@@ -97,7 +99,7 @@ func contentOf(m wire.Method) []byte {
 	if m.ID() != wire.IDBasicPublish {
 		return nil
 	}
-	return wire.AppendContentHeader(nil, 1, 0, &wire.Properties{})
+	return wire.AppendContentHeader(nil, 1, 0, &field.Properties{})
 }
 
 const matrixFile = "../../../docs/reference/amqp.md"

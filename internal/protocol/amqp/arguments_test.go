@@ -6,6 +6,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/refusal"
 	"github.com/polylog-mq/polylog/internal/state/lease"
 )
 
@@ -16,14 +18,14 @@ func TestArguments(t *testing.T) {
 		change(&s)
 		return s
 	}
-	small := func(name string, n byte) wire.Table {
-		return wire.Table(nil).AppendValue(name, wire.Value{Tag: wire.TagInt8, Raw: []byte{n}})
+	small := func(name string, n byte) field.Table {
+		return field.Table(nil).AppendValue(name, field.Value{Tag: field.TagInt8, Raw: []byte{n}})
 	}
-	text := func(name, value string) wire.Table { return wire.Table(nil).AppendString(name, value) }
-	number := func(name string, n int64) wire.Table { return wire.Table(nil).AppendInt(name, n) }
+	text := func(name, value string) field.Table { return field.Table(nil).AppendString(name, value) }
+	number := func(name string, n int64) field.Table { return field.Table(nil).AppendInt(name, n) }
 	for _, c := range []struct {
 		name string
-		args wire.Table
+		args field.Table
 		want queues.QueueSettings
 		err  string
 	}{
@@ -50,7 +52,7 @@ func TestArguments(t *testing.T) {
 		{"a key alone", text("x-dead-letter-routing-key", "k"), base, "PRECONDITION_FAILED - invalid arg 'x-dead-letter-routing-key' for queue: routing_key_but_no_dlx_defined"},
 		{"priorities", number("x-max-priority", 255), with(func(s *queues.QueueSettings) { s.MaxPriority = 255 }), ""},
 		{"too many", number("x-max-priority", 256), base, "PRECONDITION_FAILED - invalid arg 'x-max-priority' for queue: {max_value_exceeded,256}"},
-		{"one active", wire.Table(nil).AppendBool("x-single-active-consumer", true), with(func(s *queues.QueueSettings) { s.SingleActive = true }), ""},
+		{"one active", field.Table(nil).AppendBool("x-single-active-consumer", true), with(func(s *queues.QueueSettings) { s.SingleActive = true }), ""},
 		{"quorum", text("x-queue-type", "quorum"), with(func(s *queues.QueueSettings) { s.DeliveryLimit = lease.CountOnly }), ""},
 		{
 			"quorum with a limit", text("x-queue-type", "quorum").AppendInt("x-delivery-limit", 3),
@@ -84,7 +86,7 @@ func TestArguments(t *testing.T) {
 func TestTypeNames(t *testing.T) {
 	seen := map[string]byte{}
 	for _, tag := range []byte("tbBsuIilfdDSxATFV") {
-		name := typeName(tag)
+		name := field.TypeName(tag)
 		if other, ok := seen[name]; ok {
 			t.Errorf("%c and %c are both called %s", tag, other, name)
 		}
@@ -114,7 +116,7 @@ func TestDefaultQueueType(t *testing.T) {
 		{Queue: []byte("transient")},
 		{Queue: []byte("exclusive"), Exclusive: true},
 		{Queue: []byte("brief"), Durable: true, AutoDelete: true},
-		{Queue: []byte("classic"), Durable: true, Arguments: wire.Table(nil).AppendString("x-queue-type", "classic")},
+		{Queue: []byte("classic"), Durable: true, Arguments: field.Table(nil).AppendString("x-queue-type", "classic")},
 		{Queue: []byte("before"), Durable: true},
 	} {
 		want := "classic"
@@ -130,6 +132,6 @@ func TestDefaultQueueType(t *testing.T) {
 			t.Errorf("%s is of type %q, want %q", m.Queue, got, want)
 		}
 	}
-	p.send(1, &wire.QueueDeclare{Queue: []byte("p"), Durable: true, Arguments: wire.Table(nil).AppendInt("x-max-priority", 3)})
-	p.refused(1, codePreconditionFailed, "PRECONDITION_FAILED - invalid arg 'x-max-priority' for queue 'p' in vhost '/' of queue type rabbit_quorum_queue")
+	p.send(1, &wire.QueueDeclare{Queue: []byte("p"), Durable: true, Arguments: field.Table(nil).AppendInt("x-max-priority", 3)})
+	p.refused(1, refusal.PreconditionFailed, "PRECONDITION_FAILED - invalid arg 'x-max-priority' for queue 'p' in vhost '/' of queue type rabbit_quorum_queue")
 }

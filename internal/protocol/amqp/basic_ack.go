@@ -3,6 +3,7 @@ package amqp
 import (
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/refusal"
 )
 
 // basic.ack, basic.nack, basic.reject, basic.recover. Tag 0 with multiple covers all
@@ -14,15 +15,15 @@ func basicAck(ch *channel, args []byte) error {
 	if err := m.Parse(args); err != nil {
 		return err
 	}
-	return ch.settle(m.DeliveryTag, m.Multiple, queues.Accept)
+	return ch.Settle(m.DeliveryTag, m.Multiple, queues.Accept)
 }
 
 func basicNack(ch *channel, m *wire.BasicNack) error {
-	return ch.settle(m.DeliveryTag, m.Multiple, nackOutcome(m.Requeue))
+	return ch.Settle(m.DeliveryTag, m.Multiple, nackOutcome(m.Requeue))
 }
 
 func basicReject(ch *channel, m *wire.BasicReject) error {
-	return ch.settle(m.DeliveryTag, false, nackOutcome(m.Requeue))
+	return ch.Settle(m.DeliveryTag, false, nackOutcome(m.Requeue))
 }
 
 // nackOutcome maps a nack's requeue flag to an outcome: a requeue that counts towards the
@@ -46,12 +47,12 @@ func basicRecover(ch *channel, m *wire.BasicRecover) error {
 // the redeliveries.
 func (ch *channel) recover(requeue bool, answer func()) error {
 	if !requeue {
-		return refuse(codeNotImplemented, "requeue=false")
+		return refusal.New(refusal.NotImplemented, "requeue=false")
 	}
-	if err := ch.settle(0, true, queues.Release); err != nil {
+	if err := ch.Settle(0, true, queues.Release); err != nil {
 		return err
 	}
 	answer()
-	ch.awaitPending()
+	ch.AwaitPending()
 	return nil
 }

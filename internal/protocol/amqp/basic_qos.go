@@ -1,27 +1,22 @@
 package amqp
 
-import "github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+import (
+	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/refusal"
+)
 
 // basic.qos. As in RabbitMQ, global=false limits each consumer started afterwards, and
 // global=true immediately limits the whole channel. Both can apply. A limit in bytes is
 // refused (540).
 func basicQos(ch *channel, m *wire.BasicQos) error {
 	if m.PrefetchSize != 0 {
-		return refuse(codeNotImplemented, "prefetch_size!=0 (%d)", m.PrefetchSize)
+		return refusal.New(refusal.NotImplemented, "prefetch_size!=0 (%d)", m.PrefetchSize)
 	}
 	ch.reply(&wire.BasicQosOk{}) // before any held deliveries are released
 	if m.Global {
-		ch.mu.Lock()
-		ch.limit = int(m.PrefetchCount)
-		ch.releaseHeldLocked()
-		for _, c := range ch.consumers {
-			c.retractLocked()
-			c.requestCreditLocked()
-		}
-		ch.mu.Unlock()
-		ch.touch()
+		ch.SetSharedPrefetch(int(m.PrefetchCount))
 	} else {
-		ch.prefetch = int(m.PrefetchCount)
+		ch.SetPrefetch(int(m.PrefetchCount))
 	}
 	return nil
 }

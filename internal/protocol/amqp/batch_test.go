@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
 )
 
 // However a burst's messages are routed, each queue receives them in publish order, and all are
@@ -33,9 +34,9 @@ func TestPackingKeepsOrder(t *testing.T) {
 		var burst []byte
 		for range 1 + r.IntN(200) {
 			k := r.IntN(len(keys) + 1) // the last key is unroutable
-			props := wire.Properties{}
+			props := field.Properties{}
 			if r.IntN(5) == 0 { // a different TTL needs a separate batch
-				props.Flags, props.Expiration = wire.HasExpiration, []byte("900000")
+				props.Flags, props.Expiration = field.HasExpiration, []byte("900000")
 			}
 			m := &wire.BasicPublish{Exchange: []byte("amq.direct"), RoutingKey: fmt.Append(nil, k)}
 			burst = append(burst, message0(1, m, props, strconv.Itoa(n))...)

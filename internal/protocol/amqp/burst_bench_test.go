@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
 )
 
 // BenchmarkPublishInTurn publishes to queues round-robin, with confirms, in bursts as large as
@@ -26,7 +27,7 @@ func BenchmarkPublishInTurn(b *testing.B) {
 			n := 0
 			for i := 0; len(burst) < maxReadBuffer-256; i++ {
 				m := &wire.BasicPublish{RoutingKey: fmt.Append(nil, "q", i%queues)}
-				burst = append(burst, message0(1, m, wire.Properties{}, "twelve bytes")...)
+				burst = append(burst, message0(1, m, field.Properties{}, "twelve bytes")...)
 				n++
 			}
 			var before, after syscall.Rusage

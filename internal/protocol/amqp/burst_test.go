@@ -7,6 +7,8 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/stats"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
@@ -51,7 +53,7 @@ func pair(t *testing.T, prefetch uint16, consume *wire.BasicConsume) (publisher,
 // connection that also consumes is not throttled.
 func TestOutrun(t *testing.T) {
 	publisher, consumer := pair(t, 1, &wire.BasicConsume{Queue: []byte("q"), ConsumerTag: []byte("c")})
-	m := message0(1, &wire.BasicPublish{RoutingKey: []byte("q")}, wire.Properties{}, strings.Repeat("x", 100_000))
+	m := message0(1, &wire.BasicPublish{RoutingKey: []byte("q")}, field.Properties{}, strings.Repeat("x", 100_000))
 	for range 170 { // 17 MB
 		publisher.raw(m)
 		publisher.s.awaitPending()
@@ -99,9 +101,9 @@ func checkBurstAllocations(t *testing.T, rules []access.Rule) {
 	const messages = 1000
 	var burst []byte
 	for range messages {
-		burst = append(burst, message0(1, &wire.BasicPublish{RoutingKey: []byte("q")}, wire.Properties{}, "twelve bytes")...)
+		burst = append(burst, message0(1, &wire.BasicPublish{RoutingKey: []byte("q")}, field.Properties{}, "twelve bytes")...)
 	}
-	delivered := &consumer.s.channels[1].counts[deliveredAuto]
+	delivered := &consumer.s.channels[1].counts[stats.DeliveredAuto]
 	var spare []byte
 	n := testing.AllocsPerRun(20, func() {
 		before := delivered.Load()

@@ -1,13 +1,16 @@
 package amqp
 
-import "github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+import (
+	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/refusal"
+)
 
 // channel.close: unacknowledged deliveries are requeued before the reply, so that the
 // next method on any channel finds them.
 func channelClose(ch *channel, _ *wire.ChannelClose) error {
-	ch.awaitPending()
-	ch.release()
-	ch.removeChannel(ch)
+	ch.AwaitPending()
+	ch.Release()
+	ch.session.removeChannel(ch)
 	ch.reply(&wire.ChannelCloseOk{})
 	return nil
 }
@@ -18,7 +21,7 @@ func channelCloseOk(*channel, *wire.ChannelCloseOk) error { return nil }
 // channel.flow: as in RabbitMQ, pausing deliveries is refused; clients use basic.qos instead.
 func channelFlow(ch *channel, m *wire.ChannelFlow) error {
 	if !m.Active {
-		return refuse(codeNotImplemented, "active=false")
+		return refusal.New(refusal.NotImplemented, "active=false")
 	}
 	ch.reply(&wire.ChannelFlowOk{Active: true})
 	return nil

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/stats"
 )
 
 // told returns the confirms that the writer would send now.
@@ -39,7 +41,7 @@ func told(t *testing.T, c *confirms) string {
 }
 
 func TestConfirmsAreCumulative(t *testing.T) {
-	c := confirms{counts: new(counterSet)}
+	c := confirms{counts: new(stats.Set)}
 	c.enable()
 	a, b, d := c.add(3), c.add(1), c.add(2)
 	if c.settle([]uint64{b}, committed) {
@@ -64,7 +66,7 @@ func TestConfirmsAreCumulative(t *testing.T) {
 }
 
 func TestNackIsNeverCovered(t *testing.T) {
-	c := confirms{counts: new(counterSet)}
+	c := confirms{counts: new(stats.Set)}
 	c.enable()
 	var spans []uint64
 	for range 5 {
@@ -85,7 +87,7 @@ func TestNackIsNeverCovered(t *testing.T) {
 // returned messages are acked immediately.
 func TestConfirmsTellEachPublishOnce(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
-	c := confirms{counts: new(counterSet)}
+	c := confirms{counts: new(stats.Set)}
 	c.enable()
 	type span struct {
 		number, first, last uint64
@@ -165,7 +167,7 @@ func TestReturnsAreConfirmedAtOnce(t *testing.T) {
 	for first := uint64(1); first < 300; first += 3 {
 		var b []byte
 		for _, key := range []string{"q", "none", "q"} {
-			b = append(b, message0(1, &wire.BasicPublish{RoutingKey: []byte(key), Mandatory: true}, wire.Properties{}, "x")...)
+			b = append(b, message0(1, &wire.BasicPublish{RoutingKey: []byte(key), Mandatory: true}, field.Properties{}, "x")...)
 		}
 		p.raw(b)
 		expect[wire.BasicReturn](p, 1)
@@ -185,8 +187,8 @@ func TestConfirmsBeforeReturns(t *testing.T) {
 	p.channel(1)
 	p.send(1, &wire.ConfirmSelect{})
 	expect[wire.ConfirmSelectOk](p, 1)
-	b := message0(1, &wire.BasicPublish{RoutingKey: []byte("none")}, wire.Properties{}, "x")
-	p.raw(append(b, message0(1, &wire.BasicPublish{RoutingKey: []byte("none"), Mandatory: true}, wire.Properties{}, "x")...))
+	b := message0(1, &wire.BasicPublish{RoutingKey: []byte("none")}, field.Properties{}, "x")
+	p.raw(append(b, message0(1, &wire.BasicPublish{RoutingKey: []byte("none"), Mandatory: true}, field.Properties{}, "x")...))
 	if m := expect[wire.BasicAck](p, 1); m.DeliveryTag != 1 || m.Multiple {
 		t.Errorf("first came %+v", m)
 	}
@@ -206,7 +208,7 @@ func TestConfirmsBeforeTheCloseOfTheirChannel(t *testing.T) {
 	expect[wire.ConfirmSelectOk](p, 1)
 	var burst []byte
 	for range 3 {
-		burst = append(burst, message0(1, &wire.BasicPublish{}, wire.Properties{}, "1")...)
+		burst = append(burst, message0(1, &wire.BasicPublish{}, field.Properties{}, "1")...)
 	}
 	p.raw(wire.AppendMethod(burst, 1, &wire.ChannelClose{}))
 	if m := expect[wire.BasicAck](p, 1); m.DeliveryTag != 3 || !m.Multiple {
@@ -215,7 +217,7 @@ func TestConfirmsBeforeTheCloseOfTheirChannel(t *testing.T) {
 	expect[wire.ChannelCloseOk](p, 1)
 	p.quiet()
 
-	c := confirms{counts: new(counterSet)}
+	c := confirms{counts: new(stats.Set)}
 	c.enable()
 	late := c.add(1)
 	if b := c.end(nil, 1); len(b) > 0 {
@@ -232,12 +234,12 @@ func TestConfirmsBeforeTheCloseOfTheirChannel(t *testing.T) {
 func TestFullQueueRefusesMessageByMessage(t *testing.T) {
 	p := open(t, server(t, openBroker(t), nil))
 	p.channel(1)
-	q := wire.QueueDeclare{Queue: []byte("q"), Arguments: wire.Table(nil).
+	q := wire.QueueDeclare{Queue: []byte("q"), Arguments: field.Table(nil).
 		AppendInt("x-max-length", 2).AppendString("x-overflow", "reject-publish")}
 	p.queue(1, q)
 	var b []byte
 	for _, body := range []string{"1", "2", "3", "4"} {
-		b = append(b, message0(1, &wire.BasicPublish{RoutingKey: []byte("q")}, wire.Properties{}, body)...)
+		b = append(b, message0(1, &wire.BasicPublish{RoutingKey: []byte("q")}, field.Properties{}, body)...)
 	}
 	p.raw(b)
 	p.send(1, &q)

@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/stats"
 )
 
 // TestCounts publishes and consumes in every possible way and checks the counters.
@@ -17,7 +19,7 @@ func TestCounts(t *testing.T) {
 		p.send(1, &wire.QueueBind{Queue: []byte(name), Exchange: []byte("amq.fanout")})
 		expect[wire.QueueBindOk](p, 1)
 	}
-	none := wire.Properties{}
+	none := field.Properties{}
 	p.publish(1, &wire.BasicPublish{RoutingKey: []byte("nowhere")}, none, "dropped")
 	p.send(1, &wire.ConfirmSelect{})
 	expect[wire.ConfirmSelectOk](p, 1)
@@ -51,7 +53,7 @@ func TestCounts(t *testing.T) {
 }
 
 func TestSizeClasses(t *testing.T) {
-	var all counterSet
+	var all stats.Set
 	for _, size := range []int{0, 100, 101, 1_000, 10_001, 100_000_001} {
 		all.receive(size)
 	}

@@ -8,6 +8,8 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/refusal"
 )
 
 // A client that speaks another protocol receives the AMQP protocol header and then EOF,
@@ -58,20 +60,20 @@ func TestDeletedUser(t *testing.T) {
 func TestDelayIsNegated(t *testing.T) {
 	p := open(t, server(t, openBroker(t), nil))
 	p.channel(1)
-	p.send(1, &wire.ExchangeDeclare{Exchange: []byte("later"), Type: []byte("x-delayed-message"), Arguments: wire.Table(nil).AppendString("x-delayed-type", "fanout")})
+	p.send(1, &wire.ExchangeDeclare{Exchange: []byte("later"), Type: []byte("x-delayed-message"), Arguments: field.Table(nil).AppendString("x-delayed-type", "fanout")})
 	expect[wire.ExchangeDeclareOk](p, 1)
 	q := p.queue(1, wire.QueueDeclare{})
 	p.send(1, &wire.QueueBind{Queue: []byte(q), Exchange: []byte("later")})
 	expect[wire.QueueBindOk](p, 1)
 	p.consume(1, q, nil)
-	for _, delay := range []wire.Value{{Tag: wire.TagInt32, Raw: []byte{0, 0, 0, 5}}, {Tag: wire.TagUint8, Raw: []byte{5}}, {Tag: wire.TagInt64, Raw: []byte{0, 0, 0, 0, 0, 0, 0, 0}}} {
-		headers := wire.Table(nil).AppendValue("x-delay", delay)
-		p.publish(1, &wire.BasicPublish{Exchange: []byte("later")}, wire.Properties{Flags: wire.HasHeaders, Headers: headers}, "m")
+	for _, delay := range []field.Value{{Tag: field.TagInt32, Raw: []byte{0, 0, 0, 5}}, {Tag: field.TagUint8, Raw: []byte{5}}, {Tag: field.TagInt64, Raw: []byte{0, 0, 0, 0, 0, 0, 0, 0}}} {
+		headers := field.Table(nil).AppendValue("x-delay", delay)
+		p.publish(1, &wire.BasicPublish{Exchange: []byte("later")}, field.Properties{Flags: field.HasHeaders, Headers: headers}, "m")
 		expect[wire.BasicDeliver](p, 1)
 		props, _ := p.content(1)
 		got := mustGet(t, props.Headers, "x-delay")
 		was, _ := delay.Int()
-		if n, _ := got.Int(); n != -was || delay.Tag == wire.TagInt32 && got.Tag != delay.Tag {
+		if n, _ := got.Int(); n != -was || delay.Tag == field.TagInt32 && got.Tag != delay.Tag {
 			t.Errorf("%c %d came as %c %d", delay.Tag, was, got.Tag, n)
 		}
 	}
@@ -90,7 +92,7 @@ func TestPassiveDeclarations(t *testing.T) {
 	p.send(1, &wire.ExchangeDeclare{Exchange: []byte("amq.direct"), Passive: true})
 	expect[wire.ExchangeDeclareOk](p, 1)
 	p.send(1, &wire.ExchangeDeclare{Exchange: []byte("amq.fanout"), Passive: true})
-	if m := expect[wire.ChannelClose](p, 1); m.ReplyCode != uint16(codeAccessRefused) {
+	if m := expect[wire.ChannelClose](p, 1); m.ReplyCode != uint16(refusal.AccessRefused) {
 		t.Errorf("%d %s", m.ReplyCode, m.ReplyText)
 	}
 }

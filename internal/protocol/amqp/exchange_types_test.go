@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
 )
 
 // Each message reaches exactly one of two queues, chosen at random or solely by the value that
@@ -12,25 +13,25 @@ import (
 func TestExchangesThatChoose(t *testing.T) {
 	for _, c := range []struct {
 		kind   string
-		args   wire.Table
-		props  func(i int) wire.Properties
+		args   field.Table
+		props  func(i int) field.Properties
 		chance bool // the same message may go elsewhere
 	}{
 		{"x-random", nil, nil, true},
 		{"x-local-random", nil, nil, true},
 		{"x-modulus-hash", nil, nil, false},
 		{"x-consistent-hash", nil, nil, false},
-		{"x-consistent-hash", wire.Table(nil).AppendString("hash-property", "message_id"), func(i int) wire.Properties {
-			return wire.Properties{Flags: wire.HasMessageID, MessageID: fmt.Append(nil, i)}
+		{"x-consistent-hash", field.Table(nil).AppendString("hash-property", "message_id"), func(i int) field.Properties {
+			return field.Properties{Flags: field.HasMessageID, MessageID: fmt.Append(nil, i)}
 		}, false},
-		{"x-consistent-hash", wire.Table(nil).AppendString("hash-property", "correlation_id"), func(i int) wire.Properties {
-			return wire.Properties{Flags: wire.HasCorrelationID, CorrelationID: fmt.Append(nil, i)}
+		{"x-consistent-hash", field.Table(nil).AppendString("hash-property", "correlation_id"), func(i int) field.Properties {
+			return field.Properties{Flags: field.HasCorrelationID, CorrelationID: fmt.Append(nil, i)}
 		}, false},
-		{"x-consistent-hash", wire.Table(nil).AppendString("hash-property", "timestamp"), func(i int) wire.Properties {
-			return wire.Properties{Flags: wire.HasTimestamp, Timestamp: uint64(i)}
+		{"x-consistent-hash", field.Table(nil).AppendString("hash-property", "timestamp"), func(i int) field.Properties {
+			return field.Properties{Flags: field.HasTimestamp, Timestamp: uint64(i)}
 		}, false},
-		{"x-consistent-hash", wire.Table(nil).AppendString("hash-header", "h"), func(i int) wire.Properties {
-			return wire.Properties{Flags: wire.HasHeaders, Headers: wire.Table(nil).AppendInt("h", int64(i))}
+		{"x-consistent-hash", field.Table(nil).AppendString("hash-header", "h"), func(i int) field.Properties {
+			return field.Properties{Flags: field.HasHeaders, Headers: field.Table(nil).AppendInt("h", int64(i))}
 		}, false},
 	} {
 		s := server(t, openBroker(t), nil)
@@ -47,7 +48,7 @@ func TestExchangesThatChoose(t *testing.T) {
 		publish := func() (counts [2]int64) {
 			for i := range n {
 				m := &wire.BasicPublish{Exchange: []byte("x"), RoutingKey: fmt.Append(nil, i)}
-				props := wire.Properties{}
+				props := field.Properties{}
 				if c.props != nil {
 					m.RoutingKey, props = []byte("k"), c.props(i)
 				}

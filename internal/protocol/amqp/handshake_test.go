@@ -10,6 +10,8 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/refusal"
 )
 
 func TestProtocolHeader(t *testing.T) {
@@ -45,12 +47,12 @@ func TestServerProperties(t *testing.T) {
 		t.Errorf("mechanisms %q, locales %q", m.Mechanisms, m.Locales)
 	}
 	v, _ := m.ServerProperties.Get("capabilities")
-	if b, _ := mustGet(t, wire.Table(v.Raw), "publisher_confirms").Bool(); !b {
+	if b, _ := mustGet(t, field.Table(v.Raw), "publisher_confirms").Bool(); !b {
 		t.Error("no publisher_confirms")
 	}
 }
 
-func mustGet(t *testing.T, tab wire.Table, name string) wire.Value {
+func mustGet(t *testing.T, tab field.Table, name string) field.Value {
 	t.Helper()
 	v, ok := tab.Get(name)
 	if !ok {
@@ -61,7 +63,7 @@ func mustGet(t *testing.T, tab wire.Table, name string) wire.Value {
 
 func TestLogin(t *testing.T) {
 	s := server(t, openBroker(t), nil)
-	amqplain := string(wire.Table(nil).AppendString("LOGIN", "guest").AppendString("PASSWORD", "guest"))
+	amqplain := string(field.Table(nil).AppendString("LOGIN", "guest").AppendString("PASSWORD", "guest"))
 	for _, c := range []struct {
 		name, mechanism, response string
 		remote, ok                bool
@@ -86,14 +88,14 @@ func TestLogin(t *testing.T) {
 			expect[wire.ConnectionStart](p, 0)
 			p.send(0, &wire.ConnectionStartOk{
 				Mechanism: []byte(c.mechanism), Response: []byte(c.response),
-				ClientProperties: wire.Table(nil).AppendTable("capabilities", wire.Table(nil).AppendBool("authentication_failure_close", told)),
+				ClientProperties: field.Table(nil).AppendTable("capabilities", field.Table(nil).AppendBool("authentication_failure_close", told)),
 			})
 			switch {
 			case c.ok:
 				expect[wire.ConnectionTune](p, 0)
 			case told:
 				m := expect[wire.ConnectionClose](p, 0)
-				if m.ReplyCode != uint16(codeAccessRefused) || !strings.HasPrefix(string(m.ReplyText), "ACCESS_REFUSED - ") {
+				if m.ReplyCode != uint16(refusal.AccessRefused) || !strings.HasPrefix(string(m.ReplyText), "ACCESS_REFUSED - ") {
 					t.Errorf("%s: %d %s", c.name, m.ReplyCode, m.ReplyText)
 				}
 			case !errors.Is(p.err, errSilent):
@@ -187,11 +189,11 @@ func TestTune(t *testing.T) {
 		expect[wire.ConnectionTune](p, 0)
 		p.send(0, &c.m)
 		if c.text != "" {
-			p.dropped(codeNotAllowed, c.text)
+			p.dropped(refusal.NotAllowed, c.text)
 			continue
 		}
 		p.send(0, &wire.ConnectionOpen{VirtualHost: []byte("nowhere")})
-		p.dropped(codeNotAllowed, "NOT_ALLOWED - vhost nowhere not found")
+		p.dropped(refusal.NotAllowed, "NOT_ALLOWED - vhost nowhere not found")
 	}
 }
 
@@ -199,30 +201,30 @@ func TestMethodsOutOfTurn(t *testing.T) {
 	s := server(t, openBroker(t), nil)
 	p := open(t, s)
 	p.send(0, &wire.ConnectionTuneOk{})
-	p.dropped(codeChannelError, "CHANNEL_ERROR - unexpected method in connection state running")
+	p.dropped(refusal.ChannelError, "CHANNEL_ERROR - unexpected method in connection state running")
 
 	p = open(t, s)
 	p.send(0, &wire.BasicQos{})
-	p.dropped(codeChannelError, "CHANNEL_ERROR - unexpected method in connection state running")
+	p.dropped(refusal.ChannelError, "CHANNEL_ERROR - unexpected method in connection state running")
 
 	p = open(t, s)
 	p.send(1, &wire.BasicQos{})
-	p.dropped(codeChannelError, "CHANNEL_ERROR - expected 'channel.open'")
+	p.dropped(refusal.ChannelError, "CHANNEL_ERROR - expected 'channel.open'")
 
 	p = open(t, s)
 	p.channel(1)
 	p.send(1, &wire.ChannelOpen{})
-	p.dropped(codeChannelError, "CHANNEL_ERROR - second 'channel.open' seen")
+	p.dropped(refusal.ChannelError, "CHANNEL_ERROR - second 'channel.open' seen")
 
 	p = open(t, s)
 	p.channel(1)
 	p.send(1, &wire.ConnectionOpen{})
-	p.dropped(codeCommandInvalid, "COMMAND_INVALID - unimplemented method")
+	p.dropped(refusal.CommandInvalid, "COMMAND_INVALID - unimplemented method")
 
 	p = open(t, s)
 	p.channel(1)
 	p.send(1, &wire.BasicDeliver{})
-	p.dropped(codeFrameError, "FRAME_ERROR - basic.deliver is not for servers")
+	p.dropped(refusal.FrameError, "FRAME_ERROR - basic.deliver is not for servers")
 
 	p = connect(t, s)
 	p.raw([]byte(wire.ProtocolHeader))
@@ -242,7 +244,7 @@ func TestChannelNumbers(t *testing.T) {
 		p.channel(n + 1)
 	}
 	p.send(2048, &wire.ChannelOpen{})
-	p.dropped(codeNotAllowed, "NOT_ALLOWED - number of channels opened (2047) has reached the negotiated channel_max (2047)")
+	p.dropped(refusal.NotAllowed, "NOT_ALLOWED - number of channels opened (2047) has reached the negotiated channel_max (2047)")
 }
 
 // After channel.close is sent, all frames are discarded until close-ok, which frees the channel
@@ -256,7 +258,7 @@ func TestClosingChannelDiscards(t *testing.T) {
 		t.Errorf("the fault was of method %d of class %d", m.FailedMethod, m.FailedClass)
 	}
 	p.send(1, &wire.BasicAck{DeliveryTag: 1})
-	p.publish(1, &wire.BasicPublish{}, wire.Properties{}, "x")
+	p.publish(1, &wire.BasicPublish{}, field.Properties{}, "x")
 	p.send(1, &wire.ChannelOpen{})
 	p.quiet()
 	p.send(1, &wire.ChannelClose{}) // both sides close at once
@@ -279,7 +281,7 @@ func TestConnectionClose(t *testing.T) {
 	p.s.forceClose("test")
 	p.send(1, &wire.BasicQos{}) // discarded
 	p.raw(wire.AppendHeartbeat(nil))
-	p.dropped(codeConnectionForced, "CONNECTION_FORCED - test")
+	p.dropped(refusal.ConnectionForced, "CONNECTION_FORCED - test")
 
 	p = open(t, s)
 	p.send(0, &wire.ConnectionUpdateSecret{NewSecret: []byte("guest")})
@@ -293,7 +295,7 @@ func TestExclusiveQueuesEndBeforeTheErrorIsTold(t *testing.T) {
 	p := open(t, s)
 	p.channel(1)
 	p.queue(1, wire.QueueDeclare{Queue: []byte("mine"), Exclusive: true})
-	p.publish(1, &wire.BasicPublish{RoutingKey: []byte("mine"), Immediate: true}, wire.Properties{}, "1")
+	p.publish(1, &wire.BasicPublish{RoutingKey: []byte("mine"), Immediate: true}, field.Properties{}, "1")
 	expect[wire.ConnectionClose](p, 0)
 
 	next := open(t, s)
@@ -306,7 +308,7 @@ func TestExclusiveQueuesEndBeforeTheErrorIsTold(t *testing.T) {
 func TestFramesLost(t *testing.T) {
 	p := open(t, server(t, openBroker(t), nil))
 	p.raw([]byte{byte(wire.FrameMethod), 0, 0, 0x7f, 0xff, 0xff, 0xff, 1, 2, 3})
-	if m := expect[wire.ConnectionClose](p, 0); m.ReplyCode != uint16(codeFrameError) {
+	if m := expect[wire.ConnectionClose](p, 0); m.ReplyCode != uint16(refusal.FrameError) {
 		t.Errorf("closed with %d %s", m.ReplyCode, m.ReplyText)
 	}
 	for range 3 {

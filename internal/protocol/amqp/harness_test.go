@@ -13,6 +13,8 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/refusal"
 	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/store"
@@ -117,7 +119,7 @@ func open(tb testing.TB, s *Server) *peer {
 	expect[wire.ConnectionStart](p, 0)
 	p.send(0, &wire.ConnectionStartOk{
 		Mechanism: []byte("PLAIN"), Response: []byte("\x00guest\x00guest"), Locale: []byte("en_US"),
-		ClientProperties: wire.Table(nil).AppendTable("capabilities", wire.Table(nil).
+		ClientProperties: field.Table(nil).AppendTable("capabilities", field.Table(nil).
 			AppendBool("authentication_failure_close", true).AppendBool("consumer_cancel_notify", true).
 			AppendBool("connection.blocked", true)),
 	})
@@ -162,12 +164,12 @@ func (p *peer) send(channel uint16, m wire.Method) {
 }
 
 // publish sends a message.
-func (p *peer) publish(channel uint16, m *wire.BasicPublish, props wire.Properties, body string) {
+func (p *peer) publish(channel uint16, m *wire.BasicPublish, props field.Properties, body string) {
 	p.tb.Helper()
 	p.raw(message0(channel, m, props, body))
 }
 
-func message0(channel uint16, m *wire.BasicPublish, props wire.Properties, body string) []byte {
+func message0(channel uint16, m *wire.BasicPublish, props field.Properties, body string) []byte {
 	b := wire.AppendMethod(nil, channel, m)
 	b = wire.AppendContentHeader(b, channel, uint64(len(body)), &props)
 	return wire.AppendBody(b, channel, []byte(body), offerFrameMax)
@@ -246,7 +248,7 @@ func expect[T any, M interface {
 }
 
 // content reads the header and the body of a message.
-func (p *peer) content(channel uint16) (props wire.Properties, body string) {
+func (p *peer) content(channel uint16) (props field.Properties, body string) {
 	p.tb.Helper()
 	f, _ := p.next(true)
 	var h wire.ContentHeader
@@ -264,7 +266,7 @@ func (p *peer) content(channel uint16) (props wire.Properties, body string) {
 }
 
 // refused reads channel.close, answers it, and checks its code and text.
-func (p *peer) refused(channel uint16, c code, text string) {
+func (p *peer) refused(channel uint16, c refusal.Code, text string) {
 	p.tb.Helper()
 	m := expect[wire.ChannelClose](p, channel)
 	if m.ReplyCode != uint16(c) || string(m.ReplyText) != text {
@@ -274,7 +276,7 @@ func (p *peer) refused(channel uint16, c code, text string) {
 }
 
 // dropped reads connection.close, answers it, and checks its code and text.
-func (p *peer) dropped(c code, text string) {
+func (p *peer) dropped(c refusal.Code, text string) {
 	p.tb.Helper()
 	m := expect[wire.ConnectionClose](p, 0)
 	if m.ReplyCode != uint16(c) || string(m.ReplyText) != text {

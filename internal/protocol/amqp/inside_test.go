@@ -9,6 +9,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/client"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
 )
 
 // In-process clients need no password. Without a user name they may do everything in the vhost;
@@ -57,7 +58,7 @@ func TestInside(t *testing.T) {
 		t.Fatal(err)
 	}
 	m := (&wire.BasicPublish{RoutingKey: []byte("mine")}).Append(nil, client.Channel)
-	nobody.Write(wire.AppendContentHeader(m, client.Channel, 0, &wire.Properties{Flags: wire.HasUserID, UserID: []byte("anybody")}))
+	nobody.Write(wire.AppendContentHeader(m, client.Channel, 0, &field.Properties{Flags: field.HasUserID, UserID: []byte("anybody")}))
 	if id, _, err := nobody.Next(); err != nil || id != wire.IDBasicAck {
 		t.Errorf("%s, %v; want basic.ack for a message in anybody's name", id, err)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/lib/budget"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
 )
 
 // Publishes release their memory, whatever their outcome.
@@ -28,20 +29,20 @@ func TestPublishesReleaseTheirMemory(t *testing.T) {
 	}
 	p.channel(1)
 	p.queue(1, wire.QueueDeclare{Queue: []byte("q")})
-	p.publish(1, to("q"), wire.Properties{}, large)
-	p.publish(1, to("nowhere"), wire.Properties{}, large)
+	p.publish(1, to("q"), field.Properties{}, large)
+	p.publish(1, to("nowhere"), field.Properties{}, large)
 	check("stored and unroutable", false)
 
 	p.send(1, &wire.TxSelect{})
 	expect[wire.TxSelectOk](p, 1)
-	p.publish(1, to("q"), wire.Properties{}, large)
+	p.publish(1, to("q"), field.Properties{}, large)
 	check("in a transaction", true)
 	p.send(1, &wire.TxCommit{})
 	expect[wire.TxCommitOk](p, 1)
 	check("committed", false)
 
 	for range 5 { // more than the budget
-		p.publish(1, to("q"), wire.Properties{}, large)
+		p.publish(1, to("q"), field.Properties{}, large)
 	}
 	p.send(1, &wire.TxRollback{})
 	expect[wire.TxRollbackOk](p, 1)
@@ -56,7 +57,7 @@ func TestCreditFollowsTheBudget(t *testing.T) {
 	p.channel(1)
 	p.queue(1, wire.QueueDeclare{Queue: []byte("q")})
 	for range 3 {
-		p.publish(1, &wire.BasicPublish{RoutingKey: []byte("q")}, wire.Properties{}, large)
+		p.publish(1, &wire.BasicPublish{RoutingKey: []byte("q")}, field.Properties{}, large)
 	}
 	p.s.awaitPending()
 	for MessageSize(s.opts.Broker.Queue("/", "q")) == 0 { // the counts are published after the confirms
@@ -88,7 +89,7 @@ func TestAMessageLargerThanTheBudgetPasses(t *testing.T) {
 	p.queue(1, wire.QueueDeclare{Queue: []byte("q")})
 	bodies := []string{"before", strings.Repeat("0123456789a", 3<<20), "after"}
 	for _, body := range bodies {
-		p.publish(1, &wire.BasicPublish{RoutingKey: []byte("q")}, wire.Properties{}, body)
+		p.publish(1, &wire.BasicPublish{RoutingKey: []byte("q")}, field.Properties{}, body)
 	}
 	p.s.awaitPending()
 	s.opts.Budget.SetLimit(budget.DefaultLimit) // this peer has no writer that would release its outbox
@@ -121,7 +122,7 @@ func TestWaitingReceiversFollowTheBudget(t *testing.T) {
 	taken.Resize(8 << 20)
 	for _, name := range []string{"q", "polled"} {
 		for range 2 {
-			p.publish(1, &wire.BasicPublish{RoutingKey: []byte(name)}, wire.Properties{}, large)
+			p.publish(1, &wire.BasicPublish{RoutingKey: []byte(name)}, field.Properties{}, large)
 		}
 		p.send(1, &wire.BasicGet{Queue: []byte(name), NoAck: true})
 		if m := expect[wire.BasicGetOk](p, 1); m.MessageCount != 1 {

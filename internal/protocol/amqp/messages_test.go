@@ -11,6 +11,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/refusal"
 )
 
 // queue declares a queue and returns its name.
@@ -28,7 +30,7 @@ func (p *peer) put(queue string, bodies ...string) {
 	expect[wire.ConfirmSelectOk](p, 999)
 	var b []byte
 	for _, body := range bodies {
-		b = append(b, message0(999, &wire.BasicPublish{RoutingKey: []byte(queue)}, wire.Properties{}, body)...)
+		b = append(b, message0(999, &wire.BasicPublish{RoutingKey: []byte(queue)}, field.Properties{}, body)...)
 	}
 	p.raw(b)
 	for done := uint64(0); done < uint64(len(bodies)); {
@@ -90,14 +92,14 @@ func TestPublishAndGet(t *testing.T) {
 	if !strings.HasPrefix(q, "amq.gen-") {
 		t.Errorf("a queue without a name is called %q", q)
 	}
-	props := wire.Properties{
-		Flags: wire.HasHeaders | wire.HasDeliveryMode, DeliveryMode: 2,
-		Headers: wire.Table(nil).AppendValue("n", wire.Value{Tag: wire.TagInt64Old, Raw: make([]byte, 8)}),
+	props := field.Properties{
+		Flags: field.HasHeaders | field.HasDeliveryMode, DeliveryMode: 2,
+		Headers: field.Table(nil).AppendValue("n", field.Value{Tag: field.TagInt64Old, Raw: make([]byte, 8)}),
 	}
 	long := strings.Repeat("x", 3*offerFrameMax)
 	p.publish(1, &wire.BasicPublish{RoutingKey: []byte(q)}, props, "one")
-	p.publish(1, &wire.BasicPublish{RoutingKey: []byte(q)}, wire.Properties{}, "")
-	p.publish(1, &wire.BasicPublish{RoutingKey: []byte(q)}, wire.Properties{}, long)
+	p.publish(1, &wire.BasicPublish{RoutingKey: []byte(q)}, field.Properties{}, "")
+	p.publish(1, &wire.BasicPublish{RoutingKey: []byte(q)}, field.Properties{}, long)
 
 	p.send(1, &wire.BasicGet{}) // the queue declared last
 	m := expect[wire.BasicGetOk](p, 1)
@@ -105,7 +107,7 @@ func TestPublishAndGet(t *testing.T) {
 	if m.DeliveryTag != 1 || m.MessageCount != 2 || m.Redelivered || string(m.RoutingKey) != q || body != "one" {
 		t.Errorf("got %+v, %q", m, body)
 	}
-	if v, _ := got.Headers.Get("n"); v.Tag != wire.TagInt64 || got.DeliveryMode != 2 {
+	if v, _ := got.Headers.Get("n"); v.Tag != field.TagInt64 || got.DeliveryMode != 2 {
 		t.Errorf("properties %+v", got)
 	}
 	p.send(1, &wire.BasicGet{NoAck: true})
@@ -122,7 +124,7 @@ func TestPublishAndGet(t *testing.T) {
 		t.Errorf("given back: %+v", m)
 	}
 	p.send(1, &wire.BasicAck{DeliveryTag: 2}) // was delivered with no-ack
-	p.refused(1, codePreconditionFailed, "PRECONDITION_FAILED - unknown delivery tag 2")
+	p.refused(1, refusal.PreconditionFailed, "PRECONDITION_FAILED - unknown delivery tag 2")
 	p.channel(1)
 	p.get(1, q, "one") // requeued when its channel closed
 	p.send(1, &wire.BasicAck{DeliveryTag: 1})
@@ -133,10 +135,10 @@ func TestConfirmsAndReturns(t *testing.T) {
 	p := open(t, server(t, openBroker(t), nil))
 	p.channel(1)
 	p.queue(1, wire.QueueDeclare{Queue: []byte("q")})
-	p.publish(1, &wire.BasicPublish{RoutingKey: []byte("q")}, wire.Properties{}, "not counted")
+	p.publish(1, &wire.BasicPublish{RoutingKey: []byte("q")}, field.Properties{}, "not counted")
 	p.send(1, &wire.ConfirmSelect{})
 	expect[wire.ConfirmSelectOk](p, 1)
-	p.publish(1, &wire.BasicPublish{RoutingKey: []byte("none"), Mandatory: true}, wire.Properties{Flags: wire.HasPriority, Priority: 3}, "lost")
+	p.publish(1, &wire.BasicPublish{RoutingKey: []byte("none"), Mandatory: true}, field.Properties{Flags: field.HasPriority, Priority: 3}, "lost")
 	r := expect[wire.BasicReturn](p, 1)
 	if props, body := p.content(1); r.ReplyCode != 312 || string(r.ReplyText) != "NO_ROUTE" || string(r.RoutingKey) != "none" || body != "lost" || props.Priority != 3 {
 		t.Errorf("returned: %+v %q %+v", r, body, props)
@@ -146,9 +148,9 @@ func TestConfirmsAndReturns(t *testing.T) {
 	}
 	var b []byte
 	for i := range 10 {
-		b = append(b, message0(1, &wire.BasicPublish{RoutingKey: []byte("q")}, wire.Properties{}, fmt.Sprint(i))...)
+		b = append(b, message0(1, &wire.BasicPublish{RoutingKey: []byte("q")}, field.Properties{}, fmt.Sprint(i))...)
 	}
-	b = append(b, message0(1, &wire.BasicPublish{RoutingKey: []byte("none")}, wire.Properties{}, "")...)
+	b = append(b, message0(1, &wire.BasicPublish{RoutingKey: []byte("none")}, field.Properties{}, "")...)
 	p.raw(b)
 	for done := uint64(1); done < 12; {
 		m := expect[wire.BasicAck](p, 1)
@@ -158,23 +160,23 @@ func TestConfirmsAndReturns(t *testing.T) {
 		done = m.DeliveryTag
 	}
 	p.quiet()
-	p.publish(1, &wire.BasicPublish{Exchange: []byte("none")}, wire.Properties{}, "")
-	p.refused(1, codeNotFound, "NOT_FOUND - no exchange 'none' in vhost '/'")
+	p.publish(1, &wire.BasicPublish{Exchange: []byte("none")}, field.Properties{}, "")
+	p.refused(1, refusal.NotFound, "NOT_FOUND - no exchange 'none' in vhost '/'")
 	p.channel(1)
-	p.publish(1, &wire.BasicPublish{Immediate: true}, wire.Properties{}, "")
-	p.dropped(codeNotImplemented, "NOT_IMPLEMENTED - immediate=true")
+	p.publish(1, &wire.BasicPublish{Immediate: true}, field.Properties{}, "")
+	p.dropped(refusal.NotImplemented, "NOT_IMPLEMENTED - immediate=true")
 }
 
 func TestRejectedPublishIsNacked(t *testing.T) {
 	p := open(t, server(t, openBroker(t), nil))
 	p.channel(1)
-	args := wire.Table(nil).AppendInt("x-max-length", 1).AppendString("x-overflow", "reject-publish")
+	args := field.Table(nil).AppendInt("x-max-length", 1).AppendString("x-overflow", "reject-publish")
 	p.queue(1, wire.QueueDeclare{Queue: []byte("q"), Arguments: args})
 	p.send(1, &wire.ConfirmSelect{})
 	expect[wire.ConfirmSelectOk](p, 1)
-	p.publish(1, &wire.BasicPublish{RoutingKey: []byte("q")}, wire.Properties{}, "fits")
+	p.publish(1, &wire.BasicPublish{RoutingKey: []byte("q")}, field.Properties{}, "fits")
 	expect[wire.BasicAck](p, 1)
-	p.publish(1, &wire.BasicPublish{RoutingKey: []byte("q")}, wire.Properties{}, "does not")
+	p.publish(1, &wire.BasicPublish{RoutingKey: []byte("q")}, field.Properties{}, "does not")
 	if m := expect[wire.BasicNack](p, 1); m.DeliveryTag != 2 {
 		t.Errorf("%+v", m)
 	}
@@ -185,33 +187,33 @@ func TestRejectedPublishIsNacked(t *testing.T) {
 func TestPropertiesThatAreJudged(t *testing.T) {
 	p := open(t, server(t, openBroker(t), nil))
 	to := &wire.BasicPublish{RoutingKey: []byte("q")}
-	header := func(name string, v wire.Value) wire.Properties {
-		return wire.Properties{Flags: wire.HasHeaders, Headers: wire.Table(nil).AppendValue(name, v)}
+	header := func(name string, v field.Value) field.Properties {
+		return field.Properties{Flags: field.HasHeaders, Headers: field.Table(nil).AppendValue(name, v)}
 	}
 	for _, c := range []struct {
-		props wire.Properties
+		props field.Properties
 		text  string
 	}{
-		{wire.Properties{Flags: wire.HasExpiration, Expiration: []byte("")}, "invalid expiration '': no_integer"},
-		{wire.Properties{Flags: wire.HasExpiration, Expiration: []byte("5s")}, `invalid expiration '5s': {leftover_string,"s"}`},
-		{wire.Properties{Flags: wire.HasExpiration, Expiration: []byte("-1")}, "invalid expiration '-1': {value_negative,-1}"},
-		{wire.Properties{Flags: wire.HasUserID, UserID: []byte("root")}, "user_id property set to 'root' but authenticated user was 'guest'"},
-		{wire.Properties{Flags: wire.HasReplyTo, ReplyTo: []byte(replyQueue)}, "fast reply consumer does not exist"},
-		{header("CC", wire.Value{Tag: wire.TagString, Raw: []byte("q")}), `invalid message: {unacceptable_type_in_header,"CC",longstr}`},
-		{header("BCC", wire.Value{Tag: wire.TagArray, Raw: wire.Array(nil).Append(wire.Value{Tag: wire.TagVoid})}), `invalid message: {unacceptable_type_in_header,"BCC",void}`},
+		{field.Properties{Flags: field.HasExpiration, Expiration: []byte("")}, "invalid expiration '': no_integer"},
+		{field.Properties{Flags: field.HasExpiration, Expiration: []byte("5s")}, `invalid expiration '5s': {leftover_string,"s"}`},
+		{field.Properties{Flags: field.HasExpiration, Expiration: []byte("-1")}, "invalid expiration '-1': {value_negative,-1}"},
+		{field.Properties{Flags: field.HasUserID, UserID: []byte("root")}, "user_id property set to 'root' but authenticated user was 'guest'"},
+		{field.Properties{Flags: field.HasReplyTo, ReplyTo: []byte(replyQueue)}, "fast reply consumer does not exist"},
+		{header("CC", field.Value{Tag: field.TagString, Raw: []byte("q")}), `invalid message: {unacceptable_type_in_header,"CC",longstr}`},
+		{header("BCC", field.Value{Tag: field.TagArray, Raw: field.Array(nil).Append(field.Value{Tag: field.TagVoid})}), `invalid message: {unacceptable_type_in_header,"BCC",void}`},
 	} {
 		p.channel(1)
 		p.publish(1, to, c.props, "x")
-		p.refused(1, codePreconditionFailed, "PRECONDITION_FAILED - "+c.text)
+		p.refused(1, refusal.PreconditionFailed, "PRECONDITION_FAILED - "+c.text)
 	}
 	p.channel(1)
-	p.publish(1, to, wire.Properties{Flags: wire.HasUserID | wire.HasExpiration, UserID: []byte("guest"), Expiration: []byte("1000")}, "x")
+	p.publish(1, to, field.Properties{Flags: field.HasUserID | field.HasExpiration, UserID: []byte("guest"), Expiration: []byte("1000")}, "x")
 	p.sync(1)
-	p.raw(append(wire.AppendMethod(nil, 1, to), wire.AppendContentHeader(nil, 1, DefaultMaxMessage+1, &wire.Properties{})...))
-	p.refused(1, codePreconditionFailed, "PRECONDITION_FAILED - message size 134217729 is larger than configured max size 134217728")
+	p.raw(append(wire.AppendMethod(nil, 1, to), wire.AppendContentHeader(nil, 1, DefaultMaxMessage+1, &field.Properties{})...))
+	p.refused(1, refusal.PreconditionFailed, "PRECONDITION_FAILED - message size 134217729 is larger than configured max size 134217728")
 	p.channel(1)
-	p.raw(append(wire.AppendMethod(nil, 1, to), wire.AppendContentHeader(nil, 1, maxFrameBody+1, &wire.Properties{})...))
-	p.dropped(codeFrameError, "FRAME_ERROR - body size 536870913 is larger than 536870912")
+	p.raw(append(wire.AppendMethod(nil, 1, to), wire.AppendContentHeader(nil, 1, maxFrameBody+1, &field.Properties{})...))
+	p.dropped(refusal.FrameError, "FRAME_ERROR - body size 536870913 is larger than 536870912")
 }
 
 // Other connections see a published message before the publisher has received its confirm.
@@ -222,14 +224,14 @@ func TestOthersFindWhatIsPublished(t *testing.T) {
 	other.channel(1)
 	publisher.queue(1, wire.QueueDeclare{Queue: []byte("q")})
 	for range 200 {
-		publisher.publish(1, &wire.BasicPublish{RoutingKey: []byte("q")}, wire.Properties{}, "x")
+		publisher.publish(1, &wire.BasicPublish{RoutingKey: []byte("q")}, field.Properties{}, "x")
 		other.get(1, "q", "x")
-		publisher.publish(1, &wire.BasicPublish{RoutingKey: []byte("q")}, wire.Properties{}, "y")
+		publisher.publish(1, &wire.BasicPublish{RoutingKey: []byte("q")}, field.Properties{}, "y")
 		other.send(1, &wire.QueueDeclare{Queue: []byte("q"), Passive: true})
 		if m := expect[wire.QueueDeclareOk](other, 1); m.MessageCount != 1 {
 			t.Fatalf("%d messages are counted", m.MessageCount)
 		}
-		publisher.publish(1, &wire.BasicPublish{RoutingKey: []byte("q")}, wire.Properties{}, "z")
+		publisher.publish(1, &wire.BasicPublish{RoutingKey: []byte("q")}, field.Properties{}, "z")
 		other.send(1, &wire.QueuePurge{Queue: []byte("q")})
 		if m := expect[wire.QueuePurgeOk](other, 1); m.MessageCount != 2 {
 			t.Fatalf("%d messages are purged", m.MessageCount)
@@ -248,7 +250,7 @@ func TestLargeMessagesWaitForMemory(t *testing.T) {
 	p.s.waitForAlarm = func() bool { waits++; low.Store(false); return true }
 	for _, size := range []uint64{maxBatchBytes, maxBatchBytes + 1} {
 		low.Store(true)
-		p.raw(append(wire.AppendMethod(nil, 1, &wire.BasicPublish{}), wire.AppendContentHeader(nil, 1, size, &wire.Properties{})...))
+		p.raw(append(wire.AppendMethod(nil, 1, &wire.BasicPublish{}), wire.AppendContentHeader(nil, 1, size, &field.Properties{})...))
 		if large := size > maxBatchBytes; (waits > 0) != large {
 			t.Errorf("%d bytes: waited %d times", size, waits)
 		}
@@ -262,11 +264,11 @@ func TestCopies(t *testing.T) {
 	for _, q := range []string{"to", "cc", "bcc"} {
 		p.queue(1, wire.QueueDeclare{Queue: []byte(q)})
 	}
-	list := func(s string) wire.Array {
-		return wire.Array(nil).Append(wire.Value{Tag: wire.TagString, Raw: []byte(s)}).Append(wire.Value{Tag: wire.TagString, Raw: []byte("to")})
+	list := func(s string) field.Array {
+		return field.Array(nil).Append(field.Value{Tag: field.TagString, Raw: []byte(s)}).Append(field.Value{Tag: field.TagString, Raw: []byte("to")})
 	}
-	h := wire.Table(nil).AppendArray("CC", list("cc")).AppendArray("BCC", list("bcc")).AppendString("k", "v")
-	p.publish(1, &wire.BasicPublish{RoutingKey: []byte("to")}, wire.Properties{Flags: wire.HasHeaders, Headers: h}, "x")
+	h := field.Table(nil).AppendArray("CC", list("cc")).AppendArray("BCC", list("bcc")).AppendString("k", "v")
+	p.publish(1, &wire.BasicPublish{RoutingKey: []byte("to")}, field.Properties{Flags: field.HasHeaders, Headers: h}, "x")
 	for _, q := range []string{"to", "cc", "bcc"} {
 		p.send(1, &wire.BasicGet{Queue: []byte(q), NoAck: true})
 		m := expect[wire.BasicGetOk](p, 1)
@@ -299,7 +301,7 @@ func TestConsume(t *testing.T) {
 		t.Errorf("given back: %+v", m)
 	}
 	p.send(1, &wire.BasicConsume{Queue: []byte("q"), ConsumerTag: []byte("q")})
-	p.dropped(codeNotAllowed, "NOT_ALLOWED - attempt to reuse consumer tag 'q'")
+	p.dropped(refusal.NotAllowed, "NOT_ALLOWED - attempt to reuse consumer tag 'q'")
 }
 
 func TestCancel(t *testing.T) {
@@ -333,7 +335,7 @@ func TestConsumerTimeout(t *testing.T) {
 	for i, consumes := range []bool{true, false} {
 		channel := uint16(i + 1)
 		p.channel(channel)
-		q := p.queue(channel, wire.QueueDeclare{Arguments: wire.Table(nil).AppendInt("x-consumer-timeout", 40)})
+		q := p.queue(channel, wire.QueueDeclare{Arguments: field.Table(nil).AppendInt("x-consumer-timeout", 40)})
 		p.put(q, "m")
 		if consumes {
 			p.consume(channel, q, nil)
@@ -348,7 +350,7 @@ func TestConsumerTimeout(t *testing.T) {
 			case <-time.After(time.Millisecond):
 			}
 		}
-		p.refused(channel, codePreconditionFailed, fmt.Sprintf("PRECONDITION_FAILED - delivery acknowledgement on channel %d timed out. "+
+		p.refused(channel, refusal.PreconditionFailed, fmt.Sprintf("PRECONDITION_FAILED - delivery acknowledgement on channel %d timed out. "+
 			"Timeout value used: 40 ms. This timeout value can be configured, see consumers doc guide to learn more", channel))
 		p.channel(channel)
 		m := p.get(channel, q, "m")
@@ -434,7 +436,7 @@ func TestRecover(t *testing.T) {
 	p.send(1, &wire.BasicAck{Multiple: true}) // acks everything
 	p.send(1, &wire.BasicAck{Multiple: true}) // nothing is left to ack
 	p.send(1, &wire.BasicRecover{})
-	p.dropped(codeNotImplemented, "NOT_IMPLEMENTED - requeue=false")
+	p.dropped(refusal.NotImplemented, "NOT_IMPLEMENTED - requeue=false")
 }
 
 func TestTransactions(t *testing.T) {
@@ -446,15 +448,15 @@ func TestTransactions(t *testing.T) {
 	p.send(1, &wire.TxSelect{})
 	expect[wire.TxSelectOk](p, 1)
 	p.get(1, "q", "old")
-	p.publish(1, &wire.BasicPublish{RoutingKey: []byte("q")}, wire.Properties{}, "undone")
+	p.publish(1, &wire.BasicPublish{RoutingKey: []byte("q")}, field.Properties{}, "undone")
 	p.send(1, &wire.BasicAck{DeliveryTag: 1})
 	p.send(1, &wire.TxRollback{})
 	expect[wire.TxRollbackOk](p, 1)
 	p.get(2, "q", "")
 
 	p.send(1, &wire.BasicAck{DeliveryTag: 1}) // outstanding again
-	p.publish(1, &wire.BasicPublish{RoutingKey: []byte("q")}, wire.Properties{}, "new")
-	p.publish(1, &wire.BasicPublish{RoutingKey: []byte("none"), Mandatory: true}, wire.Properties{}, "lost")
+	p.publish(1, &wire.BasicPublish{RoutingKey: []byte("q")}, field.Properties{}, "new")
+	p.publish(1, &wire.BasicPublish{RoutingKey: []byte("none"), Mandatory: true}, field.Properties{}, "lost")
 	p.quiet()
 	p.send(1, &wire.TxCommit{})
 	expect[wire.BasicReturn](p, 1)
@@ -463,9 +465,9 @@ func TestTransactions(t *testing.T) {
 	p.get(2, "q", "new")
 	p.get(2, "q", "")
 	p.send(1, &wire.ConfirmSelect{})
-	p.refused(1, codePreconditionFailed, "PRECONDITION_FAILED - cannot switch from tx to confirm mode")
+	p.refused(1, refusal.PreconditionFailed, "PRECONDITION_FAILED - cannot switch from tx to confirm mode")
 	p.send(2, &wire.TxCommit{})
-	p.refused(2, codePreconditionFailed, "PRECONDITION_FAILED - channel is not transactional")
+	p.refused(2, refusal.PreconditionFailed, "PRECONDITION_FAILED - channel is not transactional")
 }
 
 func TestDirectReplies(t *testing.T) {
@@ -475,7 +477,7 @@ func TestDirectReplies(t *testing.T) {
 	worker.channel(1)
 	client.consume(1, replyQueue, func(m *wire.BasicConsume) { m.NoAck = true })
 	client.queue(1, wire.QueueDeclare{Queue: []byte("rpc")})
-	client.publish(1, &wire.BasicPublish{RoutingKey: []byte("rpc")}, wire.Properties{Flags: wire.HasReplyTo, ReplyTo: []byte(replyQueue)}, "question")
+	client.publish(1, &wire.BasicPublish{RoutingKey: []byte("rpc")}, field.Properties{Flags: field.HasReplyTo, ReplyTo: []byte(replyQueue)}, "question")
 	client.queue(1, wire.QueueDeclare{Queue: []byte("rpc"), Passive: true}) // waits for what was published
 	worker.send(1, &wire.BasicGet{Queue: []byte("rpc"), NoAck: true})
 	expect[wire.BasicGetOk](worker, 1)
@@ -485,18 +487,18 @@ func TestDirectReplies(t *testing.T) {
 	}
 	worker.send(1, &wire.QueueDeclare{Queue: props.ReplyTo, Passive: true})
 	expect[wire.QueueDeclareOk](worker, 1)
-	worker.publish(1, &wire.BasicPublish{RoutingKey: props.ReplyTo, Mandatory: true}, wire.Properties{Flags: wire.HasCorrelationID, CorrelationID: []byte("7")}, "answer")
+	worker.publish(1, &wire.BasicPublish{RoutingKey: props.ReplyTo, Mandatory: true}, field.Properties{Flags: field.HasCorrelationID, CorrelationID: []byte("7")}, "answer")
 	m := expect[wire.BasicDeliver](client, 1)
 	if got, body := client.content(1); body != "answer" || string(got.CorrelationID) != "7" || !bytes.Equal(m.RoutingKey, props.ReplyTo) {
 		t.Errorf("%q %+v %+v", body, got, m)
 	}
 	client.send(1, &wire.ChannelClose{})
 	expect[wire.ChannelCloseOk](client, 1)
-	worker.publish(1, &wire.BasicPublish{RoutingKey: props.ReplyTo, Mandatory: true}, wire.Properties{}, "too late")
+	worker.publish(1, &wire.BasicPublish{RoutingKey: props.ReplyTo, Mandatory: true}, field.Properties{}, "too late")
 	expect[wire.BasicReturn](worker, 1)
 	worker.content(1)
 	worker.send(1, &wire.BasicConsume{Queue: []byte(replyQueue)})
-	worker.refused(1, codePreconditionFailed, "PRECONDITION_FAILED - reply consumer cannot acknowledge")
+	worker.refused(1, refusal.PreconditionFailed, "PRECONDITION_FAILED - reply consumer cannot acknowledge")
 }
 
 // TestBusyBroker: a publish that the broker has no room for waits, and keeps its
@@ -513,7 +515,7 @@ func TestBusyBroker(t *testing.T) {
 	const n = 40
 	for i := range n {
 		queue := "ab"[i%2 : i%2+1]
-		props := wire.Properties{Flags: wire.HasExpiration, Expiration: fmt.Append(nil, 900_000+i)} // a batch of its own
+		props := field.Properties{Flags: field.HasExpiration, Expiration: fmt.Append(nil, 900_000+i)} // a batch of its own
 		burst = append(burst, message0(1, &wire.BasicPublish{RoutingKey: []byte(queue)}, props, fmt.Sprint(i, pad))...)
 	}
 	p.polled = false // send the burst through the poller's path, where it meets back-pressure
@@ -546,15 +548,15 @@ func TestPublishPermissionIsRechecked(t *testing.T) {
 	toQueue := &wire.BasicPublish{RoutingKey: []byte("q")}
 	p.channel(1)
 	p.queue(1, wire.QueueDeclare{Queue: []byte("q")})
-	p.publish(1, toQueue, wire.Properties{}, "x")
-	p.publish(1, &wire.BasicPublish{Exchange: []byte("amq.direct")}, wire.Properties{}, "x")
-	p.refused(1, codeAccessRefused, "ACCESS_REFUSED - access to exchange 'amq.direct' in vhost '/' refused for user 'guest'")
+	p.publish(1, toQueue, field.Properties{}, "x")
+	p.publish(1, &wire.BasicPublish{Exchange: []byte("amq.direct")}, field.Properties{}, "x")
+	p.refused(1, refusal.AccessRefused, "ACCESS_REFUSED - access to exchange 'amq.direct' in vhost '/' refused for user 'guest'")
 	p.channel(1)
-	p.publish(1, toQueue, wire.Properties{}, "x")
+	p.publish(1, toQueue, field.Properties{}, "x")
 	p.get(1, "q", "x")
 	mayWrite("^$")
-	p.publish(1, toQueue, wire.Properties{}, "x")
-	p.refused(1, codeAccessRefused, "ACCESS_REFUSED - access to exchange '' in vhost '/' refused for user 'guest'")
+	p.publish(1, toQueue, field.Properties{}, "x")
+	p.refused(1, refusal.AccessRefused, "ACCESS_REFUSED - access to exchange '' in vhost '/' refused for user 'guest'")
 }
 
 // TestTopicPermissions: a user can be limited to some routing keys.
@@ -570,12 +572,12 @@ func TestTopicPermissions(t *testing.T) {
 	p.queue(1, wire.QueueDeclare{Queue: []byte("q")})
 	p.send(1, &wire.QueueBind{Queue: []byte("q"), Exchange: []byte("amq.topic"), RoutingKey: []byte("mine.*")})
 	expect[wire.QueueBindOk](p, 1)
-	p.publish(1, &wire.BasicPublish{Exchange: []byte("amq.topic"), RoutingKey: []byte("mine.x")}, wire.Properties{}, "x")
-	p.publish(1, &wire.BasicPublish{Exchange: []byte("amq.direct"), RoutingKey: []byte("yours.x")}, wire.Properties{}, "x")
+	p.publish(1, &wire.BasicPublish{Exchange: []byte("amq.topic"), RoutingKey: []byte("mine.x")}, field.Properties{}, "x")
+	p.publish(1, &wire.BasicPublish{Exchange: []byte("amq.direct"), RoutingKey: []byte("yours.x")}, field.Properties{}, "x")
 	p.get(1, "q", "x")
 	p.send(1, &wire.QueueBind{Queue: []byte("q"), Exchange: []byte("amq.topic"), RoutingKey: []byte("yours.*")})
-	p.refused(1, codeAccessRefused, "ACCESS_REFUSED - access to topic 'yours.*' in exchange 'amq.topic' in vhost '/' refused for user 'guest'")
+	p.refused(1, refusal.AccessRefused, "ACCESS_REFUSED - access to topic 'yours.*' in exchange 'amq.topic' in vhost '/' refused for user 'guest'")
 	p.channel(1)
-	p.publish(1, &wire.BasicPublish{Exchange: []byte("amq.topic"), RoutingKey: []byte("yours.x")}, wire.Properties{}, "x")
-	p.refused(1, codeAccessRefused, "ACCESS_REFUSED - access to topic 'yours.x' in exchange 'amq.topic' in vhost '/' refused for user 'guest'")
+	p.publish(1, &wire.BasicPublish{Exchange: []byte("amq.topic"), RoutingKey: []byte("yours.x")}, field.Properties{}, "x")
+	p.refused(1, refusal.AccessRefused, "ACCESS_REFUSED - access to topic 'yours.x' in exchange 'amq.topic' in vhost '/' refused for user 'guest'")
 }

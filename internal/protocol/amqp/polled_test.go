@@ -14,6 +14,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
 )
 
 // dialer is a raw AMQP client on a socket.
@@ -127,7 +128,7 @@ func (d *dialer) confirmed(n uint64) {
 }
 
 func toQ(body string) []byte {
-	return message0(1, &wire.BasicPublish{RoutingKey: []byte("q")}, wire.Properties{}, body)
+	return message0(1, &wire.BasicPublish{RoutingKey: []byte("q")}, field.Properties{}, body)
 }
 
 // Frames of all sizes, split anywhere, are handled alternately by the poller and the
@@ -181,7 +182,7 @@ func TestRefusedOverASocket(t *testing.T) {
 	for range 20 {
 		d.write(bytes.Join([][]byte{
 			toQ("a"),
-			message0(1, &wire.BasicPublish{Exchange: []byte("none")}, wire.Properties{}, "b"),
+			message0(1, &wire.BasicPublish{Exchange: []byte("none")}, field.Properties{}, "b"),
 			toQ("c"),
 		}, nil))
 		d.until(wire.IDChannelClose)

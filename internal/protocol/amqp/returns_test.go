@@ -6,6 +6,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
 )
 
 // deleteIfEmpty deletes a queue as another connection would.
@@ -24,7 +25,7 @@ func TestMessagesForADeletedQueueAreReturned(t *testing.T) {
 	p.queue(1, wire.QueueDeclare{Queue: []byte("q")})
 	p.send(1, &wire.TxSelect{})
 	expect[wire.TxSelectOk](p, 1)
-	sent := wire.Properties{Flags: wire.HasMessageID, MessageID: []byte("id")}
+	sent := field.Properties{Flags: field.HasMessageID, MessageID: []byte("id")}
 	for _, body := range []string{"a", "b", "optional", "c"} {
 		p.publish(1, &wire.BasicPublish{RoutingKey: []byte("q"), Mandatory: body != "optional"}, sent, body)
 	}
@@ -48,13 +49,13 @@ func TestLateReturnsAreConfirmed(t *testing.T) {
 	p.queue(1, wire.QueueDeclare{Queue: []byte("q")})
 	p.send(1, &wire.ConfirmSelect{})
 	expect[wire.ConfirmSelectOk](p, 1)
-	p.publish(1, &wire.BasicPublish{RoutingKey: []byte("q")}, wire.Properties{}, "first")
+	p.publish(1, &wire.BasicPublish{RoutingKey: []byte("q")}, field.Properties{}, "first")
 	expect[wire.BasicAck](p, 1)
 	gone := b.Queue("", "gone")
 	deleteIfEmpty(t, b, gone)
 
 	ch := p.s.channels[1]
-	ch.content.mandatory, ch.content.properties = true, new(wire.Properties).AppendTo(nil)
+	ch.content.mandatory, ch.content.properties = true, new(field.Properties).AppendTo(nil)
 	for _, body := range []string{"a", "b"} { // as if they had been routed before the deletion
 		ch.enqueue([]*queues.Queue{gone}, queues.BatchInfo{}, []byte(body))
 	}
@@ -66,7 +67,7 @@ func TestLateReturnsAreConfirmed(t *testing.T) {
 			t.Fatalf("%q came back with %+v, want %q", body, ack, want)
 		}
 	}
-	p.publish(1, &wire.BasicPublish{RoutingKey: []byte("q")}, wire.Properties{}, "last")
+	p.publish(1, &wire.BasicPublish{RoutingKey: []byte("q")}, field.Properties{}, "last")
 	if ack := expect[wire.BasicAck](p, 1); ack.DeliveryTag != 4 {
 		t.Errorf("the next publish gets %+v", ack)
 	}

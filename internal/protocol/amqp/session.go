@@ -3,14 +3,13 @@ package amqp
 import (
 	"errors"
 	"fmt"
-	"sync"
 
-	"github.com/polylog-mq/polylog/internal/broker"
-	"github.com/polylog-mq/polylog/internal/broker/queues"
-	"github.com/polylog-mq/polylog/internal/lib/budget"
+	"github.com/polylog-mq/polylog/internal/lib/mismatch"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
-	"github.com/polylog-mq/polylog/internal/protocol/listen"
-	"github.com/polylog-mq/polylog/internal/state/access"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/message"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/refusal"
 )
 
 // phase is the state of a connection's handshake or shutdown.
@@ -31,95 +30,66 @@ func (p phase) String() string {
 	return [...]string{"pre_init", "starting", "securing", "tuning", "opening", "running", "closing"}[p]
 }
 
-var (
-	// errClosed ends a connection normally.
-	errClosed = errors.New("closed")
-	// errSilent closes the socket after a delay, without connection.close.
-	errSilent = errors.New("refused without connection.close")
-)
-
-// session is the state of a connection, without its socket. The reader owns it, unless a
-// field's comment says otherwise. Its parts are embedded: s.tenant is a field of identity.
+// session is the state of a connection. The reader owns it, unless a comment says otherwise.
 type session struct {
+	*rabbit.Client
 	server *Server
-	out    *outbox // output to the client
 	phase  phase
-	// memory is the connection's share of the memory budget. Any goroutine may use it.
-	memory *budget.Client
 
-	channels map[uint16]*channel
-	// owner is the broker session that owns this connection's exclusive queues, or nil.
-	owner *queues.Session
+	negotiated               // limits that both sides have agreed on
+	properties   field.Table // client properties from connection.start-ok
+	capabilities clientCapabilities
 
-	identity     // who the client is
-	negotiated   // limits that both sides have agreed on
-	transport    // callbacks into the connection
-	readState    // parsing state
-	inputState   // memory reserved for input
-	burst        // work collected from the current read
-	publishState // buffers for the message that is being published
-	mailbox      // functions posted by other goroutines
-	flow         // operations in flight at the broker
-	consumeState // credit, streams and consumers of topics
+	channels    map[uint16]*channel
+	latest      *channel // channel of the last frame, or nil
+	framingLost bool     // discard all input
+
+	// Reused for decoding.
+	publish wire.BasicPublish
+	header  wire.ContentHeader
+	ack     wire.BasicAck
+	// convert is used with the outbox locked.
+	convert message.Converter
 }
 
-// transport holds the session's callbacks into its connection.
-type transport struct {
-	// hungUp reports whether the client has closed the connection. It may block; see
-	// listen.AwaitHungUp. gone is the same check without blocking.
-	hungUp, gone func() bool
-	// waitForAlarm waits briefly for a resource alarm to clear; awaitAccepting waits until
-	// the broker accepts publishes. Both return false if the connection must end.
-	waitForAlarm, awaitAccepting func() bool
-	// submitted is set from a publish until the broker is found to accept more.
-	submitted bool
-	// flush writes as much of the outbox as possible without blocking.
-	flush func()
-	// startHeartbeats starts heartbeats with the given interval; 0 disables them.
-	startHeartbeats func(seconds uint16)
-	// connName returns the connection's name.
-	connName func() string
-	// disconnect ends the connection of a client that stalls. Any goroutine may call it.
-	disconnect func()
-	// aborted is closed when the connection is given up.
-	aborted <-chan struct{}
+func (s *Server) newSession(c *rabbit.Client) rabbit.Protocol {
+	return &session{Client: c, server: s, channels: make(map[uint16]*channel), negotiated: negotiated{frameMax: handshakeFrame}}
 }
 
-// readState is the reader's parsing state.
-type readState struct {
-	run         listen.Runner // says which goroutine is the reader
-	latest      *channel      // channel of the last frame, or nil
-	drained     bool          // everything that was read is parsed
-	deferred    bool          // the poller has left something to the connection's own goroutine
-	framingLost bool          // framing is lost; discard all input
-	abort       bool          // close the socket without connection.close
+// Traits implements rabbit.Protocol.
+func (*session) Traits() rabbit.Traits {
+	return rabbit.Traits{Name: protocolName, Label: "amqp091", Title: "AMQP 0-9-1", LimitsChannels: true}
 }
 
-func newSession(s *Server, client string, loopback bool) *session {
-	x := &session{
-		server: s, channels: make(map[uint16]*channel),
-		identity:   identity{client: client, principal: access.Principal{Loopback: loopback, Host: listen.Peer(client).Host}},
-		negotiated: negotiated{frameMax: handshakeFrame},
-		transport:  transport{hungUp: func() bool { return false }, startHeartbeats: func(uint16) {}, disconnect: func() {}, connName: func() string { return client }},
-		readState:  readState{run: listen.NewRunner(s.opts.Broker, maxPolledRead)},
-		mailbox:    mailbox{wakeReader: func() {}, answer: make(chan struct{}, 1)},
+// Describe implements rabbit.Protocol.
+func (s *session) Describe(info *rabbit.ConnectionInfo) {
+	info.Properties, info.FrameMax, info.ChannelMax, info.Heartbeat = s.properties, s.frameMax, s.channelMax, s.heartbeat
+}
+
+// Blocked implements rabbit.Protocol.
+func (s *session) Blocked(reason string) {
+	switch {
+	case !s.capabilities.connectionBlocked:
+	case reason == "":
+		s.method(0, &wire.ConnectionUnblocked{})
+	default:
+		s.method(0, &wire.ConnectionBlocked{Reason: []byte(reason)})
 	}
-	x.memory = s.opts.Budget.Open(client, nil, func() { x.disconnect() })
-	x.out, x.input = newOutbox(&x.memory.Answers), x.memory.Requests.NewReservation()
-	x.creditMemory.reserved = x.memory.Answers.NewReservation()
-	x.flush = func() { x.out.wakeWriter() }
-	x.streamer.init(x)
-	x.answered = func() { x.answer <- struct{}{} }
-	x.drainedCond = sync.NewCond(&x.flow.mu)
-	return x
 }
 
-// feed handles the complete frames at the start of b. It returns their total length, and the
-// length of the next frame or 0 if that is unknown. After feed has returned an error, the
-// caller must not call it again, but must still write the outbox.
-func (s *session) feed(b []byte) (n, need int, err error) {
-	s.time = s.server.opts.Clock.Now().UnixMilli()
+// method sends a method. Any goroutine may call it.
+func (s *session) method(channel uint16, m wire.Method) {
+	s.Send(func(b []byte) []byte { return wire.AppendMethod(b, channel, m) })
+}
+
+// Feed implements rabbit.Protocol.
+func (s *session) Feed(b []byte) (n, need int, err error) {
 	if s.phase == greeting {
+		if speak := s.server.opts.AMQP10; speak != nil && mismatch.IsAMQP10(b) {
+			p := speak(s.Client)
+			s.Speak(p)
+			return p.Feed(b)
+		}
 		if n, err = s.greet(b); err != nil || s.phase == greeting {
 			return n, 0, err
 		}
@@ -128,10 +98,9 @@ func (s *session) feed(b []byte) (n, need int, err error) {
 		f, size, ok, err := wire.ParseFrame(b[n:], s.frameMax)
 		if err != nil {
 			s.framingLost = true // the next frame boundary is unknown
-			return len(b), 0, s.fail(nil, 0, refuse(codeFrameError, "%v", err), true)
+			return len(b), 0, s.fail(nil, 0, refusal.New(refusal.FrameError, "%v", err), true)
 		}
 		if !ok {
-			s.drained = n == len(b)
 			return n, size, nil
 		}
 		n += size
@@ -150,26 +119,26 @@ func (s *session) frame(f wire.Frame) error {
 	case s.phase == closing:
 		return s.whileClosing(f)
 	case f.Type == wire.FrameHeartbeat:
-		return s.fail(nil, 0, refuse(codeUnexpectedFrame, "a heartbeat on channel %d", f.Channel), true)
+		return s.fail(nil, 0, refusal.New(refusal.UnexpectedFrame, "a heartbeat on channel %d", f.Channel), true)
 	case f.Type < wire.FrameMethod || f.Type > wire.FrameBody:
-		return s.fail(nil, 0, refuse(codeFrameError, "unknown frame type %d", f.Type), true)
+		return s.fail(nil, 0, refusal.New(refusal.FrameError, "unknown frame type %d", f.Type), true)
 	case s.phase != running && f.Channel != 0:
-		return s.fail(nil, 0, refuse(codeChannelError, "frame for channel %d before the connection is open", f.Channel), true)
+		return s.fail(nil, 0, refusal.New(refusal.ChannelError, "frame for channel %d before the connection is open", f.Channel), true)
 	case f.Channel != 0:
 		return s.channelFrame(f)
 	case f.Type != wire.FrameMethod:
-		return s.fail(nil, 0, refuse(codeUnexpectedFrame, "content on channel 0"), true)
+		return s.fail(nil, 0, refusal.New(refusal.UnexpectedFrame, "content on channel 0"), true)
 	}
 	id, args, ok := wire.SplitMethod(f.Payload)
 	if !ok {
-		return s.fail(nil, 0, refuse(codeFrameError, "a method of %d bytes", len(f.Payload)), true)
+		return s.fail(nil, 0, refusal.New(refusal.FrameError, "a method of %d bytes", len(f.Payload)), true)
 	}
 	row := s.server.table.lookup(id)
 	switch {
 	case row == nil:
-		return s.fail(nil, id, refuse(codeFrameError, "%s is not for servers", id), true)
+		return s.fail(nil, id, refusal.New(refusal.FrameError, "%s is not for servers", id), true)
 	case row.connection == nil, row.during != s.phase && row.during != anyPhase:
-		return s.fail(nil, id, refuse(codeChannelError, "unexpected method in connection state %s", s.phase), true)
+		return s.fail(nil, id, refusal.New(refusal.ChannelError, "unexpected method in connection state %s", s.phase), true)
 	}
 	if err := row.connection(s, args); err != nil {
 		return s.fail(nil, id, err, false)
@@ -186,7 +155,7 @@ func (s *session) channelFrame(f wire.Frame) error {
 		}
 		s.latest = ch
 	}
-	if ch.closing {
+	if ch.Released() {
 		return ch.whileClosing(f)
 	}
 	var err error
@@ -199,7 +168,7 @@ func (s *session) channelFrame(f wire.Frame) error {
 	case wire.FrameBody:
 		id, err = ch.content.of(), ch.contentBody(f.Payload)
 	}
-	if err != nil && !errors.Is(err, errChannelClosed) {
+	if err != nil && !errors.Is(err, rabbit.ErrChannelClosed) {
 		return s.fail(ch, id, err, false)
 	}
 	return nil
@@ -210,20 +179,20 @@ func (s *session) openChannel(f wire.Frame) error {
 	id, args, ok := wire.SplitMethod(f.Payload)
 	switch {
 	case f.Type != wire.FrameMethod || !ok || id != wire.IDChannelOpen:
-		return s.fail(nil, id, refuse(codeChannelError, "expected 'channel.open'"), true)
+		return s.fail(nil, id, refusal.New(refusal.ChannelError, "expected 'channel.open'"), true)
 	case len(s.channels) >= int(s.channelMax):
-		return s.fail(nil, id, refuse(codeNotAllowed,
+		return s.fail(nil, id, refusal.New(refusal.NotAllowed,
 			"number of channels opened (%d) has reached the negotiated channel_max (%d)", len(s.channels), s.channelMax), true)
 	}
 	var m wire.ChannelOpen
 	if err := wire.Parse(&m, args); err != nil {
 		return s.fail(nil, id, err, true)
 	}
-	t, err := s.server.stats.open(s.principal.Name, s.tenant)
-	if err != nil {
+	ch := &channel{session: s, number: f.Channel}
+	var err error
+	if ch.Channel, err = s.OpenChannel(f.Channel, ch); err != nil {
 		return s.fail(nil, id, err, true)
 	}
-	ch := newChannel(s, f.Channel, t)
 	s.channels[f.Channel] = ch
 	ch.reply(&wire.ChannelOpenOk{})
 	return nil
@@ -233,77 +202,64 @@ func (s *session) openChannel(f wire.Frame) error {
 func (s *session) removeChannel(ch *channel) {
 	delete(s.channels, ch.number)
 	s.latest = nil
-	s.server.stats.close(s.principal.Name, ch.counts)
+	ch.Close()
 }
 
 // fail reports a method's error to the client by closing the channel ch, which is nil for
 // channel 0. It closes the whole connection instead if the parameter hard is true or the error
 // requires that. A non-nil result ends the connection at once.
 func (s *session) fail(ch *channel, id wire.ID, err error, hard bool) error {
-	if errors.Is(err, errClosed) || errors.Is(err, errSilent) {
+	if errors.Is(err, rabbit.ErrClosed) || errors.Is(err, rabbit.ErrSilent) {
 		return err
 	}
-	if s.run.Polled {
-		s.deferred = true
-		s.post(func() { s.failDeferred(ch, id, err, hard) })
+	if s.Polled() {
+		s.Defer(func() { s.failDeferred(ch, id, err, hard) })
 		return nil
 	}
-	f := exceptionOf(err)
+	f := refusal.Of(err)
 	text := f.Error()
-	if len(text) > maxName {
-		text = text[:maxName]
+	if len(text) > field.MaxName {
+		text = text[:field.MaxName]
 	}
-	s.server.log.Info("refusing a method", "client", s.client, "user", s.principal.Name, "vhost", s.tenant, "method", id, "error", text)
-	if f.code == codeAccessRefused && s.phase == running {
-		s.auditDenied(id, f)
-	}
-	if ch != nil && !hard && !f.hard {
-		ch.release()
+	s.LogRefusal(id.String(), text, f)
+	if ch != nil && !hard && !f.Hard {
+		ch.Release()
 		ch.reply(&wire.ChannelClose{
-			ReplyCode: uint16(f.code), ReplyText: []byte(text), FailedClass: id.Class(), FailedMethod: id.Number(),
+			ReplyCode: uint16(f.Code), ReplyText: []byte(text), FailedClass: id.Class(), FailedMethod: id.Number(),
 		})
 		return nil
 	}
 	switch s.phase {
 	case greeting, starting, securing:
-		if f.code != codeAccessRefused || !s.capabilities.authenticationFailureClose {
-			return fmt.Errorf("%w: %w", errSilent, f)
+		if f.Code != refusal.AccessRefused || !s.capabilities.authenticationFailureClose {
+			return fmt.Errorf("%w: %w", rabbit.ErrSilent, f)
 		}
 		id = 0 // as in RabbitMQ
 	default:
 	}
-	s.close(f.code, text, id)
+	s.close(f.Code, text, id)
 	return nil
 }
 
 // failDeferred calls session.fail for an error that the poller deferred.
 func (s *session) failDeferred(ch *channel, id wire.ID, err error, hard bool) {
-	if s.phase == running && (ch == nil || !ch.closing) {
+	if s.phase == running && (ch == nil || !ch.Released()) {
 		_ = s.fail(ch, id, err, hard) // the result is always nil in this phase
 	}
 }
 
-// close sends connection.close, after which only the reply is handled. Deliveries and
-// exclusive queues are released first, so a client that reconnects can use them.
-func (s *session) close(c code, text string, id wire.ID) {
-	s.releaseChannels()
-	s.deleteExclusiveQueues()
+// close sends connection.close, after which only the reply is handled.
+func (s *session) close(c refusal.Code, text string, id wire.ID) {
+	s.BeginClose()
 	s.phase = closing
-	s.out.method(0, &wire.ConnectionClose{
+	s.method(0, &wire.ConnectionClose{
 		ReplyCode: uint16(c), ReplyText: []byte(text), FailedClass: id.Class(), FailedMethod: id.Number(),
 	})
 }
 
-// forceClose closes the connection on the server's initiative. If the handshake is not
-// complete, the socket is closed without sending connection.close.
-func (s *session) forceClose(why string) {
-	switch s.phase {
-	case running:
-		s.close(codeConnectionForced, "CONNECTION_FORCED - "+why, 0)
-	case closing:
-	default:
-		s.abort = true
-	}
+// Disconnect implements rabbit.Protocol.
+func (s *session) Disconnect(reason string) {
+	s.close(refusal.ConnectionForced, "CONNECTION_FORCED - "+reason, 0)
 }
 
 // whileClosing handles frames received after connection.close was sent.
@@ -313,100 +269,9 @@ func (s *session) whileClosing(f wire.Frame) error {
 	}
 	switch id, _, _ := wire.SplitMethod(f.Payload); id {
 	case wire.IDConnectionCloseOk:
-		return errClosed
+		return rabbit.ErrClosed
 	case wire.IDConnectionClose:
-		s.out.method(0, &wire.ConnectionCloseOk{})
-	}
-	return nil
-}
-
-// releaseChannels releases all channels' broker resources.
-func (s *session) releaseChannels() {
-	for _, ch := range s.channels {
-		if !ch.closing {
-			ch.release()
-		}
-	}
-}
-
-// end releases the connection's broker resources. It is called once, after reader and
-// writer have stopped.
-func (s *session) end() {
-	s.memory.Close() // first, to wake the streamer if it is waiting for memory
-	s.releaseChannels()
-	for _, ch := range s.channels {
-		s.removeChannel(ch)
-	}
-	s.streamer.end()
-	s.deleteExclusiveQueues()
-	if s.counted {
-		s.server.stats.disconnect(s.principal.Name, s.tenant)
-	}
-}
-
-// deleteExclusiveQueues deletes the connection's exclusive queues.
-func (s *session) deleteExclusiveQueues() {
-	if s.owner == nil {
-		return
-	}
-	s.await(func(done func()) { s.server.opts.Broker.EndExclusive(s.owner, done) })
-	s.await(func(done func()) { s.owner.Close(done) })
-	s.owner = nil
-}
-
-// exclusive returns the broker session that owns this connection's exclusive queues.
-func (s *session) exclusive() *queues.Session {
-	if s.owner == nil {
-		s.owner = s.server.opts.Broker.Queues.OpenSession()
-	}
-	return s.owner
-}
-
-// allowsKey checks topic permissions for a routing key. The caller has already checked
-// action a on the exchange.
-func (s *session) allowsKey(a access.Action, exchange, key string) error {
-	return authorizeKey(s.server.opts.Broker, &s.principal, a, s.tenant, exchange, key)
-}
-
-func authorizeKey(b *broker.Broker, who *access.Principal, a access.Action, tenant, exchange, key string) error {
-	if x := b.Metadata.Exchange(tenant, exchange); x == nil || x.Type != "topic" {
-		return nil
-	}
-	r := access.Resource{Tenant: tenant, Type: access.Exchange, Name: exchange}
-	if b.Metadata.AuthorizeKey(*who, a, r, key) != nil {
-		return refuse(codeAccessRefused, "access to topic '%s' in exchange '%s' in vhost '%s' refused for user '%s'",
-			key, exchange, tenant, who.Name)
-	}
-	return nil
-}
-
-// AccessRefused returns the error for a user who lacks a permission on a queue or exchange. cause is the
-// authorizer's error.
-func AccessRefused(user string, r access.Resource, cause error) error {
-	if refused, ok := access.Refused(cause); ok && r.Naming == access.RoutingKey { // the queue, or the default exchange
-		r.Type, r.Name = refused.Type, refused.Name
-	}
-	what := "queue"
-	if r.Type == access.Exchange {
-		what = "exchange"
-	}
-	var reason string
-	if denial, ok := errors.AsType[*access.Explained](cause); ok {
-		reason = ": " + denial.Reason
-	}
-	return refuse(codeAccessRefused, "access to %s '%s' in vhost '%s' refused for user '%s'%s", what, r.Name, r.Tenant, user, reason)
-}
-
-// allows checks that the client may perform action a on a resource. The method's row in api.go
-// must list (a, t).
-func (s *session) allows(a access.Action, t access.Type, name string) error {
-	return s.allowsRight(access.Right{Action: a, Resource: access.Resource{Tenant: s.tenant, Type: t, Name: name}})
-}
-
-// allowsRight is allows for any resource.
-func (s *session) allowsRight(r access.Right) error {
-	if err := s.server.opts.Access.Authorize(s.principal, r.Action, r.Resource); err != nil {
-		return AccessRefused(s.principal.Name, r.Resource, err)
+		s.method(0, &wire.ConnectionCloseOk{})
 	}
 	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
 )
 
 // FuzzSession feeds a session arbitrary bytes, whole and split in two. The session must not
@@ -20,7 +21,7 @@ func FuzzSession(f *testing.F) {
 	}
 	work := wire.AppendMethod(nil, 1, &wire.ChannelOpen{})
 	for _, m := range []wire.Method{
-		&wire.QueueDeclare{Queue: []byte("q"), Exclusive: true, Arguments: wire.Table(nil).AppendInt("x-max-priority", 5)},
+		&wire.QueueDeclare{Queue: []byte("q"), Exclusive: true, Arguments: field.Table(nil).AppendInt("x-max-priority", 5)},
 		&wire.ExchangeDeclare{Exchange: []byte("x"), Type: []byte("topic")},
 		&wire.QueueBind{Queue: []byte("q"), Exchange: []byte("x"), RoutingKey: []byte("a.#")},
 		&wire.ConfirmSelect{},
@@ -29,7 +30,7 @@ func FuzzSession(f *testing.F) {
 	} {
 		work = wire.AppendMethod(work, 1, m)
 	}
-	props := wire.Properties{Flags: wire.HasHeaders | wire.HasPriority, Priority: 3, Headers: wire.Table(nil).AppendString("k", "v")}
+	props := field.Properties{Flags: field.HasHeaders | field.HasPriority, Priority: 3, Headers: field.Table(nil).AppendString("k", "v")}
 	work = append(work, message0(1, &wire.BasicPublish{Exchange: []byte("x"), RoutingKey: []byte("a.b"), Mandatory: true}, props, "body")...)
 	for _, m := range []wire.Method{
 		&wire.BasicAck{DeliveryTag: 1}, &wire.BasicNack{Multiple: true}, &wire.BasicGet{Queue: []byte("q")}, &wire.QueuePurge{Queue: []byte("q")},

@@ -7,6 +7,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/refusal"
 )
 
 // snsTopic opens channel 1 and declares the topic t, with the queue "large" for messages whose header
@@ -16,9 +18,9 @@ func snsTopic(t *testing.T, b *broker.Broker) *peer {
 	p.channel(1)
 	p.send(1, &wire.ExchangeDeclare{Exchange: []byte("t"), Type: []byte("fanout"), Durable: true})
 	expect[wire.ExchangeDeclareOk](p, 1)
-	for name, arguments := range map[string]wire.Table{
-		"large":   wire.Table(nil).AppendString("x-sns-FilterPolicy", `{"n":[{"numeric":[">",9]}]}`),
-		"wrapped": wire.Table(nil).AppendString("x-sns-RawMessageDelivery", "false"),
+	for name, arguments := range map[string]field.Table{
+		"large":   field.Table(nil).AppendString("x-sns-FilterPolicy", `{"n":[{"numeric":[">",9]}]}`),
+		"wrapped": field.Table(nil).AppendString("x-sns-RawMessageDelivery", "false"),
 		"plain":   nil,
 	} {
 		p.queue(1, wire.QueueDeclare{Queue: []byte(name), Durable: true})
@@ -28,8 +30,8 @@ func snsTopic(t *testing.T, b *broker.Broker) *peer {
 	return p
 }
 
-func headerN(n int64) wire.Properties {
-	return wire.Properties{Flags: wire.HasHeaders, Headers: wire.Table(nil).AppendInt("n", n)}
+func headerN(n int64) field.Properties {
+	return field.Properties{Flags: field.HasHeaders, Headers: field.Table(nil).AppendInt("n", n)}
 }
 
 // drains fails unless a queue has exactly one message for each part, in this order.
@@ -51,7 +53,7 @@ func TestPublishToSNSTopic(t *testing.T) {
 	p.send(1, &wire.ConfirmSelect{})
 	expect[wire.ConfirmSelectOk](p, 1)
 	long := strings.Repeat("x", 100_000)
-	burst := append(message0(1, to, headerN(10), "ten"), message0(1, &wire.BasicPublish{RoutingKey: []byte("wrapped")}, wire.Properties{}, "direct")...)
+	burst := append(message0(1, to, headerN(10), "ten"), message0(1, &wire.BasicPublish{RoutingKey: []byte("wrapped")}, field.Properties{}, "direct")...)
 	p.raw(append(burst, message0(1, to, headerN(9), "\xff")...))
 	p.publish(1, to, headerN(11), long)
 	for tag := uint64(0); tag != 4; {
@@ -79,8 +81,8 @@ func TestSNSTopicInTransaction(t *testing.T) {
 
 func TestRejectedEnvelopeIsNacked(t *testing.T) {
 	p := snsTopic(t, openBroker(t))
-	p.queue(1, wire.QueueDeclare{Queue: []byte("full"), Arguments: wire.Table(nil).AppendInt("x-max-length", 0).AppendString("x-overflow", "reject-publish")})
-	p.send(1, &wire.QueueBind{Queue: []byte("full"), Exchange: []byte("t"), Arguments: wire.Table(nil).AppendString("x-sns-RawMessageDelivery", "false")})
+	p.queue(1, wire.QueueDeclare{Queue: []byte("full"), Arguments: field.Table(nil).AppendInt("x-max-length", 0).AppendString("x-overflow", "reject-publish")})
+	p.send(1, &wire.QueueBind{Queue: []byte("full"), Exchange: []byte("t"), Arguments: field.Table(nil).AppendString("x-sns-RawMessageDelivery", "false")})
 	expect[wire.QueueBindOk](p, 1)
 	p.send(1, &wire.ConfirmSelect{})
 	expect[wire.ConfirmSelectOk](p, 1)
@@ -91,17 +93,17 @@ func TestRejectedEnvelopeIsNacked(t *testing.T) {
 func TestFIFOTopicRefusesAMQP(t *testing.T) {
 	p := open(t, server(t, openBroker(t), nil))
 	p.channel(1)
-	p.send(1, &wire.ExchangeDeclare{Exchange: []byte("t.fifo"), Type: []byte("fanout"), Durable: true, Arguments: wire.Table(nil).AppendString("x-sns-FifoTopic", "true")})
+	p.send(1, &wire.ExchangeDeclare{Exchange: []byte("t.fifo"), Type: []byte("fanout"), Durable: true, Arguments: field.Table(nil).AppendString("x-sns-FifoTopic", "true")})
 	expect[wire.ExchangeDeclareOk](p, 1)
-	p.publish(1, &wire.BasicPublish{Exchange: []byte("t.fifo")}, wire.Properties{}, "m")
-	p.refused(1, codePreconditionFailed, "PRECONDITION_FAILED - 't.fifo' is an SNS FIFO topic, whose messages need a group: publish through SNS")
+	p.publish(1, &wire.BasicPublish{Exchange: []byte("t.fifo")}, field.Properties{}, "m")
+	p.refused(1, refusal.PreconditionFailed, "PRECONDITION_FAILED - 't.fifo' is an SNS FIFO topic, whose messages need a group: publish through SNS")
 }
 
 // A dead letter passes filter policies. One that would have to be wrapped stays in its queue.
 func TestDeadLetterToSNSTopic(t *testing.T) {
 	b := openBroker(t)
 	p := snsTopic(t, b)
-	p.queue(1, wire.QueueDeclare{Queue: []byte("source"), Arguments: wire.Table(nil).AppendString("x-dead-letter-exchange", "t")})
+	p.queue(1, wire.QueueDeclare{Queue: []byte("source"), Arguments: field.Table(nil).AppendString("x-dead-letter-exchange", "t")})
 	for n, body := range []string{"small", "large"} {
 		p.publish(1, &wire.BasicPublish{RoutingKey: []byte("source")}, headerN(int64(9+n)), body)
 		p.send(1, &wire.BasicGet{Queue: []byte("source")})

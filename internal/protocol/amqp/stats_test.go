@@ -7,6 +7,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/refusal"
 	"github.com/polylog-mq/polylog/internal/state/parameter"
 )
 
@@ -45,9 +46,9 @@ func TestLimitsOfConnections(t *testing.T) {
 		first := open(t, s)
 		open(t, s)
 		third := knock(t, s)
-		third.dropped(codeNotAllowed, c.text)
+		third.dropped(refusal.NotAllowed, c.text)
 		third.s.end() // must not free a connection slot
-		knock(t, s).dropped(codeNotAllowed, c.text)
+		knock(t, s).dropped(refusal.NotAllowed, c.text)
 		first.s.end()
 		first.err = errClosed
 		expect[wire.ConnectionOpenOk](knock(t, s), 0)
@@ -68,7 +69,7 @@ func TestLimitOfChannels(t *testing.T) {
 	expect[wire.ChannelCloseOk](p, 1)
 	p.channel(2)
 	p.send(3, &wire.ChannelOpen{})
-	p.dropped(codeNotAllowed, "NOT_ALLOWED - number of channels opened for user 'guest' has reached the maximum allowed user limit of (2)")
+	p.dropped(refusal.NotAllowed, "NOT_ALLOWED - number of channels opened for user 'guest' has reached the maximum allowed user limit of (2)")
 }
 
 func TestLimitOfQueues(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
 )
 
 // BenchmarkStreamRead reads a stream from the beginning, with cumulative acks. Most
@@ -17,7 +18,7 @@ func BenchmarkStreamRead(b *testing.B) {
 	for range stored / 1000 {
 		var burst []byte
 		for range 1000 {
-			burst = append(burst, message0(1, &wire.BasicPublish{RoutingKey: []byte("s")}, wire.Properties{Flags: wire.HasDeliveryMode, DeliveryMode: 2}, body)...)
+			burst = append(burst, message0(1, &wire.BasicPublish{RoutingKey: []byte("s")}, field.Properties{Flags: field.HasDeliveryMode, DeliveryMode: 2}, body)...)
 		}
 		p.raw(burst)
 	}

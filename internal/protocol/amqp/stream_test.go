@@ -10,13 +10,15 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/refusal"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
 // stream declares a stream.
-func (p *peer) stream(channel uint16, name string, more func(wire.Table) wire.Table) {
+func (p *peer) stream(channel uint16, name string, more func(field.Table) field.Table) {
 	p.tb.Helper()
-	args := wire.Table(nil).AppendString("x-queue-type", "stream")
+	args := field.Table(nil).AppendString("x-queue-type", "stream")
 	if more != nil {
 		args = more(args)
 	}
@@ -24,7 +26,7 @@ func (p *peer) stream(channel uint16, name string, more func(wire.Table) wire.Ta
 }
 
 // read begins a consumer of a stream.
-func (p *peer) read(channel uint16, name string, prefetch uint16, args wire.Table) {
+func (p *peer) read(channel uint16, name string, prefetch uint16, args field.Table) {
 	p.tb.Helper()
 	p.send(channel, &wire.BasicQos{PrefetchCount: prefetch})
 	expect[wire.BasicQosOk](p, channel)
@@ -32,7 +34,7 @@ func (p *peer) read(channel uint16, name string, prefetch uint16, args wire.Tabl
 }
 
 // streamed reads a delivery and checks its tag, offset and body.
-func (p *peer) streamed(channel uint16, tag uint64, offset int64, body string) wire.Properties {
+func (p *peer) streamed(channel uint16, tag uint64, offset int64, body string) field.Properties {
 	p.tb.Helper()
 	m := expect[wire.BasicDeliver](p, channel)
 	props, got := p.content(channel)
@@ -44,7 +46,7 @@ func (p *peer) streamed(channel uint16, tag uint64, offset int64, body string) w
 	return props
 }
 
-func from(o string) wire.Table { return wire.Table(nil).AppendString(argOffset, o) }
+func from(o string) field.Table { return field.Table(nil).AppendString(argOffset, o) }
 
 func numbered(n int) []string {
 	list := make([]string, n)
@@ -65,7 +67,7 @@ func TestStreamsAreReadWhole(t *testing.T) {
 	p.put("s", numbered(n)...)
 	for _, prefetch := range []uint16{1, 7, 1000, 65535} {
 		p.channel(2)
-		p.read(2, "s", prefetch, wire.Table(nil).AppendInt(argOffset, 500))
+		p.read(2, "s", prefetch, field.Table(nil).AppendInt(argOffset, 500))
 		for i := range n - 500 {
 			tag := uint64(i + 1)
 			p.streamed(2, tag, int64(i+500), fmt.Sprint("m", i+500))
@@ -126,7 +128,7 @@ func TestStreamIsDeletedUnderItsConsumers(t *testing.T) {
 		t.Errorf("%d consumers are counted", got)
 	}
 	p.send(1, &wire.QueueDelete{Queue: []byte("s"), IfUnused: true})
-	p.refused(1, codePreconditionFailed, "PRECONDITION_FAILED - queue 's' in vhost '/' in use")
+	p.refused(1, refusal.PreconditionFailed, "PRECONDITION_FAILED - queue 's' in vhost '/' in use")
 	p.channel(1)
 	p.send(1, &wire.QueueDelete{Queue: []byte("s")})
 	if ok := expect[wire.QueueDeleteOk](p, 1); ok.MessageCount != 2 {
@@ -157,19 +159,19 @@ func TestStreamFilters(t *testing.T) {
 	p.channel(1)
 	p.stream(1, "s", nil)
 	for _, v := range []string{"a", "b", "", "c", "a"} {
-		props := wire.Properties{}
+		props := field.Properties{}
 		if v != "" {
-			props = wire.Properties{Flags: wire.HasHeaders, Headers: wire.Table(nil).AppendString(headerFilter, v)}
+			props = field.Properties{Flags: field.HasHeaders, Headers: field.Table(nil).AppendString(headerFilter, v)}
 		}
 		p.publish(1, &wire.BasicPublish{RoutingKey: []byte("s")}, props, "is "+v)
 	}
-	text := func(s string) wire.Value { return wire.Value{Tag: wire.TagString, Raw: []byte(s)} }
+	text := func(s string) field.Value { return field.Value{Tag: field.TagString, Raw: []byte(s)} }
 	for i, c := range []struct {
-		args wire.Table
+		args field.Table
 		want []string
 	}{
 		{from("first").AppendString(argFilter, "a"), []string{"0 is a", "4 is a"}},
-		{from("first").AppendArray(argFilter, wire.Array(nil).Append(text("b")).Append(text("c"))), []string{"1 is b", "3 is c"}},
+		{from("first").AppendArray(argFilter, field.Array(nil).Append(text("b")).Append(text("c"))), []string{"1 is b", "3 is c"}},
 		{from("first").AppendString(argFilter, "c").AppendBool(argUnfiltered, true), []string{"2 is ", "3 is c"}},
 		{from("first").AppendBool(argUnfiltered, false), []string{"0 is a", "1 is b", "2 is ", "3 is c", "4 is a"}},
 	} {
@@ -187,15 +189,15 @@ func TestStreamFilters(t *testing.T) {
 		}
 		p.quiet()
 	}
-	for _, args := range []wire.Table{
-		wire.Table(nil).AppendInt(argFilter, 1), wire.Table(nil).AppendArray(argFilter, nil),
-		wire.Table(nil).AppendInt(argUnfiltered, 1), wire.Table(nil).AppendArray(argFilter, wire.Array(nil).Append(wire.Value{Tag: wire.TagVoid})),
+	for _, args := range []field.Table{
+		field.Table(nil).AppendInt(argFilter, 1), field.Table(nil).AppendArray(argFilter, nil),
+		field.Table(nil).AppendInt(argUnfiltered, 1), field.Table(nil).AppendArray(argFilter, field.Array(nil).Append(field.Value{Tag: field.TagVoid})),
 	} {
 		p.channel(20)
 		p.send(20, &wire.BasicQos{PrefetchCount: 1})
 		expect[wire.BasicQosOk](p, 20)
 		p.send(20, &wire.BasicConsume{Queue: []byte("s"), Arguments: args})
-		if m := expect[wire.ChannelClose](p, 20); m.ReplyCode != uint16(codePreconditionFailed) {
+		if m := expect[wire.ChannelClose](p, 20); m.ReplyCode != uint16(refusal.PreconditionFailed) {
 			t.Errorf("%d %s", m.ReplyCode, m.ReplyText)
 		}
 		p.send(20, &wire.ChannelCloseOk{})
@@ -230,7 +232,7 @@ func TestTopicIsReadAsStream(t *testing.T) {
 	p := open(t, server(t, b, nil))
 	p.channel(1)
 	p.stream(1, "events", nil) // frameworks declare what they read
-	read := func(channel uint16, args wire.Table, first int) {
+	read := func(channel uint16, args field.Table, first int) {
 		t.Helper()
 		p.channel(channel)
 		p.read(channel, "events", 1000, args)
@@ -245,9 +247,9 @@ func TestTopicIsReadAsStream(t *testing.T) {
 	read(2, from("first"), 0)
 	read(3, from("90m"), 200)
 	read(4, from("150m"), 100)
-	read(5, wire.Table(nil).AppendTimestamp(argOffset, at/1000-9000), 100)
+	read(5, field.Table(nil).AppendTimestamp(argOffset, at/1000-9000), 100)
 	read(6, from("last"), 299)
-	read(7, wire.Table(nil).AppendInt(argOffset, 42), 42)
+	read(7, field.Table(nil).AppendInt(argOffset, 42), 42)
 }
 
 // A message keeps its headers and gains x-stream-offset, which replaces any that the publisher
@@ -255,16 +257,16 @@ func TestTopicIsReadAsStream(t *testing.T) {
 func TestStampKeepsWhatIsThere(t *testing.T) {
 	x := &stream{}
 	for _, c := range []struct {
-		props wire.Properties
+		props field.Properties
 		want  []string
 	}{
-		{wire.Properties{}, []string{argOffset}},
-		{wire.Properties{Flags: wire.HasContentType | wire.HasPriority, ContentType: []byte("t"), Priority: 4}, []string{argOffset}},
-		{wire.Properties{Flags: wire.HasHeaders, Headers: wire.Table(nil).AppendInt("a", 1).AppendInt(argOffset, 5).AppendInt("b", 2)}, []string{"a", "b", argOffset}},
+		{field.Properties{}, []string{argOffset}},
+		{field.Properties{Flags: field.HasContentType | field.HasPriority, ContentType: []byte("t"), Priority: 4}, []string{argOffset}},
+		{field.Properties{Flags: field.HasHeaders, Headers: field.Table(nil).AppendInt("a", 1).AppendInt(argOffset, 5).AppendInt("b", 2)}, []string{"a", "b", argOffset}},
 	} {
 		m := message{properties: c.props.AppendTo(nil)}
 		x.stamp(&m, 77)
-		var p wire.Properties
+		var p field.Properties
 		if err := p.Parse(m.properties); err != nil {
 			t.Fatal(err)
 		}
@@ -280,7 +282,7 @@ func TestStampKeepsWhatIsThere(t *testing.T) {
 		}
 	}
 	m := message{properties: []byte{0xff}}
-	if x.stamp(&m, 1); new(wire.Properties).Parse(m.properties) != nil {
+	if x.stamp(&m, 1); new(field.Properties).Parse(m.properties) != nil {
 		t.Error("what cannot be read is passed on")
 	}
 }

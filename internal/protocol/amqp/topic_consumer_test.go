@@ -9,6 +9,8 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/refusal"
 )
 
 // topic makes a topic bound to amq.fanout, through which the routing key chooses
@@ -34,7 +36,7 @@ func (p *peer) spread(from, to int) {
 	p.send(998, &wire.ConfirmSelect{})
 	expect[wire.ConfirmSelectOk](p, 998)
 	for i := from; i < to; i++ {
-		p.publish(998, &wire.BasicPublish{Exchange: []byte("amq.fanout"), RoutingKey: fmt.Append(nil, "key ", i)}, wire.Properties{}, fmt.Sprint(i))
+		p.publish(998, &wire.BasicPublish{Exchange: []byte("amq.fanout"), RoutingKey: fmt.Append(nil, "key ", i)}, field.Properties{}, fmt.Sprint(i))
 		expect[wire.BasicAck](p, 998)
 	}
 	p.send(0, &wire.ConnectionClose{})
@@ -178,12 +180,12 @@ func TestTopicMethods(t *testing.T) {
 	passive(0, 1)
 	p.channel(2)
 	p.send(2, &wire.BasicConsume{Queue: []byte("events")})
-	p.refused(2, codeAccessRefused, "ACCESS_REFUSED - queue 'events' in vhost '/' in exclusive use")
+	p.refused(2, refusal.AccessRefused, "ACCESS_REFUSED - queue 'events' in vhost '/' in exclusive use")
 	p.channel(2)
 	p.send(2, &wire.QueueDelete{Queue: []byte("events")})
-	p.refused(2, codePreconditionFailed, "PRECONDITION_FAILED - a topic, not a queue")
+	p.refused(2, refusal.PreconditionFailed, "PRECONDITION_FAILED - a topic, not a queue")
 	p.channel(2)
-	p.send(2, &wire.QueueDeclare{Queue: []byte("events"), Durable: true, Arguments: wire.Table(nil).AppendInt("x-max-length", 5)})
+	p.send(2, &wire.QueueDeclare{Queue: []byte("events"), Durable: true, Arguments: field.Table(nil).AppendInt("x-max-length", 5)})
 	expect[wire.ChannelClose](p, 2)
 }
 

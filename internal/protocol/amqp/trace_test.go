@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
 )
 
 // traced returns a server whose vhost is traced into queue t, and a client.
@@ -22,7 +23,7 @@ func traced(t *testing.T) (*Server, *peer) {
 }
 
 // trace takes a copy out of queue t and returns its key and headers.
-func (p *peer) trace() (key string, headers wire.Table, body string) {
+func (p *peer) trace() (key string, headers field.Table, body string) {
 	p.send(1, &wire.BasicGet{Queue: []byte("t"), NoAck: true})
 	key = string(expect[wire.BasicGetOk](p, 1).RoutingKey)
 	props, body := p.content(1)
@@ -35,7 +36,7 @@ func TestTrace(t *testing.T) {
 	s, p := traced(t)
 	for _, again := range []bool{false, true} {
 		if !again {
-			p.publish(1, &wire.BasicPublish{RoutingKey: []byte("q")}, wire.Properties{Flags: wire.HasPriority, Priority: 3}, "m")
+			p.publish(1, &wire.BasicPublish{RoutingKey: []byte("q")}, field.Properties{Flags: field.HasPriority, Priority: 3}, "m")
 			key, h, body := p.trace()
 			routed, _ := h.Get("routed_queues")
 			queues := 0
@@ -46,7 +47,7 @@ func TestTrace(t *testing.T) {
 				t.Errorf("published: %s %q, to %d queues", key, body, queues)
 			}
 			properties, _ := h.Get("properties")
-			if n, ok := wire.Table(properties.Raw).Get("priority"); !ok || n.Raw[3] != 3 {
+			if n, ok := field.Table(properties.Raw).Get("priority"); !ok || n.Raw[3] != 3 {
 				t.Errorf("properties: %q", properties.Raw)
 			}
 		}
@@ -61,7 +62,7 @@ func TestTrace(t *testing.T) {
 		p.send(1, &wire.BasicNack{DeliveryTag: tag, Requeue: true})
 	}
 	s.Trace("/", false)
-	p.publish(1, &wire.BasicPublish{RoutingKey: []byte("q")}, wire.Properties{}, "m")
+	p.publish(1, &wire.BasicPublish{RoutingKey: []byte("q")}, field.Properties{}, "m")
 	p.send(1, &wire.BasicGet{Queue: []byte("t"), NoAck: true})
 	expect[wire.BasicGetEmpty](p, 1)
 }
@@ -118,7 +119,7 @@ func TestExchangeCounts(t *testing.T) {
 	for _, m := range []wire.BasicPublish{
 		{Exchange: []byte("x")}, {RoutingKey: []byte("q1")}, {Exchange: []byte("x")}, {RoutingKey: []byte("nobody's")},
 	} {
-		p.publish(1, &m, wire.Properties{}, "m")
+		p.publish(1, &m, field.Properties{}, "m")
 		expect[wire.BasicAck](p, 1)
 	}
 	for name, want := range map[string]ExchangeCounts{"x": {2, 4}, "": {2, 1}, "amq.fanout": {}, "missing": {}} {

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
 )
 
 // basic.recover immediately requeues the deliveries that the transaction has not acknowledged.
@@ -14,7 +15,7 @@ func TestRecoverInTransaction(t *testing.T) {
 	p.channel(2)
 	p.queue(1, wire.QueueDeclare{Queue: []byte("q")})
 	for _, body := range []string{"acknowledged", "not"} {
-		p.publish(1, &wire.BasicPublish{RoutingKey: []byte("q")}, wire.Properties{}, body)
+		p.publish(1, &wire.BasicPublish{RoutingKey: []byte("q")}, field.Properties{}, body)
 	}
 	get := func(channel uint16, want string) {
 		t.Helper()

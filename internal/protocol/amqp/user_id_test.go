@@ -5,6 +5,8 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/refusal"
 )
 
 // A user may publish with another user-id exactly while it has the impersonator tag.
@@ -21,7 +23,7 @@ func TestImpersonator(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	as := wire.Properties{Flags: wire.HasUserID, UserID: []byte("somebody")}
+	as := field.Properties{Flags: field.HasUserID, UserID: []byte("somebody")}
 	tag("administrator", ImpersonatorTag)
 	p.publish(1, &wire.BasicPublish{RoutingKey: []byte("q")}, as, "m")
 	p.send(1, &wire.BasicGet{Queue: []byte("q"), NoAck: true})
@@ -31,5 +33,5 @@ func TestImpersonator(t *testing.T) {
 	}
 	tag("administrator")
 	p.publish(1, &wire.BasicPublish{RoutingKey: []byte("q")}, as, "m")
-	p.refused(1, codePreconditionFailed, "PRECONDITION_FAILED - user_id property set to 'somebody' but authenticated user was 'guest'")
+	p.refused(1, refusal.PreconditionFailed, "PRECONDITION_FAILED - user_id property set to 'somebody' but authenticated user was 'guest'")
 }

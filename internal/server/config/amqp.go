@@ -10,6 +10,7 @@ type AMQP struct {
 	Endpoint
 	Product         string
 	ProductVersion  string
+	AMQP10Version   string
 	LoginFrom       string
 	MaxMessageSize  Size
 	ConsumerTimeout time.Duration
@@ -19,6 +20,7 @@ func (a *AMQP) setDefaults() {
 	a.Listen = "localhost:5672"
 	a.Product = "RabbitMQ"
 	a.ProductVersion = "3.13.7"
+	a.AMQP10Version = "4.2.0"
 	a.LoginFrom = "none"
 	a.MaxMessageSize = 128 << 20
 	a.ConsumerTimeout = 30 * time.Minute
@@ -35,7 +37,7 @@ func (a *AMQP) check() error {
 func (*AMQP) settings() []setting {
 	return []setting{
 		{
-			"amqp.listen", "address of the AMQP 0-9-1 protocol; empty disables it, port 0 takes a free one",
+			"amqp.listen", "address of AMQP 0-9-1 and 1.0; empty disables it, port 0 takes a free one",
 			func(c *Config) any { return &c.AMQP.Listen }, listenAddress,
 		},
 		{
@@ -43,8 +45,12 @@ func (*AMQP) settings() []setting {
 			func(c *Config) any { return &c.AMQP.Product }, notEmpty,
 		},
 		{
-			"amqp.product-version", "product version reported to AMQP clients: digits and dots",
+			"amqp.product-version", "product version reported to AMQP 0-9-1 clients: digits and dots",
 			func(c *Config) any { return &c.AMQP.ProductVersion }, versionNumber,
+		},
+		{
+			"amqp.amqp10-product-version", "product version reported to AMQP 1.0 clients; RabbitMQ's refuse one below 4",
+			func(c *Config) any { return &c.AMQP.AMQP10Version }, versionNumber,
 		},
 		{
 			"amqp.max-message-size", "largest body of a message that AMQP clients may publish (RabbitMQ: max_message_size)",

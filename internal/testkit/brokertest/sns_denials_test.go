@@ -9,7 +9,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/broker/sns"
-	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
@@ -18,7 +18,7 @@ import (
 type definer func(n *Node, client shard.Client, done func(error))
 
 func textTable(key, value string) route.Table {
-	table, err := wire.FromJSON(map[string]any{key: value})
+	table, err := field.FromJSON(map[string]any{key: value})
 	if err != nil {
 		panic(err)
 	}

@@ -11,6 +11,7 @@ import (
 	"strconv"
 
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
 )
 
 var amqpProtocol = protocol{
@@ -34,7 +35,7 @@ var amqpEnd = wire.AppendMethod(nil, 1, &wire.BasicQos{})
 func amqpLogIn(c net.Conn, user, password string) string {
 	b := wire.AppendMethod([]byte(wire.ProtocolHeader), 0, &wire.ConnectionStartOk{
 		Mechanism: []byte("PLAIN"), Response: []byte("\x00" + user + "\x00" + password),
-		ClientProperties: wire.Table(nil).AppendTable("capabilities", wire.Table(nil).AppendBool("authentication_failure_close", true)),
+		ClientProperties: field.Table(nil).AppendTable("capabilities", field.Table(nil).AppendBool("authentication_failure_close", true)),
 	})
 	b = wire.AppendMethod(b, 0, &wire.ConnectionTuneOk{ChannelMax: 1, FrameMax: frameMax})
 	b = wire.AppendMethod(b, 0, &wire.ConnectionOpen{VirtualHost: []byte("/")})
@@ -75,7 +76,7 @@ func amqpOperations(n *node, _ string) (all []operation) {
 		op.unfinished = bytes.Clone(op.plain)
 		binary.BigEndian.PutUint32(op.unfinished[3:], frameMax-8)
 		if id == wire.IDBasicPublish { // a body may be far larger than a frame
-			op.unfinished = wire.AppendContentHeader(wire.AppendMethod(nil, 1, &wire.BasicPublish{RoutingKey: []byte(queue)}), 1, 100<<20, &wire.Properties{})
+			op.unfinished = wire.AppendContentHeader(wire.AppendMethod(nil, 1, &wire.BasicPublish{RoutingKey: []byte(queue)}), 1, 100<<20, &field.Properties{})
 			op.unfinished = wire.AppendBody(op.unfinished, 1, []byte("x"), frameMax)
 		}
 		all = append(all, op)
@@ -92,9 +93,9 @@ func amqpRequest(id wire.ID, name, oversize string) []byte {
 	m := wire.New(id)
 	for field, v := range reflect.ValueOf(m).Elem().Fields() {
 		switch large := field.Name == oversize; {
-		case v.Type() == reflect.TypeFor[wire.Table]():
+		case v.Type() == reflect.TypeFor[field.Table]():
 			for i := 0; large && i < longList; i++ {
-				v.SetBytes(wire.Table(v.Bytes()).AppendBool(strconv.Itoa(i), true))
+				v.SetBytes(field.Table(v.Bytes()).AppendBool(strconv.Itoa(i), true))
 			}
 		case v.Kind() == reflect.Slice && large:
 			v.SetBytes(bytes.Repeat([]byte("x"), 255))
@@ -112,7 +113,7 @@ func amqpRequest(id wire.ID, name, oversize string) []byte {
 	}
 	b := wire.AppendMethod(nil, channel, m)
 	if id == wire.IDBasicPublish {
-		b = wire.AppendContentHeader(b, channel, 0, &wire.Properties{})
+		b = wire.AppendContentHeader(b, channel, 0, &field.Properties{})
 	}
 	return append(b, amqpEnd...)
 }

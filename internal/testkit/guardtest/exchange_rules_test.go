@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
@@ -19,9 +20,9 @@ func exchangeRule(user, name string, deny bool) access.Rule {
 
 // amqpPublish returns the frames of an empty message. copies are pairs of a header, CC or BCC, and a routing key.
 func amqpPublish(exchange, key string, copies ...string) []byte {
-	p := &wire.Properties{Flags: wire.HasHeaders}
+	p := &field.Properties{Flags: field.HasHeaders}
 	for i := 0; i < len(copies); i += 2 {
-		p.Headers = p.Headers.AppendArray(copies[i], wire.Array(nil).Append(wire.Value{Tag: wire.TagString, Raw: []byte(copies[i+1])}))
+		p.Headers = p.Headers.AppendArray(copies[i], field.Array(nil).Append(field.Value{Tag: field.TagString, Raw: []byte(copies[i+1])}))
 	}
 	return wire.AppendContentHeader(amqpMethods(&wire.BasicPublish{Exchange: []byte(exchange), RoutingKey: []byte(key)}), 1, 0, p)
 }
@@ -43,7 +44,7 @@ func TestTheDefaultExchangeNamesItsQueue(t *testing.T) {
 	n.addUser("team", topicRule("team", queue, false), topicRule("team", "own", false))
 	n.addUser("barred", topicRule("barred", queue, false), exchangeRule("barred", access.DefaultExchange, true))
 	deadLetters := func(key ...string) []byte {
-		arguments := wire.Table(nil).AppendString("x-dead-letter-exchange", "")
+		arguments := field.Table(nil).AppendString("x-dead-letter-exchange", "")
 		for _, k := range key {
 			arguments = arguments.AppendString("x-dead-letter-routing-key", k)
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
@@ -81,7 +82,7 @@ func viaKafka(request kmsg.Request) sent {
 }
 
 // argumentsOf returns pairs of a name and a text as AMQP's table and as JSON.
-func argumentsOf(pairs ...string) (table wire.Table, asJSON []byte) {
+func argumentsOf(pairs ...string) (table field.Table, asJSON []byte) {
 	all := map[string]string{}
 	for i := 0; i < len(pairs); i += 2 {
 		table, all[pairs[i]] = table.AppendString(pairs[i], pairs[i+1]), pairs[i+1]

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
 )
 
 // A denial on a topic's name covers the SNS topic in every protocol, but not an exchange that only AMQP has defined.
@@ -174,7 +175,7 @@ func TestTheFirehoseLeavesOutADeniedSNSTopic(t *testing.T) {
 	var frames []byte
 	for _, name := range []string{"denied", "open"} {
 		n.askAWS("sns:CreateTopic", `{"Name":%q}`, name)
-		frames = wire.AppendContentHeader(wire.AppendMethod(frames, 1, &wire.BasicPublish{Exchange: []byte(name)}), 1, 0, &wire.Properties{})
+		frames = wire.AppendContentHeader(wire.AppendMethod(frames, 1, &wire.BasicPublish{Exchange: []byte(name)}), 1, 0, &field.Properties{})
 	}
 	n.publishConfirmed(append(frames, amqpMessages("copies", []byte("follows the copies"))...), 3)
 	copies := n.askHTTP("POST /api/queues/%2F/copies/get", `{"count":9,"ackmode":"ack_requeue_false","encoding":"auto"}`)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
@@ -205,7 +206,7 @@ func (n *node) federate(target string, r record.Record) (stored bool) {
 func amqpMessages(target string, bodies ...[]byte) (frames []byte) {
 	for _, body := range bodies {
 		frames = wire.AppendMethod(frames, 1, &wire.BasicPublish{RoutingKey: []byte(target)})
-		frames = wire.AppendBody(wire.AppendContentHeader(frames, 1, uint64(len(body)), &wire.Properties{}), 1, body, frameMax)
+		frames = wire.AppendBody(wire.AppendContentHeader(frames, 1, uint64(len(body)), &field.Properties{}), 1, body, frameMax)
 	}
 	return frames
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
 	"github.com/polylog-mq/polylog/internal/state/lease"
 )
 
@@ -24,13 +25,13 @@ func TestDelayedRetryArguments(t *testing.T) {
 	t.Parallel()
 	n := startOn(t, vfs.NewMem(), 0, &sharedLog{})
 	c := n.amqp()
-	ofType := func(queueType, retryType string) wire.Table {
-		return wire.Table(nil).AppendString("x-queue-type", queueType).AppendString("x-delayed-retry-type", retryType)
+	ofType := func(queueType, retryType string) field.Table {
+		return field.Table(nil).AppendString("x-queue-type", queueType).AppendString("x-delayed-retry-type", retryType)
 	}
 	const least, most, hour = "x-delayed-retry-min", "x-delayed-retry-max", 3_600_000
 	for _, q := range []struct {
 		name      string
-		arguments wire.Table
+		arguments field.Table
 		want      lease.Retry
 		reported  int
 	}{

@@ -11,6 +11,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
 )
 
 func TestFindInEncodedValues(t *testing.T) {
@@ -41,7 +42,7 @@ func findCompressed(n *node) {
 		{"utf-8", gzipped(strings.Repeat("undeclared ", 20))},
 		{"utf-8", base64.StdEncoding.AppendEncode(nil, []byte(order))},
 	} {
-		p := &wire.Properties{Flags: wire.HasContentEncoding, ContentEncoding: []byte(m.encoding)}
+		p := &field.Properties{Flags: field.HasContentEncoding, ContentEncoding: []byte(m.encoding)}
 		_, err := c.Publish(&wire.BasicPublish{RoutingKey: []byte("packed")}, p, m.body)
 		n.must(err)
 	}

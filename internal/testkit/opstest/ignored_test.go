@@ -11,6 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
 	"github.com/polylog-mq/polylog/internal/server"
 	"github.com/polylog-mq/polylog/internal/server/config"
 )
@@ -119,7 +120,7 @@ func TestIgnoredSettingsAreReported(t *testing.T) {
 	c := n.amqp()
 	n.must(c.Call(&wire.BasicConsume{Queue: []byte("classic"), NoLocal: true}, &wire.BasicConsumeOk{}))
 	logged("a consumer of classic", "no-local")
-	asStream := wire.Table(nil).AppendString("x-queue-type", "stream").AppendString("x-max-age", "1Y")
+	asStream := field.Table(nil).AppendString("x-queue-type", "stream").AppendString("x-max-age", "1Y")
 	n.must(c.Call(&wire.QueueDeclare{Queue: []byte("safe"), Durable: true, Arguments: asStream}, &wire.QueueDeclareOk{}))
 	logged("topic safe", "x-max-age")
 

@@ -14,6 +14,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/ops/health"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/client"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
 	"github.com/polylog-mq/polylog/internal/protocol/sqs"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
@@ -191,7 +192,7 @@ func healthyDelayQueues(n *node) {
 	n.cli("queue", "create", "later-hour", "--dead-letter-queue", "later-work", "--argument", "x-message-ttl=3600000")
 	n.cli("queue", "create", "later-own", "--dead-letter-queue", "later-work")
 	n.publishJobs("later-hour", 1)
-	ownTTL := &wire.Properties{Flags: wire.HasExpiration, Expiration: []byte("3600000")}
+	ownTTL := &field.Properties{Flags: field.HasExpiration, Expiration: []byte("3600000")}
 	_, err := n.amqp().Publish(&wire.BasicPublish{RoutingKey: []byte("later-own")}, ownTTL, nil)
 	n.must(err)
 	n.publishJobs("later-soon", 2)

@@ -8,6 +8,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/client"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
 )
 
 // amqp opens an in-process connection with the server's rights.
@@ -21,7 +22,7 @@ func (n *node) amqp() *client.Conn {
 
 func (n *node) publishAMQP(exchange, key string, mandatory bool) {
 	n.t.Helper()
-	_, err := n.amqp().Publish(&wire.BasicPublish{Exchange: []byte(exchange), RoutingKey: []byte(key), Mandatory: mandatory}, &wire.Properties{}, []byte("x"))
+	_, err := n.amqp().Publish(&wire.BasicPublish{Exchange: []byte(exchange), RoutingKey: []byte(key), Mandatory: mandatory}, &field.Properties{}, []byte("x"))
 	n.must(err)
 }
 

@@ -13,7 +13,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/ops/browse"
-	"github.com/polylog-mq/polylog/internal/protocol/amqp"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
@@ -132,7 +132,7 @@ func (p *queuePage) describe() {
 }
 
 // connections asks the AMQP server for its connections.
-func (q *request) connections() []amqp.ConnectionInfo {
+func (q *request) connections() []rabbit.ConnectionInfo {
 	s := q.c.node.AMQP()
 	if s == nil {
 		return nil

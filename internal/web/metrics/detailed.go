@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
-	"github.com/polylog-mq/polylog/internal/protocol/amqp"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit"
 )
 
 // /metrics/detailed is RabbitMQ's endpoint for selected per-object metrics. A request names
@@ -59,9 +59,9 @@ var queueGroups = []figures[queue]{
 }
 
 type (
-	connection = amqp.ConnectionInfo
+	connection = rabbit.ConnectionInfo
 	channel    struct {
-		*amqp.ChannelInfo
+		*rabbit.ChannelInfo
 		connection string
 	}
 )

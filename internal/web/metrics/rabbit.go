@@ -12,6 +12,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/stats"
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
@@ -28,7 +30,7 @@ type rabbitFamily struct {
 
 // rabbitNumbers is the snapshot from which the families are computed.
 type rabbitNumbers struct {
-	amqp   amqp.Counts
+	amqp   stats.Counts
 	queues queueSums
 	broker *broker.Broker
 	health shard.Health
@@ -39,12 +41,12 @@ type rabbitNumbers struct {
 type queueSums struct{ count, consumers int64 }
 
 // global returns the family of a server-wide counter of AMQP messages.
-func global(name, help string, value func(*amqp.Counts) int64) rabbitFamily {
+func global(name, help string, value func(*stats.Counts) int64) rabbitFamily {
 	return rabbitFamily{"global_" + name + "_total", help, counter, func(n *rabbitNumbers) float64 { return float64(value(&n.amqp)) }}
 }
 
 // churn returns the family of a counter of connection, channel or queue events.
-func churn(name, help string, value func(*amqp.Counts) int64) rabbitFamily {
+func churn(name, help string, value func(*stats.Counts) int64) rabbitFamily {
 	return rabbitFamily{name + "_total", help, counter, func(n *rabbitNumbers) float64 { return float64(value(&n.amqp)) }}
 }
 
@@ -53,39 +55,39 @@ func gaugeOf(name, help string, value func(*rabbitNumbers) float64) rabbitFamily
 }
 
 var rabbitFamilies = []rabbitFamily{
-	global("messages_received", "Messages that were published.", func(c *amqp.Counts) int64 { return c.Received }),
-	global("messages_received_confirm", "Messages that were published on channels in confirm mode.", func(c *amqp.Counts) int64 { return c.ReceivedConfirm }),
-	global("messages_routed", "Messages routed to queues, counted once per queue.", func(c *amqp.Counts) int64 { return c.Routed }),
-	global("messages_confirmed", "Publishes that were confirmed.", func(c *amqp.Counts) int64 { return c.Confirmed }),
-	global("messages_unroutable_returned", "Unroutable mandatory messages, returned to the publisher.", func(c *amqp.Counts) int64 { return c.Returned }),
-	global("messages_unroutable_dropped", "Unroutable messages that were dropped.", func(c *amqp.Counts) int64 { return c.Dropped }),
-	global("messages_delivered_consume_manual_ack", "Messages delivered to consumers with manual acknowledgement.", func(c *amqp.Counts) int64 { return c.DeliveredManual }),
-	global("messages_delivered_consume_auto_ack", "Messages delivered to consumers with automatic acknowledgement.", func(c *amqp.Counts) int64 { return c.DeliveredAuto }),
-	global("messages_delivered_get_manual_ack", "Messages fetched with basic.get and manual acknowledgement.", func(c *amqp.Counts) int64 { return c.GotManual }),
-	global("messages_delivered_get_auto_ack", "Messages fetched with basic.get and automatic acknowledgement.", func(c *amqp.Counts) int64 { return c.GotAuto }),
-	global("messages_delivered", "Messages delivered to consumers or fetched with basic.get.", func(c *amqp.Counts) int64 {
+	global("messages_received", "Messages that were published.", func(c *stats.Counts) int64 { return c.Received }),
+	global("messages_received_confirm", "Messages that were published on channels in confirm mode.", func(c *stats.Counts) int64 { return c.ReceivedConfirm }),
+	global("messages_routed", "Messages routed to queues, counted once per queue.", func(c *stats.Counts) int64 { return c.Routed }),
+	global("messages_confirmed", "Publishes that were confirmed.", func(c *stats.Counts) int64 { return c.Confirmed }),
+	global("messages_unroutable_returned", "Unroutable mandatory messages, returned to the publisher.", func(c *stats.Counts) int64 { return c.Returned }),
+	global("messages_unroutable_dropped", "Unroutable messages that were dropped.", func(c *stats.Counts) int64 { return c.Dropped }),
+	global("messages_delivered_consume_manual_ack", "Messages delivered to consumers with manual acknowledgement.", func(c *stats.Counts) int64 { return c.DeliveredManual }),
+	global("messages_delivered_consume_auto_ack", "Messages delivered to consumers with automatic acknowledgement.", func(c *stats.Counts) int64 { return c.DeliveredAuto }),
+	global("messages_delivered_get_manual_ack", "Messages fetched with basic.get and manual acknowledgement.", func(c *stats.Counts) int64 { return c.GotManual }),
+	global("messages_delivered_get_auto_ack", "Messages fetched with basic.get and automatic acknowledgement.", func(c *stats.Counts) int64 { return c.GotAuto }),
+	global("messages_delivered", "Messages delivered to consumers or fetched with basic.get.", func(c *stats.Counts) int64 {
 		return c.DeliveredManual + c.DeliveredAuto + c.GotManual + c.GotAuto
 	}),
-	global("messages_get_empty", "basic.get calls that found the queue empty.", func(c *amqp.Counts) int64 { return c.GotNothing }),
-	global("messages_redelivered", "Messages redelivered.", func(c *amqp.Counts) int64 { return c.Redelivered }),
-	global("messages_acknowledged", "Messages that clients have acknowledged.", func(c *amqp.Counts) int64 { return c.Acknowledged }),
-	churn("channel_messages_unroutable_returned", "Same as global_messages_unroutable_returned_total.", func(c *amqp.Counts) int64 { return c.Returned }),
-	churn("channel_messages_unroutable_dropped", "Same as global_messages_unroutable_dropped_total.", func(c *amqp.Counts) int64 { return c.Dropped }),
+	global("messages_get_empty", "basic.get calls that found the queue empty.", func(c *stats.Counts) int64 { return c.GotNothing }),
+	global("messages_redelivered", "Messages redelivered.", func(c *stats.Counts) int64 { return c.Redelivered }),
+	global("messages_acknowledged", "Messages that clients have acknowledged.", func(c *stats.Counts) int64 { return c.Acknowledged }),
+	churn("channel_messages_unroutable_returned", "Same as global_messages_unroutable_returned_total.", func(c *stats.Counts) int64 { return c.Returned }),
+	churn("channel_messages_unroutable_dropped", "Same as global_messages_unroutable_dropped_total.", func(c *stats.Counts) int64 { return c.Dropped }),
 	gaugeOf("global_publishers", "Open channels that have published.", func(n *rabbitNumbers) float64 { return float64(n.amqp.Publishers) }),
 	gaugeOf("global_consumers", "Consumers.", func(n *rabbitNumbers) float64 { return float64(n.queues.consumers) }),
 
 	gaugeOf("connections", "Open AMQP connections.", func(n *rabbitNumbers) float64 { return float64(n.amqp.Connections) }),
-	churn("connections_opened", "AMQP connections that were opened.", func(c *amqp.Counts) int64 { return c.ConnectionsOpened }),
-	churn("connections_closed", "AMQP connections that were closed.", func(c *amqp.Counts) int64 { return c.ConnectionsClosed }),
-	churn("auth_attempts", "AMQP login attempts.", func(c *amqp.Counts) int64 { return c.Logins }),
-	churn("auth_attempts_succeeded", "Successful AMQP logins.", func(c *amqp.Counts) int64 { return c.Logins - c.LoginsFailed }),
-	churn("auth_attempts_failed", "Failed AMQP logins.", func(c *amqp.Counts) int64 { return c.LoginsFailed }),
+	churn("connections_opened", "AMQP connections that were opened.", func(c *stats.Counts) int64 { return c.ConnectionsOpened }),
+	churn("connections_closed", "AMQP connections that were closed.", func(c *stats.Counts) int64 { return c.ConnectionsClosed }),
+	churn("auth_attempts", "AMQP login attempts.", func(c *stats.Counts) int64 { return c.Logins }),
+	churn("auth_attempts_succeeded", "Successful AMQP logins.", func(c *stats.Counts) int64 { return c.Logins - c.LoginsFailed }),
+	churn("auth_attempts_failed", "Failed AMQP logins.", func(c *stats.Counts) int64 { return c.LoginsFailed }),
 	gaugeOf("channels", "Open channels.", func(n *rabbitNumbers) float64 { return float64(n.amqp.Channels) }),
-	churn("channels_opened", "Channels that were opened.", func(c *amqp.Counts) int64 { return c.ChannelsOpened }),
-	churn("channels_closed", "Channels that were closed.", func(c *amqp.Counts) int64 { return c.ChannelsClosed }),
+	churn("channels_opened", "Channels that were opened.", func(c *stats.Counts) int64 { return c.ChannelsOpened }),
+	churn("channels_closed", "Channels that were closed.", func(c *stats.Counts) int64 { return c.ChannelsClosed }),
 	gaugeOf("consumers", "Consumers.", func(n *rabbitNumbers) float64 { return float64(n.queues.consumers) }),
 	gaugeOf("queues", "Queues.", func(n *rabbitNumbers) float64 { return float64(n.queues.count) }),
-	churn("queues_declared", "AMQP queue declarations, including those of existing queues.", func(c *amqp.Counts) int64 { return c.Declared }),
+	churn("queues_declared", "AMQP queue declarations, including those of existing queues.", func(c *stats.Counts) int64 { return c.Declared }),
 	{"queues_created_total", "Queues that were created.", counter, func(n *rabbitNumbers) float64 {
 		created, _ := n.broker.Metadata.QueueChurn()
 		return float64(created)
@@ -190,7 +192,7 @@ func writeRabbit(s *scrape, list []*queue, perObject bool) {
 func writeIdentity(s *scrape, endpoint string) {
 	b := s.broker
 	s.one(gauge, "rabbitmq_identity_info", "Node and cluster identity, for joins on its labels; always 1.", 1, "rabbitmq_cluster", b.Metadata.ClusterName(),
-		"rabbitmq_cluster_permanent_id", uuid.UUID(b.ClusterID()).String(), "rabbitmq_endpoint", endpoint, "rabbitmq_node", amqp.NodeName(b))
+		"rabbitmq_cluster_permanent_id", uuid.UUID(b.ClusterID()).String(), "rabbitmq_endpoint", endpoint, "rabbitmq_node", rabbit.NodeName(b))
 	s.one(gauge, "rabbitmq_build_info", "Version information; always 1.", 1,
 		"erlang_version", "", "product_name", "Polylog", "product_version", s.node.Version(), "rabbitmq_version", amqp.DefaultVersion)
 }
@@ -199,15 +201,15 @@ func writeIdentity(s *scrape, endpoint string) {
 func numbersOf(s *scrape) *rabbitNumbers {
 	n := &rabbitNumbers{broker: s.broker, health: s.broker.Health(), uptime: time.Since(s.node.Started())}
 	if x := s.node.AMQP(); x != nil {
-		n.amqp = x.Counts()
+		n.amqp = x.Stats().Counts()
 	}
 	return n
 }
 
 // writeSizes writes the histogram of the bodies of published messages.
-func writeSizes(s *scrape, c *amqp.Counts) {
+func writeSizes(s *scrape, c *stats.Counts) {
 	below, sum := map[float64]uint64{}, uint64(0)
-	for i, most := range amqp.SizeClasses {
+	for i, most := range stats.SizeClasses {
 		sum += uint64(c.Sizes[i])
 		below[float64(most)] = sum
 	}

@@ -56,7 +56,7 @@ func (a *api) forgetLogins(q *request) {
 
 func (a *api) amqpLogins() (all, failed int64) {
 	if s := a.node.AMQP(); s != nil {
-		c := s.Counts()
+		c := s.Stats().Counts()
 		return c.Logins, c.LoginsFailed
 	}
 	return 0, 0

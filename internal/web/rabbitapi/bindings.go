@@ -10,7 +10,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/ops/definitions"
-	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
 )
 
 // showBindings responds with the bindings that the callback returns for the vhost in the path.
@@ -88,7 +88,7 @@ func (a *api) bind(q *request) {
 	if !q.read(&x) {
 		return
 	}
-	args, err := wire.FromJSON(x.Arguments)
+	args, err := field.FromJSON(x.Arguments)
 	if err = errors.Join(err, short("routing_key", x.Key)); err != nil {
 		fail(q.w, http.StatusBadRequest, "bad_request", err.Error())
 		return

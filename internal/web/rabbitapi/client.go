@@ -9,9 +9,9 @@ import (
 	"strings"
 
 	"github.com/polylog-mq/polylog/internal/ops"
-	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/client"
-	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/refusal"
 )
 
 // localClient is an in-process AMQP client with a request's credentials.
@@ -88,7 +88,7 @@ func (a *api) operateWithClient(q *request, queue string, operation func(context
 	case ops.KindOf(err) == ops.NotFound:
 		fail(q.w, http.StatusNotFound, "not_found", err.Error())
 	default:
-		q.refusedByAMQP(amqp.Explain(err, vhost, queue))
+		q.refusedByAMQP(refusal.Explain(err, vhost, queue))
 	}
 	return false
 }
@@ -113,7 +113,7 @@ func (a *api) dial(ctx context.Context, q *request, vhost string) (localClient, 
 
 // message is an AMQP message. Its body is valid until the client's next read.
 type message struct {
-	properties wire.Properties
+	properties field.Properties
 	body       []byte
 }
 

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/polylog-mq/polylog/internal/protocol/amqp"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
@@ -46,7 +46,7 @@ func answeredBy(apiRoute *apiRoute, q *request) record.NodeID {
 		return q.broker.Metadata.Controller()
 	case strings.Contains(p, "/api/nodes/"), strings.Contains(p, "/api/auth/attempts/"), strings.Contains(p, "/api/healthchecks/node/"):
 		for _, n := range q.broker.Nodes() {
-			if amqp.NameOfNode(n.ID) == q.r.PathValue("name") {
+			if rabbit.NameOfNode(n.ID) == q.r.PathValue("name") {
 				return n.ID
 			}
 		}
@@ -112,7 +112,7 @@ func (a *api) serveForwarded(text []byte) []byte {
 func (a *api) nodes(q *request) {
 	var all []any
 	for _, n := range q.broker.Nodes() {
-		name := amqp.NameOfNode(n.ID)
+		name := rabbit.NameOfNode(n.ID)
 		var row any = map[string]any{"name": name, "type": "disc", "running": false}
 		if n.ID == q.broker.NodeID() {
 			row = a.describeNode(q)

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/ops/definitions"
-	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/client"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit"
 )
 
 // connectionInfo is an open connection.
@@ -56,7 +56,7 @@ type tlsInfo struct {
 	Validity *string `json:"peer_cert_validity"`
 }
 
-func (t *tlsInfo) secure(by *amqp.TLSInfo) {
+func (t *tlsInfo) secure(by *rabbit.TLSInfo) {
 	if by == nil {
 		return
 	}
@@ -80,9 +80,9 @@ func hostPort(address string) (string, int) {
 	return host, n
 }
 
-func (a *api) describeConnection(q *request, c *amqp.ConnectionInfo) connectionInfo {
+func (a *api) describeConnection(q *request, c *rabbit.ConnectionInfo) connectionInfo {
 	info := connectionInfo{
-		Name: c.Name, Node: c.Node, Vhost: c.Vhost, User: c.User, Who: c.User, Protocol: "AMQP 0-9-1", Mechanism: c.Mechanism,
+		Name: c.Name, Node: c.Node, Vhost: c.Vhost, User: c.User, Who: c.User, Protocol: c.Protocol, Mechanism: c.Mechanism,
 		Kind: "network", State: "running", Channels: len(c.Channels), ChannelMax: c.ChannelMax, FrameMax: c.FrameMax, Timeout: c.Heartbeat,
 		Since: c.Since.UnixMilli(), Properties: definitions.ObjectOf(c.Properties),
 	}
@@ -106,11 +106,11 @@ func (a *api) describeConnection(q *request, c *amqp.ConnectionInfo) connectionI
 
 // visible returns the connections that the user may see: all with a monitoring tag, otherwise
 // the user's own. It filters by the vhost or user in the path.
-func (a *api) visible(q *request) []amqp.ConnectionInfo {
+func (a *api) visible(q *request) []rabbit.ConnectionInfo {
 	u := q.broker.Metadata.User(q.user)
 	all := u != nil && slices.ContainsFunc(tags[needMonitoring], u.HasTag)
 	vhost, user := q.r.PathValue("vhost"), q.r.PathValue("user")
-	return slices.DeleteFunc(a.open(q.r), func(c amqp.ConnectionInfo) bool {
+	return slices.DeleteFunc(a.open(q.r), func(c rabbit.ConnectionInfo) bool {
 		return !all && c.User != q.user || vhost != "" && c.Vhost != vhost || user != "" && c.User != user
 	})
 }
@@ -125,7 +125,7 @@ func (a *api) connections(q *request) {
 
 // theConnection returns the connection that the path names, or writes an error response and
 // returns nil.
-func (a *api) theConnection(q *request) *amqp.ConnectionInfo {
+func (a *api) theConnection(q *request) *rabbit.ConnectionInfo {
 	for _, c := range a.visible(q) {
 		if c.Name == q.r.PathValue("name") {
 			return &c
@@ -200,11 +200,11 @@ type channelDetails struct {
 	Deliveries []any          `json:"deliveries"`
 }
 
-func channelName(c *amqp.ConnectionInfo, number uint16) string {
+func channelName(c *rabbit.ConnectionInfo, number uint16) string {
 	return fmt.Sprintf("%s (%d)", c.Name, number)
 }
 
-func (a *api) describeChannels(q *request, c *amqp.ConnectionInfo) []channelInfo {
+func (a *api) describeChannels(q *request, c *rabbit.ConnectionInfo) []channelInfo {
 	list := []channelInfo{}
 	host, port := hostPort(c.Client)
 	for _, ch := range c.Channels {
@@ -287,7 +287,7 @@ func (a *api) allConsumers(q *request, vhosts []string) []consumerInfo {
 	return list
 }
 
-func describeConsumers(q *request, c *amqp.ConnectionInfo, ch *amqp.ChannelInfo) []consumerInfo {
+func describeConsumers(q *request, c *rabbit.ConnectionInfo, ch *rabbit.ChannelInfo) []consumerInfo {
 	list := []consumerInfo{}
 	for _, one := range ch.Consumers {
 		info := consumerInfo{

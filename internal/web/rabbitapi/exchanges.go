@@ -11,7 +11,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/ops/definitions"
-	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
 )
 
 // exchangeState is an exchange with its policy and statistics.
@@ -102,7 +102,7 @@ func (a *api) putExchange(q *request) {
 	if !q.read(&x) {
 		return
 	}
-	args, err := wire.FromJSON(x.Arguments)
+	args, err := field.FromJSON(x.Arguments)
 	if err != nil {
 		fail(q.w, http.StatusBadRequest, "bad_request", err.Error())
 		return

@@ -6,7 +6,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/bridge/federation"
 	"github.com/polylog-mq/polylog/internal/bridge/link"
-	"github.com/polylog-mq/polylog/internal/protocol/amqp"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit"
 )
 
 // federationLinkInfo is the status of a federation link. Its URIs have no credentials.
@@ -67,7 +67,7 @@ func (a *api) federationLinksOf(q *request, down bool) []federationLinkInfo {
 	vhost := q.r.PathValue("vhost")
 	for _, s := range all {
 		if (vhost == "" || s.Vhost == vhost) && (!down || s.State == link.Terminated) && q.maySee(s.Vhost) {
-			x := describeFederationLink(amqp.NodeName(q.broker), &s)
+			x := describeFederationLink(rabbit.NodeName(q.broker), &s)
 			x.Channel = channels[x.Connection]
 			list = append(list, x)
 		}

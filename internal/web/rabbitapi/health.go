@@ -11,8 +11,8 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/ops"
-	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit"
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
@@ -53,7 +53,7 @@ func (a *api) checkAlarms(q *request) {
 	}
 	h, alarms := q.broker.Health(), []any{}
 	for _, resource := range h.Low() {
-		alarms = append(alarms, map[string]string{"node": amqp.NodeName(q.broker), "resource": resource})
+		alarms = append(alarms, map[string]string{"node": rabbit.NodeName(q.broker), "resource": resource})
 	}
 	q.unhealthy(why, map[string]any{"alarms": alarms})
 }
@@ -127,7 +127,7 @@ func (a *api) checkCertificates(q *request) {
 		if l.TLS && l.Expires.Before(soon) {
 			host, port := hostPort(l.Address)
 			expired = append(expired, map[string]any{
-				"node": amqp.NodeName(q.broker), "protocol": secured[l.Protocol], "interface": host, "port": port,
+				"node": rabbit.NodeName(q.broker), "protocol": secured[l.Protocol], "interface": host, "port": port,
 				"cert_expires_on": l.Expires.UTC().Format(time.RFC3339),
 			})
 		}

@@ -9,10 +9,11 @@ import (
 	"unicode/utf8"
 
 	"github.com/polylog-mq/polylog/internal/ops/definitions"
-	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/client"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
 )
 
 // properties are a message's AMQP properties in JSON.
@@ -33,21 +34,21 @@ type properties struct {
 	ClusterID       string                `json:"cluster_id,omitempty"`
 }
 
-func describeProperties(p *wire.Properties) properties {
+func describeProperties(p *field.Properties) properties {
 	j := properties{
 		ContentType: string(p.ContentType), ContentEncoding: string(p.ContentEncoding), DeliveryMode: p.DeliveryMode, Priority: p.Priority,
 		CorrelationID: string(p.CorrelationID), ReplyTo: string(p.ReplyTo), Expiration: string(p.Expiration), MessageID: string(p.MessageID),
 		Timestamp: p.Timestamp, Type: string(p.Type), UserID: string(p.UserID), AppID: string(p.AppID), ClusterID: string(p.ClusterID),
 	}
-	if p.Flags&wire.HasHeaders != 0 {
+	if p.Flags&field.HasHeaders != 0 {
 		j.Headers = definitions.ObjectOf(p.Headers)
 	}
 	return j
 }
 
 // wire converts the properties to AMQP. Empty ones are omitted.
-func (j *properties) wire() (wire.Properties, error) {
-	p := wire.Properties{DeliveryMode: j.DeliveryMode, Priority: j.Priority, Timestamp: j.Timestamp}
+func (j *properties) wire() (field.Properties, error) {
+	p := field.Properties{DeliveryMode: j.DeliveryMode, Priority: j.Priority, Timestamp: j.Timestamp}
 	var err error
 	set := func(there bool, flag uint16) {
 		if there {
@@ -59,27 +60,27 @@ func (j *properties) wire() (wire.Properties, error) {
 		flag  uint16
 		field *[]byte
 	}{
-		{j.ContentType, wire.HasContentType, &p.ContentType},
-		{j.ContentEncoding, wire.HasContentEncoding, &p.ContentEncoding},
-		{j.CorrelationID, wire.HasCorrelationID, &p.CorrelationID},
-		{j.ReplyTo, wire.HasReplyTo, &p.ReplyTo},
-		{j.Expiration, wire.HasExpiration, &p.Expiration},
-		{j.MessageID, wire.HasMessageID, &p.MessageID},
-		{j.Type, wire.HasType, &p.Type},
-		{j.UserID, wire.HasUserID, &p.UserID},
-		{j.AppID, wire.HasAppID, &p.AppID},
-		{j.ClusterID, wire.HasClusterID, &p.ClusterID},
+		{j.ContentType, field.HasContentType, &p.ContentType},
+		{j.ContentEncoding, field.HasContentEncoding, &p.ContentEncoding},
+		{j.CorrelationID, field.HasCorrelationID, &p.CorrelationID},
+		{j.ReplyTo, field.HasReplyTo, &p.ReplyTo},
+		{j.Expiration, field.HasExpiration, &p.Expiration},
+		{j.MessageID, field.HasMessageID, &p.MessageID},
+		{j.Type, field.HasType, &p.Type},
+		{j.UserID, field.HasUserID, &p.UserID},
+		{j.AppID, field.HasAppID, &p.AppID},
+		{j.ClusterID, field.HasClusterID, &p.ClusterID},
 	} {
 		*f.field = []byte(f.value)
 		err = errors.Join(err, short("a property", f.value))
 		set(f.value != "", f.flag)
 	}
-	set(j.DeliveryMode != 0, wire.HasDeliveryMode)
-	set(j.Priority != 0, wire.HasPriority)
-	set(j.Timestamp != 0, wire.HasTimestamp)
-	set(j.Headers != nil, wire.HasHeaders)
+	set(j.DeliveryMode != 0, field.HasDeliveryMode)
+	set(j.Priority != 0, field.HasPriority)
+	set(j.Timestamp != 0, field.HasTimestamp)
+	set(j.Headers != nil, field.HasHeaders)
 	var bad error
-	p.Headers, bad = wire.FromJSON(j.Headers)
+	p.Headers, bad = field.FromJSON(j.Headers)
 	return p, errors.Join(err, bad)
 }
 
@@ -173,7 +174,7 @@ func (a *api) getMessages(q *request) {
 		return
 	}
 	memory := listen.AnswerMemoryOf(q.r.Context())
-	if err := memory.Expect(amqp.MessageSize(queue)); err != nil {
+	if err := memory.Expect(rabbit.MessageSize(queue)); err != nil {
 		fail(q.w, http.StatusServiceUnavailable, "service_unavailable", err.Error())
 		return
 	}

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit"
 	"github.com/polylog-mq/polylog/internal/store"
 )
 
@@ -23,7 +23,7 @@ func processNow() process {
 
 // isHere reports whether the path names this node, and responds with 404 if not.
 func (q *request) isHere() bool {
-	here := q.r.PathValue("name") == amqp.NodeName(q.broker)
+	here := q.r.PathValue("name") == rabbit.NodeName(q.broker)
 	if !here {
 		q.notFound()
 	}
@@ -52,7 +52,7 @@ func (a *api) describeNode(q *request) map[string]any {
 		"sockets_total": listen.Clients().Limit(), "fd_total": listen.OpenFiles(),
 		"proc_total": maxProcesses, "net_ticktime": 0, "cluster_links": []any{}, "config_files": []any{}, "log_files": []any{}, "contexts": a.contexts(b),
 		"auth_mechanisms": mechanisms, "exchange_types": exchangeTypes(), "applications": a.applications(),
-		"name": amqp.NodeName(b), "type": "disc", "running": true, "being_drained": false, "partitions": []any{},
+		"name": rabbit.NodeName(b), "type": "disc", "running": true, "being_drained": false, "partitions": []any{},
 		"os_pid": strconv.Itoa(os.Getpid()), "uptime": time.Since(a.node.Started()).Milliseconds(), "processors": runtime.NumCPU(), "run_queue": 0,
 		"mem_alarm": h.Memory.Low, "mem_limit": h.Memory.Limit, "mem_calculation_strategy": "rss",
 		"gc_num": m.NumGC, "gc_bytes_reclaimed": m.TotalAlloc - m.HeapAlloc,

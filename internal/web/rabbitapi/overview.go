@@ -9,10 +9,11 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit"
 )
 
 // open describes the cluster's open AMQP connections.
-func (a *api) open(r *http.Request) []amqp.ConnectionInfo {
+func (a *api) open(r *http.Request) []rabbit.ConnectionInfo {
 	s := a.node.AMQP()
 	if s == nil {
 		return nil
@@ -58,7 +59,7 @@ func (a *api) overview(q *request) {
 	past := a.rates.of("", now)
 	q.answer(map[string]any{
 		"management_version": amqp.DefaultVersion, "rabbitmq_version": amqp.DefaultVersion,
-		"product_name": "Polylog", "product_version": a.node.Version(), "cluster_name": q.broker.Metadata.ClusterName(), "node": amqp.NodeName(q.broker),
+		"product_name": "Polylog", "product_version": a.node.Version(), "cluster_name": q.broker.Metadata.ClusterName(), "node": rabbit.NodeName(q.broker),
 		"erlang_version": "", "erlang_full_version": runtime.Version(), "rates_mode": "basic", "sample_retention_policies": retention,
 		"exchange_types": exchangeTypes(), "queue_totals": queueTotalsOf(totals, past.totals(ageOf(q.r, lengths))), "object_totals": objects, "message_stats": past.stats(firstMessage, messageNames, now, ageOf(q.r, messageRates)),
 		"churn_rates": past.stats(firstChurn, churnNames, now, ageOf(q.r, messageRates)),
@@ -83,7 +84,7 @@ func (a *api) contexts(b *broker.Broker) []webContext {
 	all := []webContext{}
 	for _, l := range a.listeners(b) {
 		if l.Protocol == "http" || l.Protocol == "https" {
-			all = append(all, webContext{amqp.NodeName(b), "Management API", "/api", l.Address, strconv.Itoa(l.Port)})
+			all = append(all, webContext{rabbit.NodeName(b), "Management API", "/api", l.Address, strconv.Itoa(l.Port)})
 		}
 	}
 	return all
@@ -125,7 +126,7 @@ func (a *api) listeners(b *broker.Broker) []listener {
 			l.Protocol = secured[l.Protocol]
 		}
 		host, port := hostPort(l.Address)
-		all = append(all, listener{amqp.NodeName(b), l.Protocol, host, port})
+		all = append(all, listener{rabbit.NodeName(b), l.Protocol, host, port})
 	}
 	return all
 }

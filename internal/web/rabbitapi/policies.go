@@ -5,7 +5,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/ops/definitions"
-	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
 )
 
 // policyInfo is a policy in requests and responses.
@@ -55,7 +55,7 @@ func (s policySet) put(_ *api, q *request) {
 		return
 	}
 	var created bool
-	definition, err := wire.FromJSON(p.Definition)
+	definition, err := field.FromJSON(p.Definition)
 	if err == nil {
 		policy := &apitypes.Policy{Pattern: p.Pattern, ApplyTo: cmp.Or(p.ApplyTo, "all"), Priority: p.Priority, Table: definition}
 		created, err = q.ops.AsAMQPClient(p.Vhost).PutPolicy(q.r.Context(), p.Name, s.operator, policy)

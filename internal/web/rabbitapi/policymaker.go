@@ -8,7 +8,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/policymaker"
-	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	routing "github.com/polylog-mq/polylog/internal/state/route"
 )
@@ -69,7 +69,7 @@ func (p *parameterInfo) checkHidden() error { return policymaker.CheckHidden(p.s
 
 // storedPolicy converts a policy. A definition that cannot be converted is left out, since it is refused later.
 func storedPolicy(p *policyInfo) *metadata.Policy {
-	definition, _ := wire.FromJSON(p.Definition)
+	definition, _ := field.FromJSON(p.Definition)
 	return &metadata.Policy{Tenant: p.Vhost, Name: p.Name, Pattern: p.Pattern, ApplyTo: cmp.Or(p.ApplyTo, routing.ToAll), Definition: routing.Table(definition)}
 }
 

@@ -14,8 +14,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/ops/definitions"
-	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
 )
 
 // queueState is a queue with its current state.
@@ -90,7 +91,7 @@ type replicas struct {
 // addFollowers adds the replicas other than the leader.
 func (r *replicas) addFollowers(p *shard.Partition) {
 	for _, id := range p.Replicas() {
-		if name := amqp.NameOfNode(id); name != r.Leader {
+		if name := rabbit.NameOfNode(id); name != r.Leader {
 			if r.Members = append(r.Members, name); !p.Offline(id) {
 				r.Online = append(r.Online, name)
 			}
@@ -105,7 +106,7 @@ func (a *api) showQueue(r *http.Request, b *broker.Broker, queue *queues.Queue) 
 	}
 	s := queue.Stats()
 	state := queueState{
-		Queue: info, Exclusive: exclusive, Type: typeOf(queue.Definition()), Node: amqp.NameOfNode(cmp.Or(queue.Partition().Leader(), b.NodeID())), State: "running",
+		Queue: info, Exclusive: exclusive, Type: typeOf(queue.Definition()), Node: rabbit.NameOfNode(cmp.Or(queue.Partition().Leader(), b.NodeID())), State: "running",
 		Bytes: s.Bytes, Consumers: s.Consumers, Scheduled: s.Scheduled,
 	}
 	if state.Type != "classic" {
@@ -132,11 +133,11 @@ func addPolicies(b *broker.Broker, queues []*queues.Queue, states []queueState) 
 			s := &states[i]
 			s.Effective = map[string]any{}
 			if p := user[i]; p != nil {
-				s.Policy, s.Effective = p.Name, definitions.ObjectOf(wire.Table(p.Definition))
+				s.Policy, s.Effective = p.Name, definitions.ObjectOf(field.Table(p.Definition))
 			}
 			if p := operator[i]; p != nil {
 				s.Operator = p.Name
-				s.limit(definitions.ObjectOf(wire.Table(p.Definition)))
+				s.limit(definitions.ObjectOf(field.Table(p.Definition)))
 			}
 		}
 		close(answered)
@@ -334,7 +335,7 @@ func (a *api) putQueue(q *request) {
 	if !q.read(&x) {
 		return
 	}
-	args, err := wire.FromJSON(x.Arguments)
+	args, err := field.FromJSON(x.Arguments)
 	if err != nil {
 		fail(q.w, http.StatusBadRequest, "bad_request", err.Error())
 		return

@@ -10,7 +10,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/ops"
-	"github.com/polylog-mq/polylog/internal/protocol/amqp"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/stats"
 )
 
 // queueTotals counts the messages in one or more queues. As in RabbitMQ, a queue that is down counts
@@ -82,26 +83,26 @@ func queueNumbers(s queues.QueueStats) numbers {
 }
 
 // messageNumbers returns the values for messageNames.
-func messageNumbers(c amqp.Counts) numbers {
+func messageNumbers(c stats.Counts) numbers {
 	return numbers{
 		c.Received, c.Confirmed, c.Returned, c.Dropped, c.DeliveredManual, c.DeliveredAuto, c.GotManual, c.GotAuto, c.GotNothing,
 		c.DeliveredManual + c.DeliveredAuto + c.GotManual + c.GotAuto, c.Redelivered, c.Acknowledged,
 	}
 }
 
-func trafficNumbers(c *amqp.ConnectionInfo) numbers {
+func trafficNumbers(c *rabbit.ConnectionInfo) numbers {
 	return numbers{c.Traffic.Received, c.Traffic.Sent}
 }
 
-func exchangeNumbers(c amqp.ExchangeCounts) numbers { return numbers{c.In, c.Out} }
+func exchangeNumbers(c rabbit.ExchangeCounts) numbers { return numbers{c.In, c.Out} }
 
 // vhostNumbers returns the values for totalNames and messageNames.
-func vhostNumbers(t queueTotals, c amqp.Counts) numbers {
+func vhostNumbers(t queueTotals, c stats.Counts) numbers {
 	return append(numbers{t.Messages, t.Ready, t.Unacked}, messageNumbers(c)...)
 }
 
 // serverNumbers returns the values for totalNames, messageNames, churnNames and nodeNames.
-func (s *sampler) serverNumbers(b *broker.Broker, t queueTotals, c amqp.Counts) numbers {
+func (s *sampler) serverNumbers(b *broker.Broker, t queueTotals, c stats.Counts) numbers {
 	n := append(numbers{t.Messages, t.Ready, t.Unacked}, messageNumbers(c)...)
 	created, deleted := b.Metadata.QueueChurn()
 	n = append(n, c.ConnectionsOpened, c.ConnectionsClosed, c.ChannelsOpened, c.ChannelsClosed, c.Declared, created, deleted)
@@ -249,7 +250,7 @@ func (s *sampler) tick(latest *ops.Sample) {
 	s.mu.Lock()
 	wanted := time.Since(s.peersRequested) <= watchTime
 	s.mu.Unlock()
-	var peers []amqp.ConnectionInfo
+	var peers []rabbit.ConnectionInfo
 	if server := s.node.AMQP(); wanted && server != nil {
 		ctx, cancel := context.WithTimeout(context.Background(), askTime)
 		peers = server.Connections(ctx)
@@ -264,7 +265,7 @@ func (s *sampler) tick(latest *ops.Sample) {
 	}
 }
 
-func (s *sampler) tickLocked(latest *ops.Sample, peers []amqp.ConnectionInfo) {
+func (s *sampler) tickLocked(latest *ops.Sample, peers []rabbit.ConnectionInfo) {
 	b, now := s.node.Broker(), latest.At
 	if b == nil || s.node.State() != ops.Serving || now.Sub(s.looked) > watchTime {
 		s.series, s.ticking = nil, false
@@ -321,25 +322,25 @@ func (s *sampler) tickLocked(latest *ops.Sample, peers []amqp.ConnectionInfo) {
 }
 
 // counts returns the AMQP server's counters, or zero if there is no AMQP server.
-func (s *sampler) counts() amqp.Counts {
+func (s *sampler) counts() stats.Counts {
 	if server := s.node.AMQP(); server != nil {
-		return server.Counts()
+		return server.Stats().Counts()
 	}
-	return amqp.Counts{}
+	return stats.Counts{}
 }
 
 // countsByVhost returns the AMQP server's counters by vhost, or nil if there is no AMQP server.
-func (s *sampler) countsByVhost() map[string]amqp.Counts {
+func (s *sampler) countsByVhost() map[string]stats.Counts {
 	if server := s.node.AMQP(); server != nil {
-		return server.CountsByVhost()
+		return server.Stats().ByVhost()
 	}
 	return nil
 }
 
 // exchange returns the AMQP server's message counters for an exchange.
-func (s *sampler) exchange(vhost, name string) amqp.ExchangeCounts {
+func (s *sampler) exchange(vhost, name string) rabbit.ExchangeCounts {
 	if server := s.node.AMQP(); server != nil {
 		return server.ExchangeCounts(vhost, name)
 	}
-	return amqp.ExchangeCounts{}
+	return rabbit.ExchangeCounts{}
 }

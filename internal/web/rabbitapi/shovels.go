@@ -8,7 +8,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/ops"
-	"github.com/polylog-mq/polylog/internal/protocol/amqp"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit"
 )
 
 // shovelInfo is a shovel's status. URIs have no credentials.
@@ -69,7 +69,7 @@ func (a *api) shovelsOf(q *request) []shovelInfo {
 	vhost, name := q.r.PathValue("vhost"), q.r.PathValue("name")
 	for _, s := range all.Status() {
 		if (vhost == "" || s.Vhost == vhost) && (name == "" || s.Name == name) && q.maySee(s.Vhost) {
-			list = append(list, describeShovel(amqp.NodeName(q.broker), &s))
+			list = append(list, describeShovel(rabbit.NodeName(q.broker), &s))
 		}
 	}
 	return list

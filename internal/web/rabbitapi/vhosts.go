@@ -10,7 +10,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/definitions"
-	"github.com/polylog-mq/polylog/internal/protocol/amqp"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit"
 )
 
 // vhostState is a vhost with its current state.
@@ -44,7 +44,7 @@ func (a *api) showVhosts(q *request, names []string) []vhostState {
 		changes := past.totals(ageOf(q.r, lengths))
 		v.queueRates, v.Stats = &changes, past.stats(firstMessage, messageNames, now, ageOf(q.r, messageRates))
 		v.Tracing = a.traced(name)
-		v.State = map[string]string{amqp.NodeName(q.broker): "running"}
+		v.State = map[string]string{rabbit.NodeName(q.broker): "running"}
 		list = append(list, v)
 	}
 	return list

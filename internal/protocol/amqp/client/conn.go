@@ -11,6 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
 )
 
 // Conn is a connection with one open channel. One goroutine at a time reads from
@@ -19,7 +20,7 @@ import (
 type Conn struct {
 	nc       net.Conn
 	frameMax uint32
-	server   wire.Table
+	server   field.Table
 
 	// Owned by the reader.
 	buf        []byte

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
 )
 
 // peer is the server's side of a connection, played by a test.
@@ -97,7 +98,7 @@ func TestContents(t *testing.T) {
 		var b []byte
 		for i, body := range bodies {
 			b = wire.AppendMethod(b, 1, &wire.BasicDeliver{DeliveryTag: uint64(i + 1), RoutingKey: []byte("key")})
-			b = wire.AppendContentHeader(b, 1, uint64(len(body)), &wire.Properties{Flags: wire.HasType, Type: []byte("type")})
+			b = wire.AppendContentHeader(b, 1, uint64(len(body)), &field.Properties{Flags: field.HasType, Type: []byte("type")})
 			b = wire.AppendBody(wire.AppendHeartbeat(b), 1, body, wire.MinFrameMax)
 		}
 		for ; len(b) > 1000; b = b[1000:] {
@@ -115,7 +116,7 @@ func TestContents(t *testing.T) {
 			t.Fatalf("message %d: %d bytes, %v, want %d", i, len(m.Body), err, len(want))
 		}
 		var d wire.BasicDeliver
-		var properties wire.Properties
+		var properties field.Properties
 		if d.Parse(args) != nil || d.DeliveryTag != uint64(i+1) || string(d.RoutingKey) != "key" {
 			t.Errorf("the method did not survive its content: %+v", d)
 		}

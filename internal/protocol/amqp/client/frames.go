@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
 )
 
 // Content is a message's properties and body. It is valid until the next read.
@@ -27,7 +28,7 @@ func (c *Conn) FrameMax() uint32 { return c.frameMax }
 func (c *Conn) Name() string { return c.nc.LocalAddr().String() + " -> " + c.nc.RemoteAddr().String() }
 
 // Server returns the server properties from connection.start.
-func (c *Conn) Server() wire.Table { return c.server }
+func (c *Conn) Server() field.Table { return c.server }
 
 // Send sends a method.
 func (c *Conn) Send(channel uint16, m wire.Method) { c.put(wire.AppendMethod(nil, channel, m)) }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
 )
 
 // The mechanisms that can be asked for in a URI.
@@ -36,7 +37,7 @@ type Login struct {
 func (l *Login) response(mechanism string) []byte {
 	switch mechanism {
 	case amqplain:
-		return wire.Table(nil).AppendString("LOGIN", l.User).AppendString("PASSWORD", l.Password)
+		return field.Table(nil).AppendString("LOGIN", l.User).AppendString("PASSWORD", l.Password)
 	case external:
 		return nil // the certificate identifies the user
 	case Inside:
@@ -56,11 +57,11 @@ func (l *Login) start(m *wire.ConnectionStart) (*wire.ConnectionStartOk, error) 
 	if i < 0 {
 		return nil, fmt.Errorf("the server offers the mechanisms %s, not %s", strings.Join(offered, ", "), strings.Join(wanted, ", "))
 	}
-	var can wire.Table
+	var can field.Table
 	for _, name := range []string{"authentication_failure_close", "basic.nack", "connection.blocked", "consumer_cancel_notify", "publisher_confirms"} {
 		can = can.AppendBool(name, true)
 	}
-	properties := wire.Table(nil).AppendString("product", "Polylog").AppendTable("capabilities", can)
+	properties := field.Table(nil).AppendString("product", "Polylog").AppendTable("capabilities", can)
 	if l.Name != "" {
 		properties = properties.AppendString("connection_name", l.Name)
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
 )
 
 // ErrNacked means that the server has not accepted a message, for example because a queue is full.
@@ -11,7 +12,7 @@ var ErrNacked = errors.New("the server has refused the message")
 
 // Publish publishes the first message of a channel, and waits until it is confirmed. For a
 // mandatory message, it reports whether any queue got it.
-func (c *Conn) Publish(m *wire.BasicPublish, p *wire.Properties, body []byte) (routed bool, err error) {
+func (c *Conn) Publish(m *wire.BasicPublish, p *field.Properties, body []byte) (routed bool, err error) {
 	if err := c.Call(&wire.ConfirmSelect{}, &wire.ConfirmSelectOk{}); err != nil {
 		return false, err
 	}

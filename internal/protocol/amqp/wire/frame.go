@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/polylog-mq/polylog/internal/lib/amqpdata"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
 )
 
 // ProtocolHeader is the first bytes that a client sends. The server replies with it to any
@@ -102,7 +103,7 @@ func AppendMethod(b []byte, channel uint16, m Method) []byte {
 }
 
 // AppendContentHeader appends the header frame of a content of class basic.
-func AppendContentHeader(b []byte, channel uint16, size uint64, p *Properties) []byte {
+func AppendContentHeader(b []byte, channel uint16, size uint64, p *field.Properties) []byte {
 	start := len(b)
 	b = beginContentHeader(b, channel, size)
 	return endFrame(p.AppendTo(b), start)

@@ -3,14 +3,17 @@ package wire
 import (
 	"bytes"
 	"testing"
+
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
 )
 
 // The parser never reads beyond its input, and accepted frames re-encode to the same bytes.
 func FuzzFrames(f *testing.F) {
+	raw := field.Table(nil).AppendInt("n", 1).AppendTable("t", field.Table(nil).AppendString("s", "text"))
 	f.Add(AppendHeartbeat(nil))
 	f.Add([]byte(ProtocolHeader))
 	f.Add(AppendMethod(nil, 1, &QueueDeclare{Queue: []byte("q"), Arguments: raw}))
-	p := Properties{Flags: HasHeaders | HasPriority, Headers: raw}
+	p := field.Properties{Flags: field.HasHeaders | field.HasPriority, Headers: raw}
 	f.Add(AppendBody(AppendContentHeader(nil, 1, 5, &p), 1, []byte("hello"), 0))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		for {
@@ -46,7 +49,7 @@ func content(t *testing.T, f Frame) {
 		}
 	case FrameHeader:
 		var h ContentHeader
-		var p Properties
+		var p field.Properties
 		if h.Parse(f.Payload) != nil || p.Parse(h.Properties) != nil {
 			return
 		}
@@ -55,31 +58,4 @@ func content(t *testing.T, f Frame) {
 		}
 	case FrameBody, FrameHeartbeat:
 	}
-}
-
-// FuzzTable: a valid table can be walked, normalized and copied, and stays
-// valid.
-func FuzzTable(f *testing.F) {
-	f.Add([]byte(raw))
-	f.Add([]byte{1, 'a', 'U', 0, 1})
-	f.Fuzz(func(t *testing.T, b []byte) {
-		tab := Table(b)
-		if !tab.Valid() {
-			return
-		}
-		if got := tab.Without(nil, "\x00no such name"); !bytes.Equal(got, tab) && !bytes.Contains(b, []byte("\x00no such name")) {
-			t.Fatalf("% x became % x", tab, got)
-		}
-		var rebuilt Table
-		for k, v := range tab.All() {
-			rebuilt = rebuilt.AppendValue(string(k), v)
-		}
-		if !bytes.Equal(rebuilt, tab) {
-			t.Fatalf("% x rebuilt is % x", tab, rebuilt)
-		}
-		tab.Normalize()
-		if !tab.Valid() {
-			t.Fatalf("% x is not valid once normalized", tab)
-		}
-	})
 }

@@ -7,6 +7,4 @@ const (
 	// frameSlack is by how many bytes a frame may exceed the agreed size:
 	// clients disagree on whether the agreement includes the frame's overhead.
 	frameSlack = Overhead
-	// maxDepth bounds the nesting of tables and arrays.
-	maxDepth = 64
 )

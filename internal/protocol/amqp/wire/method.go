@@ -138,3 +138,5 @@ func Parse(m Method, args []byte) error {
 	m.walk(&c)
 	return end(&c, m.ID())
 }
+
+type coder = amqpdata.Coder

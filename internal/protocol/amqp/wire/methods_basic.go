@@ -1,6 +1,9 @@
 package wire
 
-import "github.com/polylog-mq/polylog/internal/lib/amqpdata"
+import (
+	"github.com/polylog-mq/polylog/internal/lib/amqpdata"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
+)
 
 // BasicQos is basic.qos.
 type BasicQos struct {
@@ -31,7 +34,7 @@ type BasicConsume struct {
 	Ticket                            uint16
 	Queue, ConsumerTag                []byte
 	NoLocal, NoAck, Exclusive, NoWait bool
-	Arguments                         Table
+	Arguments                         field.Table
 }
 
 // ID returns the method's id.

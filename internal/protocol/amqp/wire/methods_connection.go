@@ -1,11 +1,14 @@
 package wire
 
-import "github.com/polylog-mq/polylog/internal/lib/amqpdata"
+import (
+	"github.com/polylog-mq/polylog/internal/lib/amqpdata"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
+)
 
 // ConnectionStart is connection.start.
 type ConnectionStart struct {
 	VersionMajor, VersionMinor uint8
-	ServerProperties           Table
+	ServerProperties           field.Table
 	Mechanisms, Locales        []byte
 }
 
@@ -22,7 +25,7 @@ func (m *ConnectionStart) walk(c *coder) {
 
 // ConnectionStartOk is connection.start-ok.
 type ConnectionStartOk struct {
-	ClientProperties Table
+	ClientProperties field.Table
 	Mechanism        []byte
 	Response         []byte
 	Locale           []byte

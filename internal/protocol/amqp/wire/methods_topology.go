@@ -1,13 +1,16 @@
 package wire
 
-import "github.com/polylog-mq/polylog/internal/lib/amqpdata"
+import (
+	"github.com/polylog-mq/polylog/internal/lib/amqpdata"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
+)
 
 // ExchangeDeclare is exchange.declare.
 type ExchangeDeclare struct {
 	Ticket                                         uint16
 	Exchange, Type                                 []byte
 	Passive, Durable, AutoDelete, Internal, NoWait bool
-	Arguments                                      Table
+	Arguments                                      field.Table
 }
 
 // ID returns the method's id.
@@ -58,7 +61,7 @@ type ExchangeBind struct {
 	Ticket                          uint16
 	Destination, Source, RoutingKey []byte
 	NoWait                          bool
-	Arguments                       Table
+	Arguments                       field.Table
 }
 
 // ID returns the method's id.
@@ -86,7 +89,7 @@ type ExchangeUnbind struct {
 	Ticket                          uint16
 	Destination, Source, RoutingKey []byte
 	NoWait                          bool
-	Arguments                       Table
+	Arguments                       field.Table
 }
 
 // ID returns the method's id.
@@ -114,7 +117,7 @@ type QueueDeclare struct {
 	Ticket                                          uint16
 	Queue                                           []byte
 	Passive, Durable, Exclusive, AutoDelete, NoWait bool
-	Arguments                                       Table
+	Arguments                                       field.Table
 }
 
 // ID returns the method's id.
@@ -147,7 +150,7 @@ type QueueBind struct {
 	Ticket                      uint16
 	Queue, Exchange, RoutingKey []byte
 	NoWait                      bool
-	Arguments                   Table
+	Arguments                   field.Table
 }
 
 // ID returns the method's id.
@@ -230,7 +233,7 @@ func (m *QueueDeleteOk) walk(c *coder) {
 type QueueUnbind struct {
 	Ticket                      uint16
 	Queue, Exchange, RoutingKey []byte
-	Arguments                   Table
+	Arguments                   field.Table
 }
 
 // ID returns the method's id.

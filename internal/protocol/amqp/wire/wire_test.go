@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
 )
 
 func TestFrames(t *testing.T) {
@@ -87,8 +89,8 @@ func fill(m Method) {
 		case reflect.Uint8, reflect.Uint16, reflect.Uint32, reflect.Uint64:
 			f.SetUint(uint64(i + 1))
 		case reflect.Slice:
-			if f.Type() == reflect.TypeFor[Table]() {
-				f.SetBytes(Table(nil).AppendString("key", "value"))
+			if f.Type() == reflect.TypeFor[field.Table]() {
+				f.SetBytes(field.Table(nil).AppendString("key", "value"))
 			} else {
 				f.SetBytes([]byte(v.Type().Field(i).Name))
 			}
@@ -141,7 +143,7 @@ func TestMethodsOnTheWire(t *testing.T) {
 		want string
 	}{
 		{
-			&QueueDeclare{Queue: []byte("q"), Durable: true, NoWait: true, Arguments: Table(nil).AppendInt("x", 1)},
+			&QueueDeclare{Queue: []byte("q"), Durable: true, NoWait: true, Arguments: field.Table(nil).AppendInt("x", 1)},
 			"0032000a" + "0000" + "0171" + "12" + "0000000b" + "0178" + "6c" + "0000000000000001",
 		},
 		{&ExchangeUnbindOk{}, "00280033"},
@@ -170,7 +172,7 @@ func TestNamesAreUTF8(t *testing.T) {
 }
 
 func TestContentHeader(t *testing.T) {
-	p := Properties{Flags: HasContentType | HasPriority, ContentType: []byte("text/plain"), Priority: 9}
+	p := field.Properties{Flags: field.HasContentType | field.HasPriority, ContentType: []byte("text/plain"), Priority: 9}
 	b := p.AppendTo(nil)
 	raw := AppendRawContentHeader(nil, 1, 77, b)
 	if want := AppendContentHeader(nil, 1, 77, &p); !bytes.Equal(raw, want) {
@@ -187,7 +189,7 @@ func TestContentHeader(t *testing.T) {
 
 // Decoding a publish or an ack, and encoding a delivery, do not allocate.
 func TestHotPathsAllocateNothing(t *testing.T) {
-	props := Properties{Flags: HasHeaders | HasDeliveryMode, DeliveryMode: 2, Headers: Table(nil).AppendInt("n", 1)}
+	props := field.Properties{Flags: field.HasHeaders | field.HasDeliveryMode, DeliveryMode: 2, Headers: field.Table(nil).AppendInt("n", 1)}
 	in := AppendMethod(nil, 1, &BasicPublish{Exchange: []byte("e"), RoutingKey: []byte("k")})
 	in = AppendContentHeader(in, 1, 5, &props)
 	in = AppendBody(in, 1, []byte("hello"), 0)

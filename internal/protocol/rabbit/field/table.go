@@ -315,3 +315,42 @@ type Array []byte
 
 // Append appends an element.
 func (a Array) Append(v Value) Array { return v.append(a) }
+
+// TypeName returns RabbitMQ's name for a field type tag.
+func TypeName(tag byte) string {
+	switch tag {
+	case TagBool:
+		return "bool"
+	case TagInt8:
+		return "byte"
+	case TagUint8:
+		return "unsignedbyte"
+	case TagInt16:
+		return "short"
+	case TagUint16:
+		return "unsignedshort"
+	case TagInt32:
+		return "signedint"
+	case TagUint32:
+		return "unsignedint"
+	case TagInt64, TagInt64Old:
+		return "long"
+	case TagFloat:
+		return "float"
+	case TagDouble:
+		return "double"
+	case TagDecimal:
+		return "decimal"
+	case TagString:
+		return "longstr"
+	case TagBytes:
+		return "binary"
+	case TagArray:
+		return "array"
+	case TagTimestamp:
+		return "timestamp"
+	case TagTable:
+		return "table"
+	}
+	return "void"
+}

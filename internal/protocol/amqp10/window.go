@@ -1,0 +1,131 @@
+package amqp10
+
+import (
+	"encoding/binary"
+	"slices"
+
+	"github.com/polylog-mq/polylog/internal/lib/budget"
+	"github.com/polylog-mq/polylog/internal/protocol/amqp10/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit"
+)
+
+// window is a session's output state. The client's window counts frames, so it can close within a
+// message. The rest of that one message waits here, and later ones wait in their links.
+//
+// Invariant: len(rest) > 0 implies frames = 0.
+type window struct {
+	nextOutgoing uint32 // the id of the next transfer frame
+	nextDelivery uint32 // the id of the next message
+	frames       uint32 // how many more the client accepts
+
+	rest    []byte             // encoded frames
+	memory  budget.Reservation // for rest
+	restOf  *link
+	after   *wire.Flow // of that link, which must follow rest
+	stalled []*link    // to resume when the window opens, in the order in which they met it
+}
+
+// Ready implements rabbit.LinkProtocol.
+func (l *link) Ready() bool {
+	s := l.session
+	if s.frames == 0 && !l.stalled {
+		l.stalled, s.stalled = true, append(s.stalled, l)
+	}
+	return s.frames > 0
+}
+
+// AppendCredit implements rabbit.LinkProtocol.
+func (l *link) AppendCredit(b []byte, c rabbit.Credit) []byte {
+	m := &wire.Flow{
+		Handle: wire.Some(l.handle), DeliveryCount: wire.Some(c.Count), LinkCredit: wire.Some(c.Credit), Available: wire.Some(c.Available), Drain: c.Drain,
+	}
+	if l.session.restOf == l {
+		l.session.after = m
+		return b
+	}
+	return l.session.appendFlow(b, m)
+}
+
+// appendMessage appends the next delivery, whose payload is the concatenation of parts. The link is Ready.
+func (l *link) appendMessage(b []byte, settled bool, parts ...[]byte) []byte {
+	s, left := l.session, 0
+	for _, p := range parts {
+		left += len(p)
+	}
+	binary.BigEndian.PutUint32(l.tag[:], s.nextDelivery)
+	m := wire.Transfer{Handle: l.handle, DeliveryID: wire.Some(s.nextDelivery), DeliveryTag: l.tag[:], MessageFormat: wire.Some[uint32](0), Settled: settled}
+	s.nextDelivery++
+	for to := &b; left > 0; {
+		if s.frames > 0 {
+			s.frames--
+			s.nextOutgoing++
+		} else {
+			to = &s.rest
+		}
+		var n int
+		*to, n = m.AppendHead(slices.Grow(*to, left), s.channel, left, s.conn.maxFrame)
+		left -= n
+		for i := 0; n > 0; i++ {
+			k := min(n, len(parts[i]))
+			*to, parts[i], n = append(*to, parts[i][:k]...), parts[i][k:], n-k
+		}
+	}
+	if len(s.rest) > 0 {
+		s.restOf = l
+		s.memory.Resize(cap(s.rest))
+		s.conn.Answers().Park()
+	}
+	return b
+}
+
+// setWindow takes the client's window, which starts at the frame id next, and sends the frames that
+// have waited for it. It returns the links that can continue.
+func (s *session) setWindow(next, size uint32, echo bool) (resumed []*link) {
+	s.conn.Send(func(b []byte) []byte {
+		s.frames = size - min(size, s.nextOutgoing-next)
+		for ; s.frames > 0 && len(s.rest) > 0; s.frames-- {
+			n := binary.BigEndian.Uint32(s.rest)
+			b, s.rest = append(b, s.rest[:n]...), s.rest[n:]
+			s.nextOutgoing++
+		}
+		if s.restOf != nil && len(s.rest) == 0 {
+			if s.after != nil {
+				b = s.appendFlow(b, s.after)
+			}
+			s.dropRest()
+		}
+		if s.frames > 0 {
+			resumed, s.stalled = s.stalled, nil
+		}
+		for _, l := range resumed {
+			l.stalled = false
+		}
+		if echo {
+			b = s.appendFlow(b, &wire.Flow{})
+		}
+		return b
+	})
+	if len(resumed) > 1 { // the first may fill the window again, so another is first each time
+		resumed = append(resumed[1:], resumed[0])
+	}
+	return resumed
+}
+
+// forget removes a link from the output state.
+func (s *session) forget(l *link) {
+	s.conn.Send(func(b []byte) []byte {
+		if s.restOf == l {
+			s.dropRest()
+		}
+		if l.stalled {
+			s.stalled = slices.DeleteFunc(s.stalled, func(x *link) bool { return x == l })
+		}
+		return b
+	})
+}
+
+func (s *session) dropRest() {
+	s.rest, s.restOf, s.after = nil, nil, nil
+	s.memory.Release()
+	s.conn.Answers().Unpark(0)
+}

@@ -1,0 +1,577 @@
+package rabbit
+
+import (
+	"errors"
+	"io"
+	"net"
+	"os"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/protocol/listen"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/refusal"
+)
+
+// newConn creates the connection for a socket.
+func (s *Server) newConn(nc net.Conn, speak func(*Client) Protocol) *conn {
+	c := &conn{
+		nc: nc, server: s, since: s.opts.Clock.Now(), wakeReader: make(chan struct{}, 1), aborted: make(chan struct{}), finished: make(chan struct{}),
+	}
+	c.client = newClient(s, nc.RemoteAddr().String(), isLoopback(nc.RemoteAddr()))
+	c.client.certificate, c.client.inProcess = listen.Certificate(nc), isInProcess(nc.RemoteAddr())
+	if s.opts.RequireLogin && !c.client.inProcess {
+		c.client.principal = listen.AsRemote(c.client.principal)
+	}
+	c.client.waitForAlarm, c.client.wakeReader, c.client.connName = c.waitForAlarm, c.interruptRead, c.name
+	c.client.out.wakeWriter, c.client.startHeartbeats, c.client.aborted = c.wakeWriter, c.startHeartbeats, c.aborted
+	c.client.hungUp = func() bool { return listen.AwaitHungUp(nc) }
+	c.client.gone = func() bool { return listen.HungUp(nc) }
+	c.client.out.startWriter, c.client.disconnect = c.startWriter, c.disconnect
+	if in, ok := nc.(*pipeConn); ok {
+		c.client.principal.Host = in.host
+		if in.nested {
+			c.client.memory.Nest()
+		}
+	}
+	c.beat = time.AfterFunc(time.Hour, c.heartbeat)
+	c.beat.Stop()
+	if c.socket = listen.NewSocket(nc); c.socket != nil {
+		c.client.flush = c.Flush
+		a := s.flushers.Assign()
+		c.client.out.scheduleFlush = func() { a.Add(c) }
+		c.client.run.Watch(s.poller, c.socket, c.handlePolled)
+	}
+	c.client.awaitAccepting = func() bool { return c.pause() == nil && c.client.phase == Running }
+	c.resume = func() { signal(c.wakeReader) }
+	c.client.Speak(speak(c.client))
+	return c
+}
+
+// conn is one connection: a socket with a goroutine that reads it, and another that
+// writes while there is something to write.
+type conn struct {
+	nc      net.Conn
+	server  *Server
+	client  *Client
+	since   time.Time
+	once    sync.Once // for Abort
+	aborted chan struct{}
+	ending  atomic.Bool // the reader is done: the writer empties the outbox and ends
+
+	// The following fields belong to whichever goroutine reads the socket: the connection's own
+	// goroutine or the shared poller.
+	buf        []byte
+	start, end int    // bounds of the unparsed bytes in buf
+	idle       int    // reads in a row that needed little of the buffer
+	resume     func() // given to the broker when it asks for a pause
+	wakeReader chan struct{}
+	deadline   time.Time // read deadline; zero: none
+	silent     bool      // nothing was received since the deadline was last set
+	shutdownBy time.Time // during shutdown, the deadline for closing the connection
+
+	// Traffic counters of the reader and the writer.
+	received, reads int64
+	sent, writes    atomic.Int64
+	armed           time.Time // the deadline last set on the socket; valid if c.hasArmed
+	armedAt         int64     // value of c.reads when c.armed was set
+	hasArmed        bool
+
+	// Writer state.
+	writer   atomic.Bool   // a writer is running, or has exited permanently
+	finished chan struct{} // closed after the last write
+
+	// Heartbeat state.
+	beat         *time.Timer
+	beatInterval time.Duration
+	beatFrame    []byte
+	idleWrites   int64 // the value that c.writes will have at the next heartbeat check if the connection stays idle
+
+	socket        *listen.Socket // for non-blocking writes; nil if writes must go through nc
+	writing       sync.Mutex     // guards the following, and the order of what is written
+	spare         []byte
+	unwritten     []byte    // bytes that Flush could not write
+	writeDeadline time.Time // the write deadline
+	writerDone    bool      // the writer has ended
+}
+
+var errAborted = errors.New("the connection was aborted")
+
+// Serve runs the connection to its end.
+func (c *conn) Serve() {
+	err := c.readLoop()
+	c.logEnd("reading", err)
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		c.disconnect() // the writer may be blocked on the dead peer
+	}
+	c.beat.Stop()
+	c.ending.Store(true)
+	c.wakeWriter()
+	<-c.finished
+	c.client.run.Close()
+	c.client.end() // release the client's resources before lingering
+	c.linger(errors.Is(err, ErrClosed) && c.client.phase != Closing && c.client.phase != Greeting)
+	c.Abort()
+}
+
+// linger lets the client read the final output, which closing a socket with unread input could
+// discard. If the client said goodbye, the server waits for the client to close
+// the socket: some clients report a failure if the server closes it first.
+func (c *conn) linger(closed bool) {
+	t, ok := c.nc.(interface{ CloseWrite() error }) // TCP, or TLS over it
+	if !ok || !closed && t.CloseWrite() != nil || c.nc.SetReadDeadline(time.Now().Add(c.server.times.linger)) != nil {
+		return
+	}
+	_, _ = io.Copy(io.Discard, c.nc)
+}
+
+// logEnd logs why a connection ended, unless the cause is routine.
+func (c *conn) logEnd(doing string, err error) {
+	var f *refusal.Error
+	switch {
+	case err == nil, errors.Is(err, errAborted), errors.Is(err, ErrClosed), errors.Is(err, net.ErrClosed),
+		errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF),
+		errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE):
+	case errors.Is(err, os.ErrDeadlineExceeded) && doing == "reading":
+		c.client.log().Info("closing a connection that has gone silent", "client", c.client.address)
+	case errors.Is(err, os.ErrDeadlineExceeded):
+		c.client.log().Info("disconnecting a client that is too slow", "client", c.client.address)
+	case errors.As(err, &f):
+		c.client.log().Info("refusing a client", "client", c.client.address, "error", err)
+	default:
+		c.client.log().Info("closing a connection", "client", c.client.address, "while", doing, "error", err)
+	}
+}
+
+// Abort ends the connection now. Any goroutine may call it.
+func (c *conn) Abort() {
+	c.once.Do(func() {
+		_ = c.nc.Close()
+		c.client.out.close()
+		c.client.memory.Close()
+		close(c.aborted)
+		c.wakeWriter()
+		signal(c.wakeReader)
+	})
+}
+
+// disconnect is Abort for a client that has stopped sending or reading.
+func (c *conn) disconnect() {
+	listen.Reset(c.nc)
+	c.Abort()
+}
+
+// Drain makes the reader close the connection after handling the input already in
+// transit. Otherwise publishes without confirms would be lost.
+func (c *conn) Drain() {
+	c.client.Post(func() { c.shutdownBy = time.Now().Add(shutdownReadTime) })
+}
+
+// sendShutdown tells the client that the server shuts down.
+func (c *conn) sendShutdown() {
+	c.shutdownBy = time.Time{}
+	c.client.ForceClose("broker forced connection closure with reason 'shutdown'")
+}
+
+// readAtShutdown reads remaining input during shutdown, and closes the connection once the
+// client pauses or the deadline passes.
+func (c *conn) readAtShutdown(need int) error {
+	began := time.Now()
+	if began.After(c.shutdownBy) {
+		c.sendShutdown()
+		return nil
+	}
+	if err := c.prepareBuffer(need); err != nil {
+		return err
+	}
+	c.hasArmed = false
+	if err := c.setReadDeadline(began.Add(shutdownQuietTime)); err != nil {
+		return err
+	}
+	n, err := c.fill()
+	switch {
+	case n > 0:
+		return nil
+	case !errors.Is(err, os.ErrDeadlineExceeded):
+		return err
+	case time.Since(began) >= shutdownQuietTime: // otherwise interruptRead interrupted the read
+		c.sendShutdown()
+	}
+	return nil
+}
+
+// interruptRead interrupts the current or next read.
+func (c *conn) interruptRead() {
+	_ = c.nc.SetReadDeadline(time.Unix(1, 0))
+	signal(c.wakeReader)
+}
+
+// readLoop handles the client's frames until the connection ends or fails.
+func (c *conn) readLoop() error {
+	c.deadline = time.Now().Add(c.server.times.handshake)
+	for was := c.client.phase; ; {
+		n, need, err := c.client.feed(c.buf[c.start:c.end])
+		c.start += n
+		c.client.endBurst()
+		switch {
+		case errors.Is(err, ErrSilent):
+			return c.delayRefusal(err)
+		case err != nil:
+			return err
+		}
+		c.client.runPosted()
+		if err := c.pause(); err != nil {
+			return err
+		}
+		if q := c.client.laggingQueue(); q != nil {
+			c.yieldToConsumers(q.Behind)
+		}
+		switch p := c.client.phase; {
+		case p == Running && !c.silent:
+			c.extendDeadline()
+		case p != was && p == Closing:
+			c.deadline = time.Now().Add(c.server.times.close)
+		}
+		if was = c.client.phase; c.client.abort {
+			return errAborted
+		}
+		switch {
+		case !c.shutdownBy.IsZero():
+			err = c.readAtShutdown(need)
+		case c.lendable():
+			err = c.lend()
+		default:
+			err = c.read(need)
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+// extendDeadline restarts the time for which the client may be silent.
+func (c *conn) extendDeadline() {
+	c.deadline = time.Time{}
+	if t := c.client.silence; t > 0 {
+		c.deadline = time.Now().Add(t)
+	}
+}
+
+// lend hands the socket to the poller and blocks until this goroutine must read again.
+// An error ends the connection.
+func (c *conn) lend() error {
+	select {
+	case <-c.wakeReader: // discard a stale signal
+	default:
+	}
+	if c.client.runPosted() {
+		return nil
+	}
+	var late <-chan time.Time
+	if !c.deadline.IsZero() {
+		left := time.Until(c.deadline)
+		if left <= 0 {
+			return os.ErrDeadlineExceeded
+		}
+		t := time.NewTimer(left)
+		defer t.Stop()
+		late = t.C
+	}
+	c.buf, c.start, c.end = nil, 0, 0
+	c.client.resizeBuffer(0)
+	if c.writing.TryLock() { // do not wait: the writer may be stuck until the client's input is read
+		c.spare = c.client.out.recycle(nil, true)
+		c.writing.Unlock()
+	}
+	c.silent, c.client.deferred = true, false
+	// c.wakeReader signals that functions were posted to the reader. When the read deadline's
+	// timer fires, the connection has timed out only if handlePolled has not extended the
+	// deadline since the timer was set.
+	if left := c.client.run.Lend(c.aborted, c.wakeReader, late); len(left) > 0 {
+		c.buf = make([]byte, max(minReadBuffer, len(left)))
+		c.end = copy(c.buf, left)
+		c.client.resizeBuffer(len(c.buf))
+	}
+	c.client.runPosted() // report errors before handling later frames
+	return nil
+}
+
+// read waits for more bytes. need is how long the next frame is, 0 if that is
+// not known yet.
+func (c *conn) read(need int) error {
+	if err := c.prepareBuffer(need); err != nil {
+		return err
+	}
+	deadline := c.deadline
+	if c.client.run.KeepsSocket() && c.quiescent() || c.hasSpareBuffer(need) {
+		if rest := time.Now().Add(c.server.times.idle); deadline.IsZero() || rest.Before(deadline) {
+			deadline = rest
+		}
+	}
+	if err := c.setReadDeadline(deadline); err != nil {
+		return err
+	}
+	if c.client.runPosted() {
+		return nil // setReadDeadline may have overwritten interruptRead's deadline
+	}
+	n, err := c.fill()
+	c.silent = n == 0
+	c.client.run.Read(n)
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		// Interrupted by interruptRead, an earlier deadline or the idle timeout.
+		c.hasArmed = false
+		if c.reads == c.armedAt+1 {
+			c.client.run.Idle()
+		}
+		if c.client.runPosted() || c.deadline.IsZero() || time.Now().Before(c.deadline) {
+			return nil
+		}
+	}
+	if n > 0 {
+		c.client.runPosted() // functions posted before these frames arrived must run first
+		return nil
+	}
+	return err
+}
+
+// fill reads from the socket into buf, with one read.
+func (c *conn) fill() (n int, err error) {
+	switch s, requests := c.client, &c.client.memory.Requests; {
+	case c.end > 0 || s.assembling > 0:
+		requests.BeginTransfer()
+		n, err = c.nc.Read(c.buf[c.end:])
+		requests.EndTransfer(n)
+	case s.uncommitted > 0:
+		requests.Park()
+		n, err = c.nc.Read(c.buf[c.end:])
+		requests.Unpark(n)
+	default:
+		n, err = c.nc.Read(c.buf[c.end:])
+		requests.Moved(n)
+	}
+	c.end += n
+	c.received += int64(n)
+	c.reads++
+	return n, err
+}
+
+// setReadDeadline ensures that the read times out no later than deadline. An earlier deadline is
+// kept and the read retried, which is cheaper than setting one for every read.
+func (c *conn) setReadDeadline(deadline time.Time) error {
+	if c.hasArmed && (deadline.IsZero() || !c.armed.IsZero() && !c.armed.After(deadline)) {
+		return nil
+	}
+	c.hasArmed, c.armed, c.armedAt = true, deadline, c.reads
+	return c.nc.SetReadDeadline(deadline)
+}
+
+// delayRefusal keeps a client that failed to log in waiting before the connection
+// ends, so that guessing is slow.
+func (c *conn) delayRefusal(err error) error {
+	t := time.NewTimer(c.server.times.refusal)
+	defer t.Stop()
+	select {
+	case <-t.C:
+	case <-c.aborted:
+	}
+	return err
+}
+
+// accepting reports whether the broker lets this connection continue; if not, it calls c.resume later.
+// Back-pressure holds only a connection that has just published, so consumers keep their speed.
+func (c *conn) accepting() bool {
+	s := c.client
+	s.submitted = s.submitted && !c.server.opts.Broker.Accepting(c.resume)
+	return !s.submitted
+}
+
+// pause waits while the broker or this connection has too many publishes in flight.
+func (c *conn) pause() error {
+	for c.client.overLimit() || !c.accepting() {
+		if c.client.overLimit() {
+			c.client.notifyBelowLimit(c.resume)
+		}
+		select {
+		case <-c.wakeReader:
+		case <-c.aborted:
+			return errAborted
+		}
+		c.silent = false
+		c.client.runPosted()
+		if c.client.phase == Closing {
+			return nil
+		}
+	}
+	return nil
+}
+
+// yieldToConsumers pauses the publisher briefly while consumers lag.
+func (c *conn) yieldToConsumers(behind func() bool) {
+	t := time.NewTimer(yieldStep)
+	defer t.Stop()
+	for range yieldSteps {
+		select {
+		case <-t.C:
+		case <-c.aborted:
+			return
+		}
+		if !behind() {
+			return
+		}
+		t.Reset(yieldStep)
+	}
+}
+
+// waitForAlarm waits a moment for a resource alarm to clear. It returns false when the
+// connection is to end.
+func (c *conn) waitForAlarm() bool {
+	t := time.NewTimer(c.server.times.alarmPoll)
+	defer t.Stop()
+	select {
+	case <-t.C:
+	case <-c.aborted:
+	}
+	select {
+	case <-c.aborted:
+		return false
+	default:
+		if c.client.runPosted(); !c.shutdownBy.IsZero() {
+			c.sendShutdown() // input in transit could not be stored anyway
+		}
+		return c.client.phase == Running
+	}
+}
+
+// The writer goroutine drains the outbox. It starts on demand and stays for a while,
+// since starting a goroutine costs more than waking one; idle connections have none.
+
+// wakeWriter wakes the writer, or starts one. Any goroutine may call it.
+func (c *conn) wakeWriter() {
+	signal(c.client.out.wake)
+	c.startWriter()
+}
+
+func (c *conn) startWriter() {
+	if !c.writer.Load() && c.writer.CompareAndSwap(false, true) {
+		go c.runWriter()
+	}
+}
+
+func (c *conn) runWriter() {
+	idle, err := c.writeLoop()
+	if idle {
+		c.client.creditMemory.release() // the next grant of credit starts a new writer
+		return
+	}
+	c.writing.Lock()
+	c.writerDone = true
+	c.writing.Unlock()
+	if err != nil {
+		c.logEnd("writing", err)
+		if errors.Is(err, os.ErrDeadlineExceeded) {
+			listen.Reset(c.nc)
+		}
+		c.Abort()
+	}
+	close(c.finished)
+}
+
+// writeLoop writes the outbox until the reader has ended and the outbox is empty. After an idle
+// period it returns early, with true as its first result.
+func (c *conn) writeLoop() (idle bool, err error) {
+	tick := time.NewTicker(c.server.times.idle)
+	defer tick.Stop()
+	out, worked := c.client.out, true
+	for {
+		last := c.ending.Load()
+		some, err := c.writeAll(out)
+		if err != nil {
+			return false, err
+		}
+		c.client.grantCredit()
+		switch {
+		case some:
+			worked = true
+		case last:
+			return false, nil
+		default:
+			select {
+			case <-out.wake:
+			case <-tick.C:
+				if c.releaseOutput(!worked); !worked && c.writerMayExit() {
+					return true, nil
+				}
+				worked = false
+			}
+		}
+		select {
+		case <-c.aborted:
+			return false, errAborted
+		default:
+		}
+	}
+}
+
+// writerMayExit reports whether the idle writer may exit. It must stay if it was signalled
+// concurrently.
+func (c *conn) writerMayExit() bool {
+	c.writer.Store(false)
+	select {
+	case <-c.client.out.wake:
+		return !c.writer.CompareAndSwap(false, true) // unless a new writer has started
+	default:
+		return true
+	}
+}
+
+// writeAll writes all pending output, and reports whether there was any.
+func (c *conn) writeAll(out *outbox) (some bool, err error) {
+	c.writing.Lock()
+	defer c.writing.Unlock()
+	if some = len(c.unwritten) > 0; some {
+		if err := c.write(c.unwritten); err != nil {
+			return true, err
+		}
+		c.unwritten = c.unwritten[:0]
+	}
+	b := out.take(c.spare)
+	c.spare = nil
+	err = c.write(b)
+	c.spare = out.recycle(b, false)
+	return some || len(b) > 0, err
+}
+
+// write writes b in chunks of at most maxWrite bytes.
+func (c *conn) write(b []byte) error {
+	for len(b) > 0 {
+		part := b[:min(len(b), maxWrite)]
+		if err := c.extendWriteDeadline(); err != nil {
+			return err
+		}
+		c.client.memory.Answers.BeginTransfer()
+		n, err := c.nc.Write(part)
+		if c.client.memory.Answers.EndTransfer(n); err != nil {
+			return err
+		}
+		c.written(len(part))
+		b = b[len(part):]
+	}
+	return nil
+}
+
+// written counts a write of n bytes.
+func (c *conn) written(n int) {
+	c.sent.Add(int64(n))
+	c.writes.Add(1)
+}
+
+// extendWriteDeadline keeps the write deadline between one and two write timeouts away.
+func (c *conn) extendWriteDeadline() error {
+	now, limit := time.Now(), c.server.times.write
+	if c.writeDeadline.Sub(now) >= limit {
+		return nil
+	}
+	c.writeDeadline = now.Add(2 * limit)
+	return c.nc.SetWriteDeadline(c.writeDeadline)
+}

@@ -1,0 +1,117 @@
+package rabbit
+
+import (
+	"errors"
+
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/refusal"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/stats"
+)
+
+// settling collects a burst's settlements, one list per outcome.
+type settling [settleOutcomes][]queues.LeaseID
+
+const settleOutcomes = 4
+
+// add records a lease's outcome.
+func (s *settling) add(v queues.Outcome, l queues.LeaseID) { s[v] = append(s[v], l) }
+
+// flushSettles submits the settlements. If results is nil, acks are not awaited, since no reply
+// confirms them. Otherwise results has the error of each outcome once AwaitPending has returned.
+func (ch *Channel) flushSettles(results *[settleOutcomes]error) {
+	for v := range ch.settling {
+		leases := ch.settling[v]
+		if len(leases) == 0 {
+			continue
+		}
+		ch.settling[v] = leases[:0]
+		if queues.Outcome(v) == queues.Accept && results == nil {
+			ch.server.opts.Broker.Queues.Settle(ch.leaseSession(), queues.Accept, leases, nil)
+			continue
+		}
+		if queues.Outcome(v) != queues.Accept {
+			for _, l := range leases {
+				ch.mayDeadLetter(l.Partition)
+			}
+		}
+		done := ch.settleDone
+		if results != nil {
+			done = func(err error) {
+				results[v] = err
+				ch.finish(0)
+			}
+		}
+		ch.begin(0)
+		ch.server.opts.Broker.Queues.Settle(ch.leaseSession(), queues.Outcome(v), leases, done)
+	}
+}
+
+// settleDone receives the result of a settlement. Errors are only logged: at worst the record
+// is redelivered.
+func (s *Client) settleDone(err error) {
+	if err != nil && !errors.Is(err, broker.ErrClosed) {
+		s.log().Warn("settling deliveries", "client", s.address, "error", err)
+	}
+	s.finish(0)
+}
+
+// Settle applies an outcome to one delivery tag, or to all tags up to that one. In a
+// transaction the settlement is deferred until the commit, except for the requeue that
+// basic.recover causes, as in RabbitMQ.
+func (ch *Channel) Settle(tag uint64, multiple bool, v queues.Outcome) error {
+	waits := ch.tx != nil && v != queues.Release
+	ch.mu.Lock()
+	defer ch.mu.Unlock()
+	var stream *queues.Queue
+	ok := ch.unacked.take(tag, multiple, func(tag uint64, d delivery) {
+		if v != queues.Accept && d.consumer != nil && d.consumer.stream != nil {
+			stream = d.consumer.queue
+			return
+		}
+		if waits {
+			ch.tx.settle(tag, d, v)
+			return
+		}
+		ch.settledLocked(d, v)
+	})
+	if !ok {
+		return refusal.New(refusal.PreconditionFailed, "unknown delivery tag %d", tag)
+	}
+	if stream != nil {
+		return unsupportedForStreams("basic.nack and basic.reject", stream)
+	}
+	if waits {
+		return ch.tx.check()
+	}
+	ch.releaseHeldLocked()
+	ch.touch()
+	return nil
+}
+
+// settledLocked records a delivery's outcome and frees its prefetch slot.
+func (ch *Channel) settledLocked(d delivery, v queues.Outcome) {
+	if v == queues.Accept {
+		ch.counts.Count(stats.Acknowledged)
+	}
+	if d.consumer == nil || d.consumer.stream == nil {
+		ch.settling.add(v, d.lease)
+	}
+	if c := d.consumer; c != nil {
+		c.countLocked(-1)
+		ch.counted--
+		c.requestCreditLocked()
+	}
+}
+
+// SettleAnnotated is Settle for one delivery of a link, whose message keeps the annotations.
+func (ch *Channel) SettleAnnotated(tag uint64, v queues.Outcome, annotations []byte) {
+	ch.flushSettles(nil)
+	ch.mu.Lock()
+	defer ch.mu.Unlock()
+	ch.unacked.take(tag, false, func(_ uint64, d delivery) {
+		ch.mayDeadLetter(d.lease.Partition)
+		ch.begin(0)
+		ch.Broker().Queues.SettleAnnotated(ch.leases, v, d.lease, annotations, ch.settleDone)
+	})
+}
