@@ -59,7 +59,7 @@ func writeConnections(w io.Writer, connections []apitypes.Connection, wide bool)
 		if wide {
 			cells = append(cells, x.State, ifAMQP(x.Received), ifAMQP(x.Sent), x.Software)
 		}
-		cells = append(cells, x.Protocol+yes("+tls", x.TLS), x.Node)
+		cells = append(cells, x.Protocol+yes("1.0", x.ProtocolVersion == "AMQP 1-0")+yes("+tls", x.TLS), x.Node)
 		if racks {
 			cells = append(cells, x.Rack, yes(strconv.FormatInt(x.CrossRack, 10), x.Rack != ""))
 		}

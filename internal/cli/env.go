@@ -87,5 +87,8 @@ func variables(listeners map[string]string, host string) (all []variable) {
 	if http := at("http"); http != "" {
 		all = append(all, variable{"POLYLOG_HTTP", "http://" + http})
 	}
+	if amqp := at("amqp"); amqp != "" { // some clients of AMQP 1.0 would take a path for an address
+		all = append(all, variable{"AMQP10_URL", "amqp://guest:guest@" + amqp})
+	}
 	return all
 }

@@ -19,6 +19,7 @@ func TestVariables(t *testing.T) {
 		{"SCHEMA_REGISTRY_URL", "http://broker.example:8081"},
 		{"KSQL_URL", "http://127.0.0.1:8088"},
 		{"POLYLOG_HTTP", "http://broker.example:15672"},
+		{"AMQP10_URL", "amqp://guest:guest@broker.example:5672"},
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("%v, want %v", got, want)

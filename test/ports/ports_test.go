@@ -146,6 +146,9 @@ func TestClientsOfAnotherProtocol(t *testing.T) {
 	defer cancel()
 	for p, s := range ports {
 		for _, c := range slices.Concat(clients, clients) {
+			if c.protocol == "AMQP 1.0" && p.expected == "AMQP 0-9-1" {
+				continue // both share the port
+			}
 			err := c.connect(ctx, p.dial)
 			if c.protocol == p.expected {
 				if err != nil {

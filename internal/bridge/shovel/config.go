@@ -74,7 +74,7 @@ func Parse(name string, value []byte) (*Config, error) {
 	}
 	for _, protocol := range []string{"src-protocol", "dest-protocol"} {
 		if v, there := fields[protocol]; there && v != "amqp091" {
-			return nil, fmt.Errorf("%s should be amqp091, actually was %s: AMQP 1.0 is not supported", protocol, link.Show(v))
+			return nil, fmt.Errorf("%s should be amqp091, actually was %s: AMQP 1.0 is not supported in shovels", protocol, link.Show(v))
 		}
 		delete(fields, protocol)
 	}

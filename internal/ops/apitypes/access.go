@@ -38,6 +38,8 @@ type Connection struct {
 	// The remaining fields are set only for AMQP.
 	Vhost    string `json:"vhost" yaml:"vhost"`
 	Channels int    `json:"channels" yaml:"channels"`
+	// ProtocolVersion is in RabbitMQ's spelling, such as "AMQP 0-9-1" or "AMQP 1-0".
+	ProtocolVersion string `json:"protocol_version,omitempty" yaml:"protocol_version,omitempty"`
 	// GivenName is the client property connection_name.
 	GivenName  string      `json:"user_provided_name,omitempty" yaml:"user_provided_name,omitempty"`
 	Received   int64       `json:"recv_oct" yaml:"recv_oct"` // bytes from the client

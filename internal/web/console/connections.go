@@ -50,7 +50,7 @@ func connections(q *request) (*view, error) {
 	}
 	var all []*connectionRow
 	for i := range list {
-		all = append(all, newConnectionRow(&list[i], cmp.Or(titles[list[i].Protocol], list[i].Protocol)))
+		all = append(all, newConnectionRow(&list[i], cmp.Or(list[i].ProtocolVersion, titles[list[i].Protocol], list[i].Protocol)))
 	}
 	for _, l := range q.c.node.Listening() {
 		p.Ports = append(p.Ports, portOf(l))

@@ -216,3 +216,17 @@ func writeSizes(s *scrape, c *stats.Counts) {
 	s.family(histogram, "rabbitmq_"+sizesName, sizesHelp)
 	s.buckets("rabbitmq_"+sizesName, max(uint64(c.Received), sum), float64(c.ReceivedBytes), below)
 }
+
+// writeRabbitProtocols tells the protocols apart that the families rabbitmq_global_* add up.
+func writeRabbitProtocols(s *scrape) {
+	connections, published, delivered := map[string]float64{"amqp091": 0}, map[string]float64{"amqp091": 0}, map[string]float64{"amqp091": 0}
+	if x := s.node.AMQP(); x != nil {
+		for name, c := range x.Stats().ByProtocol() {
+			connections[name], published[name] = float64(c.Connections), float64(c.Received)
+			delivered[name] = float64(c.DeliveredManual + c.DeliveredAuto + c.GotManual + c.GotAuto)
+		}
+	}
+	s.by(gauge, "polylog_rabbit_connections", "Open connections of RabbitMQ's protocols, such as amqp091 and amqp10.", "protocol", connections)
+	s.by(counter, "polylog_rabbit_published_total", "Messages published with RabbitMQ's protocols.", "protocol", published)
+	s.by(counter, "polylog_rabbit_delivered_total", "Messages delivered with RabbitMQ's protocols.", "protocol", delivered)
+}

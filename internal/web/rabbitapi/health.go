@@ -159,6 +159,7 @@ func (a *api) checkPort(q *request) {
 // protocolNames maps alternative protocol names to the canonical ones.
 var protocolNames = map[string]string{
 	"amqp091": "amqp", "amqp0.9.1": "amqp", "amqp-0-9-1": "amqp", "amqps": "amqp/ssl", "amqp/tls": "amqp/ssl", "http/ssl": "https",
+	"amqp10": "amqp", "amqp1.0": "amqp", "amqp-1.0": "amqp",
 }
 
 func (a *api) checkProtocol(q *request) {
