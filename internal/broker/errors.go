@@ -128,6 +128,8 @@ var (
 	ErrLeaseLost = queues.ErrLeaseLost
 	// ErrTooLong: the lease would exceed its maximum total duration.
 	ErrTooLong = queues.ErrTooLong
+	// ErrAnnotationsFull: an outcome was applied without its annotations, for which the shard has no room.
+	ErrAnnotationsFull = queues.ErrAnnotationsFull
 	// ErrRejected: a queue is full and refuses the publish. AMQP: basic.nack. Kafka: POLICY_VIOLATION.
 	ErrRejected = shard.ErrRejected
 

@@ -34,7 +34,7 @@ func (h *harness) rest() map[record.Offset]bool {
 		if g, ok := h.d.Assign(w, Found{Offset: w.From}, c); ok {
 			given[w.From] = g.Redelivered
 		}
-		h.commit()
+		h.commit(maxItems)
 	}
 	return given
 }

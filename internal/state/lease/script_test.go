@@ -90,7 +90,13 @@ func (h *harness) run(w []string) string {
 	case "discard":
 		return h.discard(w[1:])
 	case "commit":
-		return h.commit()
+		return h.commit(int(number(w, "items", 1<<20)))
+	case "refuse":
+		h.d.Refused(new(h.d.Take(1 << 20)))
+	case "annotate":
+		return h.annotate(w)
+	case "annotations":
+		return h.annotations()
 	case "restart":
 		h.open()
 	case "stop":
@@ -225,6 +231,9 @@ func (h *harness) deliver(most int) string {
 		if g.Attempts > 0 {
 			fmt.Fprintf(&out, " attempts=%d", g.Attempts)
 		}
+		if a := h.d.Annotations(o); len(a) > 0 {
+			fmt.Fprintf(&out, " annotations=%s", a)
+		}
 		out.WriteString("\n")
 		h.leases[fmt.Sprint(g.Consumer.User, o)] = g.Lease
 		most--
@@ -259,8 +268,8 @@ func (h *harness) expire(w []string) string {
 }
 
 // commit logs what the dispatcher has decided.
-func (h *harness) commit() string {
-	c := h.d.Take(1 << 20)
+func (h *harness) commit(items int) string {
+	c := h.d.Take(items)
 	decoded, err := Decode((&Report{Changes: []Change{c}, WithReasons: h.s.Accounting()}).AppendTo(nil))
 	if err != nil {
 		h.t.Fatal(err)

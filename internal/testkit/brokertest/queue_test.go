@@ -93,7 +93,7 @@ func (w *worker) deliver(ds []queues.Delivery) {
 		if d.Redelivered {
 			v += "*"
 		}
-		w.got = append(w.got, v)
+		w.got = append(w.got, v+annotationsOf(d))
 		w.leases = append(w.leases, d.Lease)
 	}
 }

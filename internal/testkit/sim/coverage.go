@@ -54,6 +54,7 @@ type Coverage struct {
 	Discarded                        int // times that a partition was seen with records discarded ahead of its log
 	Views                            int // bounds that any node has told
 	Delivered, Lent, Cancelled       int // queue messages
+	Drained, Annotated               int // drains of credit; deliveries with annotations
 	Shared                           int // deliveries to the share group
 	Messages, Lost                   int
 	Forwarded                        int // messages between brokers and between managers
@@ -167,14 +168,21 @@ func (c *Coverage) counters() []counter {
 		{"rejoins", &c.Rejoins, 0, 0},
 		{"replicas dropped", &c.Drops, 0, 0},
 		{"views", &c.Views, 0, 0},
-		{"delivered", &c.Delivered, 50, 50},
-		{"lent", &c.Lent, 5, 5},
-		{"shared", &c.Shared, 20, 20},
-		{"cancelled", &c.Cancelled, 0.1, 0.1},
 		{"messages", &c.Messages, 0, 5000},
 		{"messages lost", &c.Lost, 0, 100},
 		{"forwarded", &c.Forwarded, 0, 100},
-	}, c.tierCounters(), c.connectorCounters())
+	}, c.queueCounters(), c.tierCounters(), c.connectorCounters())
+}
+
+func (c *Coverage) queueCounters() []counter {
+	return []counter{
+		{"delivered", &c.Delivered, 50, 50},
+		{"lent", &c.Lent, 5, 5},
+		{"credit drains", &c.Drained, 2, 2},
+		{"annotated", &c.Annotated, 1, 1},
+		{"shared", &c.Shared, 20, 20},
+		{"cancelled", &c.Cancelled, 0.1, 0.1},
+	}
 }
 
 func (c *Coverage) tierCounters() []counter {

@@ -111,6 +111,9 @@ type message struct {
 	// may have a stale delivery count and delay.
 	returned   int
 	returnedAt record.Term
+	// annotatedBy is the latest lease whose annotations were confirmed, at the latest in term annotatedAt.
+	annotatedBy queues.LeaseID
+	annotatedAt record.Term
 	// m.hurried is when a client asked for immediate delivery.
 	hurried time.Duration
 	// m.cancelling is set once a client has asked to cancel the message, and m.cancelled once
@@ -126,12 +129,13 @@ type ownership struct {
 	// o.receive is the number of the receive request that got the message. It is 0 for a
 	// consumer, whose ownership may end with a leader change. o.until is the earliest time at
 	// which the lease can expire.
-	receive int
-	until   time.Duration
-	at      *process // the consumer's process; the ownership ends when it stops
-	since   time.Duration
-	logged  time.Duration // world.logged at the delivery
-	over    bool          // the worker has sent an outcome, or is gone
+	receive   int
+	until     time.Duration
+	at        *process // the consumer's process; the ownership ends when it stops
+	since     time.Duration
+	logged    time.Duration // world.logged at the delivery
+	over      bool          // the worker has sent an outcome, or is gone
+	annotated bool          // the outcome had annotations
 }
 
 // lasts reports whether a leader of term t must still treat the message as in flight with this
@@ -231,6 +235,7 @@ func (h *queueHistory) deliveredTo(who string, d *queues.Delivery, receive int, 
 	o := &ownership{id: id, lease: d.Lease, receive: receive, until: until, logged: h.w.logged()}
 	h.verifyOwners(who, m, o, d.Redelivered)
 	h.verifyOrder(who, m, d, receive)
+	h.verifyAnnotations(who, id, d)
 	if m.delivered == 0 && m.unanswered != nil {
 		offset := d.Record.Offset
 		h.w.after(time.Second, func() { h.verifyAnswered(id, offset) })

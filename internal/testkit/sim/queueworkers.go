@@ -150,7 +150,7 @@ type worker struct {
 
 	p        *process // the process that it consumes from, or nil
 	session  *queues.Session
-	consumer *queues.Consumer
+	consumer *link
 	asking   bool
 	held     []*ownership
 	under    int
@@ -159,6 +159,9 @@ type worker struct {
 	stuck int
 	// k.widened is the session that has already been granted finalCredit.
 	widened *queues.Session
+	// turns counts the calls of k.drain, and drains holds the process of each unfinished drain.
+	turns  int
+	drains map[*link]*process
 }
 
 // finalCredit is the extra credit that a worker grants once the faults are healed.
@@ -168,7 +171,11 @@ const finalCredit = 28
 // the run, while they settle later messages.
 const stuckEvery = 40
 
-func (k *worker) begin()  { k.w.after(around(k.w.clients, k.w.o.Pace), k.tick) }
+func (k *worker) begin() {
+	k.drains = map[*link]*process{}
+	k.w.after(around(k.w.clients, k.w.o.Pace), k.tick)
+}
+
 func (k *worker) finish() { k.ending = true }
 
 // busy reports unfinished work until the queue is empty.
@@ -179,6 +186,8 @@ func (k *worker) busy() string {
 		return "nobody leads the queue"
 	case n.damaged: // a damaged node cannot deliver unreadable records
 		return ""
+	case k.awaitsDrain():
+		return k.name + " waits for the end of a drain"
 	}
 	q := n.broker.Queue("", k.queue.name)
 	if q == nil {
@@ -210,6 +219,7 @@ func (k *worker) tick() {
 		k.p.run(func() { session.Close(nil) })
 		k.leave()
 	default:
+		k.drain()
 		k.settle()
 	}
 }
@@ -244,9 +254,11 @@ func (k *worker) consume() {
 				k.leave()
 			}
 		}
+		l := &link{credit: 4}
 		q.Consume(&queues.ConsumerSpec{
-			Session: s, Credit: 4, Cancelled: func(error) { gone() },
+			Session: s, Credit: int32(l.credit), Cancelled: func(error) { gone() },
 			Deliver: func(ds []queues.Delivery) {
+				k.useCredit(l, len(ds))
 				for i := range ds {
 					if p.over() || k.session != s {
 						return
@@ -261,7 +273,7 @@ func (k *worker) consume() {
 			if err != nil {
 				gone()
 			} else if k.session == s {
-				k.consumer = c
+				l.Consumer, k.consumer = c, l
 			}
 			reply(func() { k.asking = false })
 		})
@@ -286,7 +298,7 @@ func (k *worker) takeSome() (some []*ownership) {
 	}
 	if more := len(stuck) - k.stuck; more > 0 && !k.p.over() {
 		c := k.consumer
-		k.p.run(func() { c.Grant(int32(more)) })
+		k.p.run(func() { c.grant(more) })
 		k.stuck = len(stuck)
 	}
 	if len(free) == 0 {
@@ -320,7 +332,7 @@ func (k *worker) settle() {
 			reply(func() { k.under-- })
 			return
 		}
-		b.Queues.Settle(session, v, ids, func(err error) {
+		k.sendOutcome(b, session, v, some, ids, func(err error) {
 			reply(func() {
 				k.under--
 				k.w.note("%s: outcome %d on %d messages from %d on: %v", k.name, v, len(some), some[0].id, err)
@@ -334,7 +346,7 @@ func (k *worker) settle() {
 		if k.ending && k.widened != session { // extra credit, so that the backlog drains without round trips
 			credit, k.widened = credit+finalCredit, session
 		}
-		consumer.Grant(int32(credit))
+		consumer.grant(credit)
 	}, func() { k.under-- })
 }
 
@@ -368,6 +380,9 @@ func (h *queueHistory) confirmed(v queues.Outcome, some []*ownership, asked time
 	for _, o := range some {
 		m := &h.messages[o.id]
 		term := max(o.lease.Term, h.w.leadingTerm(m.queue)) // a later leader may have adopted the lease
+		if o.annotated && o.lease.Compare(m.annotatedBy) > 0 {
+			m.annotatedBy, m.annotatedAt = o.lease, max(m.annotatedAt, term)
+		}
 		switch v {
 		case queues.Accept:
 			if o.receive > 0 && !m.queue.settings.Grouped && h.w.logged() >= o.until {

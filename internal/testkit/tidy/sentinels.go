@@ -46,7 +46,7 @@ var answered = []struct {
 		{"internal/broker", "ErrTooManyFilters ErrTooManyTags", "they wrap ErrPolicy"},
 		{"internal/broker", "ErrFIFOQueue", "it wraps ErrInvalidArgument"},
 		{"internal/broker", "ErrChanged", "Kafka does not change protocol attributes"},
-		{"internal/broker", "ErrConsumerTimeout ErrExclusive ErrLeaseLost ErrLeaseOver ErrNotEmpty ErrNotQueue ErrNotScheduled ErrSettled ErrTooLong", "Kafka does not consume from queues"},
+		{"internal/broker", "ErrAnnotationsFull ErrConsumerTimeout ErrExclusive ErrLeaseLost ErrLeaseOver ErrNotEmpty ErrNotQueue ErrNotScheduled ErrSettled ErrTooLong", "Kafka does not consume from queues"},
 	}},
 	{"internal/protocol/amqp", []exception{
 		{"internal/broker/coordinator", "ErrRecoveryPending", "only the operator's recovery of a shard receives it"},
@@ -84,6 +84,7 @@ var answered = []struct {
 		{"internal/state/route", "ErrStale ErrUnknownBinding", "AMQP alters no binding in place"},
 		{"internal/broker", "ErrChanged", "AMQP stores no protocol attributes"},
 		{"internal/broker", "ErrLeaseLost ErrLeaseOver ErrNotScheduled ErrSettled ErrTooLong", "leases by time and scheduled messages have no method in AMQP"},
+		{"internal/broker", "ErrAnnotationsFull", "AMQP 0-9-1 cannot annotate a message"},
 	}},
 	{"internal/ops", []exception{
 		{"internal/broker", "ErrFIFOQueue", "it wraps ErrInvalidArgument"},
@@ -117,7 +118,7 @@ var answered = []struct {
 		{"internal/state/route", "ErrInternal ErrMalformedTable ErrTooMany", "publishing errors, or wrapped in the broker's ErrInvalidArgument and ErrPolicy"},
 		{"internal/state/lease", "", "the broker wraps them or has an error of its own"},
 		{"internal/broker", "ErrDiskFull ErrMemoryLow ErrStorage", "the default status 503 is correct"},
-		{"internal/broker", "ErrConsumerTimeout ErrLeaseLost ErrLeaseOver ErrSettled ErrTooLong ErrUnknownTopicID", "only consumers and Kafka topic requests get them"},
+		{"internal/broker", "ErrAnnotationsFull ErrConsumerTimeout ErrLeaseLost ErrLeaseOver ErrSettled ErrTooLong ErrUnknownTopicID", "only consumers and Kafka topic requests get them"},
 	}},
 }
 
