@@ -325,6 +325,16 @@ func TestStrictQueueAsksWhetherItLeads(t *testing.T) {
 	c.want(t, "with fresh proof", "a")
 }
 
+// A strict queue that has stopped at maxPendingBytes continues without any request of its consumer.
+func TestStrictQueueContinuesAfterPendingDeliveries(t *testing.T) {
+	f, q := lead(t, func(s *QueueSettings) { s.SingleActive = true })
+	c := f.consume(q, -1)
+	f.put(slices.Repeat([]string{strings.Repeat("x", maxPendingBytes/8)}, 10)...)
+	if f.commit(); len(c.got) != 10 {
+		t.Errorf("%d of 10 records were delivered", len(c.got))
+	}
+}
+
 // defineElsewhere lets the other shard apply the creation of the dead-letter queue.
 func (f *fakeShard) defineElsewhere() {
 	settings, err := topic.NewSettings(nil)

@@ -144,15 +144,19 @@ func holdMessages(n *Node) (release func()) {
 }
 
 func TestCreditDrainWhileTheLeaderDies(t *testing.T) {
-	for _, at := range []record.NodeID{1, 3, 5} { // one of the followers becomes the leader
+	for _, at := range []record.NodeID{3, 5} {
 		c := newReplicatedQueue(t)
 		w := c.worker(at)
+		idle := []*worker{c.worker(1), c.worker(3)} // one of their nodes becomes the leader
 		c.publish("a", "b")
 		holdMessages(c.nodes[2])
+		idle[0].beginDrain(0)
+		idle[1].beginDrain(0)
 		w.beginDrain(5)
 		w.wantSilence("while the answer is in transit")
 		c.nodes[2].Halt()
 		want(t, "from the next leader", w.awaitDrain(), "a* b* |")
+		want(t, "without credit", idle[0].awaitDrain()+idle[1].awaitDrain(), "||")
 		c.publish("c")
 		w.wantSilence("after the drain")
 		want(t, "the next drain", w.drain(1), "c |")
