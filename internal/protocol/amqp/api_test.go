@@ -10,9 +10,6 @@ import (
 	"testing"
 
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
-	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
-	"github.com/polylog-mq/polylog/internal/protocol/rabbit/refusal"
-	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
 var rewrite = flag.Bool("rewrite", false, "rewrite the generated parts of docs/reference/amqp.md")
@@ -38,90 +35,22 @@ func TestTableIsSound(t *testing.T) {
 	}
 }
 
-// forbid refuses one action on one type of resource.
-type forbid permission
-
-func (f forbid) Authorize(_ access.Principal, a access.Action, r access.Resource) error {
-	if a == f.action && r.Type == f.on {
-		return access.ErrDenied
-	}
-	return nil
-}
-
-// A method is refused if the user lacks any permission that the method's row lists, and the
-// server checks no other permission.
-func TestPermissions(t *testing.T) {
-	b := openBroker(t)
-	name := []byte("q")
-	dead := field.Table(nil).AppendString("x-dead-letter-exchange", "d")
-	alternate := field.Table(nil).AppendString("alternate-exchange", "d")
-	examples := map[wire.ID][]wire.Method{
-		wire.IDExchangeDeclare: {&wire.ExchangeDeclare{Exchange: name, Type: []byte("fanout"), Arguments: alternate}, &wire.ExchangeDeclare{Exchange: name, Passive: true}},
-		wire.IDExchangeDelete:  {&wire.ExchangeDelete{Exchange: name}},
-		wire.IDExchangeBind:    {&wire.ExchangeBind{Source: name, Destination: name}},
-		wire.IDExchangeUnbind:  {&wire.ExchangeUnbind{Source: name, Destination: name}},
-		wire.IDQueueDeclare:    {&wire.QueueDeclare{Queue: name, Arguments: dead}, &wire.QueueDeclare{Queue: name, Passive: true}},
-		wire.IDQueueBind:       {&wire.QueueBind{Queue: name, Exchange: name}},
-		wire.IDQueueUnbind:     {&wire.QueueUnbind{Queue: name, Exchange: name}},
-		wire.IDQueuePurge:      {&wire.QueuePurge{Queue: name}},
-		wire.IDQueueDelete:     {&wire.QueueDelete{Queue: name}},
-		wire.IDBasicConsume:    {&wire.BasicConsume{Queue: name}},
-		wire.IDBasicGet:        {&wire.BasicGet{Queue: name}},
-		wire.IDBasicPublish:    {&wire.BasicPublish{Exchange: []byte("none")}},
-	}
-	for i := range methods {
-		r := &methods[i]
-		for a := access.Produce; a <= access.Replay; a++ {
-			for _, on := range []access.Type{access.Topic, access.Exchange} {
-				refused := false
-				for _, m := range examples[r.id] {
-					p := open(t, server(t, b, forbid{a, on}))
-					p.channel(1)
-					p.raw(append(wire.AppendMethod(nil, 1, m), contentOf(m)...))
-					f, ok := p.next(false)
-					if id, args, _ := wire.SplitMethod(f.Payload); ok && id == wire.IDChannelClose {
-						var c wire.ChannelClose
-						if err := wire.Parse(&c, args); err != nil {
-							t.Fatal(err)
-						}
-						refused = refused || c.ReplyCode == uint16(refusal.AccessRefused) && bytes.Contains(c.ReplyText, []byte("refused for user 'guest'"))
-					}
-				}
-				if want := slices.Contains(r.needs, permission{a, on}); refused != want {
-					t.Errorf("%s without %s %s: refused is %v", r.id, a, on, refused)
-				}
-			}
-		}
-	}
-}
-
-func contentOf(m wire.Method) []byte {
-	if m.ID() != wire.IDBasicPublish {
-		return nil
-	}
-	return wire.AppendContentHeader(nil, 1, 0, &field.Properties{})
-}
-
 const matrixFile = "../../../docs/reference/amqp.md"
 
-// TestSupportMatrix compares the tables in the documentation with those in the code. Run with
-// -rewrite to update them.
+// TestSupportMatrix compares the table in the documentation with the one in the code. Run with
+// -rewrite to update it. Package rabbit's TestPermissions holds the handlers to that table.
 func TestSupportMatrix(t *testing.T) {
 	doc, err := os.ReadFile(matrixFile)
 	if err != nil {
 		t.Fatal(err)
 	}
-	out := doc
-	for _, part := range []struct{ file, want string }{{"api.go", matrix()}, {"arguments.go", argumentTable()}} {
-		begin := fmt.Sprintf("<!-- generated from internal/protocol/amqp/%s: begin -->\n", part.file)
-		end := fmt.Sprintf("<!-- generated from internal/protocol/amqp/%s: end -->\n", part.file)
-		head, rest, ok1 := bytes.Cut(out, []byte(begin))
-		_, tail, ok2 := bytes.Cut(rest, []byte(end))
-		if !ok1 || !ok2 {
-			t.Fatalf("%s has lost the marks around its part from %s", matrixFile, part.file)
-		}
-		out = slices.Concat(head, []byte(begin), []byte(part.want), []byte(end), tail)
+	const begin, end = "<!-- generated from internal/protocol/amqp/api.go: begin -->\n", "<!-- generated from internal/protocol/amqp/api.go: end -->\n"
+	head, rest, ok1 := bytes.Cut(doc, []byte(begin))
+	_, tail, ok2 := bytes.Cut(rest, []byte(end))
+	if !ok1 || !ok2 {
+		t.Fatalf("%s has lost the marks around its table of methods", matrixFile)
 	}
+	out := slices.Concat(head, []byte(begin+matrix()+end), tail)
 	if bytes.Equal(out, doc) {
 		return
 	}
@@ -142,15 +71,6 @@ func matrix() string {
 			needs = append(needs, fmt.Sprintf("%s %s", p.action, strings.Replace(p.on.String(), "topic", "queue", 1)))
 		}
 		fmt.Fprintf(&b, "| %d, %d | %s | %s |\n", r.id.Class(), r.id.Number(), r.id, strings.Join(needs, ", "))
-	}
-	return b.String() + "\n"
-}
-
-func argumentTable() string {
-	var b strings.Builder
-	b.WriteString("\n| Argument | Values | Meaning |\n|---|---|---|\n")
-	for _, a := range arguments {
-		fmt.Fprintf(&b, "| `%s` | %s | %s |\n", a.name, a.values, a.means)
 	}
 	return b.String() + "\n"
 }

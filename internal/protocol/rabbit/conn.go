@@ -15,7 +15,8 @@ import (
 )
 
 // newConn creates the connection for a socket.
-func (s *Server) newConn(nc net.Conn, speak func(*Client) Protocol) *conn {
+func (l *Listener) newConn(nc net.Conn) *conn {
+	s := l.server
 	c := &conn{
 		nc: nc, server: s, since: s.opts.Clock.Now(), wakeReader: make(chan struct{}, 1), aborted: make(chan struct{}), finished: make(chan struct{}),
 	}
@@ -45,7 +46,7 @@ func (s *Server) newConn(nc net.Conn, speak func(*Client) Protocol) *conn {
 	}
 	c.client.awaitAccepting = func() bool { return c.pause() == nil && c.client.phase == Running }
 	c.resume = func() { signal(c.wakeReader) }
-	c.client.Speak(speak(c.client))
+	c.client.Speak(l.speak(c.client))
 	return c
 }
 

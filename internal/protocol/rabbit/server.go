@@ -116,12 +116,14 @@ func (s *Server) Stats() *stats.Registry { return s.stats }
 // Listener serves the connections of one protocol. All methods may be called from any goroutine.
 type Listener struct {
 	server *Server
+	speak  func(*Client) Protocol
 	gate   *listen.Gate[*conn]
 }
 
 // NewListener returns a listener whose connections start with the Protocol that speak returns.
 func (s *Server) NewListener(log *slog.Logger, speak func(*Client) Protocol) *Listener {
-	l := &Listener{server: s, gate: listen.New(listen.Clients(), log, func(nc net.Conn) *conn { return s.newConn(nc, speak) })}
+	l := &Listener{server: s, speak: speak}
+	l.gate = listen.New(listen.Clients(), log, l.newConn)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.listeners = append(s.listeners, l)

@@ -79,7 +79,7 @@ func TestOneMechanicalName(t *testing.T) {
 	}
 	special := map[string]string{
 		"kafka.listen": "127.0.0.1:7", "amqp.listen": "localhost:7", "http.listen": "[::1]:7", "aws.listen": "localhost:7", "aws.tls-listen": "127.0.0.1:8", "redis.listen": "localhost:7", "redis.tls-listen": "127.0.0.1:8", "kafka.advertise": "host:7", "kafka.tls-advertise": "host:7",
-		"kafka.tls-listen": "127.0.0.1:8", "amqp.tls-listen": "127.0.0.1:8", "http.tls-listen": "127.0.0.1:8", "amqp.tls-login-from": "common_name", "amqp.product-version": "4.0.5",
+		"kafka.tls-listen": "127.0.0.1:8", "amqp.tls-listen": "127.0.0.1:8", "http.tls-listen": "127.0.0.1:8", "amqp.tls-login-from": "common_name", "amqp.product-version": "4.0.5", "amqp.amqp10-product-version": "4.1.0",
 		"cluster.listen": "10.0.0.1:7633", "cluster.advertise": "host:7633", "cluster.seeds": "host:7,other:7",
 		"log.level": "error", "log.format": "json", "tier.credentials": "role", "tier.cache-bytes": "3MiB", "kafka.auto-create-topics": "false", "disk.warn-free": "3GiB", "kafka.tls-principal-mapping": "DEFAULT",
 		"trash.retention": "9s",

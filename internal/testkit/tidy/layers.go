@@ -158,7 +158,9 @@ func mayImport(from, to string, inTest bool) string {
 
 // testsMayImport reports whether a test may import a package of a higher layer. Every test may
 // use the test kit, and the tests of internal/web and internal/ops may start a whole server.
+// The rules of protocol/rabbit are tested through AMQP 0-9-1.
 func testsMayImport(from, to string) bool {
 	return under(to, "internal/testkit") ||
+		from == "internal/protocol/rabbit" && under(to, "internal/protocol/amqp") ||
 		under(to, "internal/server") && (under(from, "internal/web") || under(from, "internal/ops"))
 }

@@ -46,9 +46,10 @@ var answered = []struct {
 		{"internal/broker", "ErrTooManyFilters ErrTooManyTags", "they wrap ErrPolicy"},
 		{"internal/broker", "ErrFIFOQueue", "it wraps ErrInvalidArgument"},
 		{"internal/broker", "ErrChanged", "Kafka does not change protocol attributes"},
-		{"internal/broker", "ErrConsumerTimeout ErrExclusive ErrLeaseLost ErrLeaseOver ErrNotEmpty ErrNotQueue ErrNotScheduled ErrSettled ErrTooLong", "Kafka does not consume from queues"},
+		{"internal/broker", "ErrAnnotationsFull ErrConsumerTimeout ErrExclusive ErrLeaseLost ErrLeaseOver ErrNotEmpty ErrNotQueue ErrNotScheduled ErrSettled ErrTooLong", "Kafka does not consume from queues"},
 	}},
-	{"internal/protocol/amqp", []exception{
+	{"internal/protocol/rabbit", []exception{
+		{"internal/broker/queues", "ErrAnnotationsFull", "a settlement has no answer, so its errors are logged"},
 		{"internal/broker/coordinator", "ErrRecoveryPending", "only the operator's recovery of a shard receives it"},
 		{"internal/broker/shard", "ErrResharded", "only Kinesis clients write to Kinesis shards"},
 		{"internal/broker/shard", "ErrBody", "an entry of the log that cannot be read is an internal error"},
@@ -117,7 +118,7 @@ var answered = []struct {
 		{"internal/state/route", "ErrInternal ErrMalformedTable ErrTooMany", "publishing errors, or wrapped in the broker's ErrInvalidArgument and ErrPolicy"},
 		{"internal/state/lease", "", "the broker wraps them or has an error of its own"},
 		{"internal/broker", "ErrDiskFull ErrMemoryLow ErrStorage", "the default status 503 is correct"},
-		{"internal/broker", "ErrConsumerTimeout ErrLeaseLost ErrLeaseOver ErrSettled ErrTooLong ErrUnknownTopicID", "only consumers and Kafka topic requests get them"},
+		{"internal/broker", "ErrAnnotationsFull ErrConsumerTimeout ErrLeaseLost ErrLeaseOver ErrSettled ErrTooLong ErrUnknownTopicID", "only consumers and Kafka topic requests get them"},
 	}},
 }
 
@@ -197,12 +198,13 @@ func (f *file) selected(e ast.Expr) (s sentinel, ok bool) {
 }
 
 // unanswered returns the sentinel errors that a package does not refer to and has no exception
-// for. It also returns the exceptions that are unused.
+// for. It also returns the exceptions that are unused. A sub-package named refusal counts as
+// part of the package.
 func unanswered(pkgs []pkg, in string, excepted []exception) (missing []sentinel, idle []exception) {
 	stands := sentinels(pkgs)
 	named := map[sentinel]bool{}
 	for _, p := range pkgs {
-		if p.path != in {
+		if p.path != in && p.path != in+"/refusal" {
 			continue
 		}
 		for _, f := range p.files {

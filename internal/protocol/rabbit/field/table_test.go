@@ -202,3 +202,15 @@ func FuzzTable(f *testing.F) {
 		}
 	})
 }
+
+// Every supported field type tag has a distinct name.
+func TestTypeNames(t *testing.T) {
+	seen := map[string]byte{}
+	for _, tag := range []byte("tbBsuIilfdDSxATFV") {
+		name := TypeName(tag)
+		if other, ok := seen[name]; ok {
+			t.Errorf("%c and %c are both called %s", tag, other, name)
+		}
+		seen[name] = tag
+	}
+}

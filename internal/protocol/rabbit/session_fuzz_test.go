@@ -1,4 +1,4 @@
-package amqp
+package rabbit_test
 
 import (
 	"testing"
@@ -41,24 +41,23 @@ func FuzzSession(f *testing.F) {
 	f.Add(work, uint16(40))
 	f.Add(wire.AppendHeartbeat(work[:len(work)/2]), uint16(7))
 	f.Fuzz(func(t *testing.T, b []byte, cut uint16) {
-		s := newSession(srv, "127.0.0.1:1", true)
-		s.waitForAlarm, s.awaitAccepting = func() bool { return false }, func() bool { return true }
-		defer s.end()
-		if n, _, err := s.feed(login); err != nil || n != len(login) {
+		s := srv.NewDriver(func() bool { return true })
+		defer s.End()
+		if n, _, err := s.Feed(login); err != nil || n != len(login) {
 			t.Fatal("the login is refused", n, err)
 		}
 		taken := 0
 		for _, end := range []int{min(int(cut), len(b)), len(b)} {
-			n, _, err := s.feed(b[taken:end])
-			s.endBurst()
-			s.runPosted()
+			n, _, err := s.Feed(b[taken:end])
+			s.EndBurst()
+			s.RunPosted()
 			if n > end-taken {
 				t.Fatalf("%d of %d bytes were taken", n, end-taken)
 			}
 			if taken += n; err != nil {
 				return
 			}
-			s.out.take(nil)
+			s.TakeOutput(nil)
 		}
 	})
 }

@@ -1,4 +1,4 @@
-package amqp
+package rabbit_test
 
 import (
 	"fmt"
@@ -8,15 +8,23 @@ import (
 	"testing"
 
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit"
 	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
-	"github.com/polylog-mq/polylog/internal/protocol/rabbit/stats"
 )
 
+// newConfirms returns confirms that are encoded for AMQP 0-9-1.
+func newConfirms(t *testing.T) *rabbit.Confirms {
+	t.Helper()
+	p := open(t, server(t, openBroker(t), nil))
+	p.channel(1)
+	return p.s.Channel(1).NewConfirms()
+}
+
 // told returns the confirms that the writer would send now.
-func told(t *testing.T, c *confirms) string {
+func told(t *testing.T, c *rabbit.Confirms) string {
 	t.Helper()
 	var out []string
-	for b := c.appendTo(nil, 1); len(b) > 0; {
+	for b := c.AppendTo(nil); len(b) > 0; {
 		f, n, ok, err := wire.ParseFrame(b, 0)
 		if !ok || err != nil {
 			t.Fatal(ok, err)
@@ -41,44 +49,42 @@ func told(t *testing.T, c *confirms) string {
 }
 
 func TestConfirmsAreCumulative(t *testing.T) {
-	c := confirms{counts: new(stats.Set)}
-	c.enable()
-	a, b, d := c.add(3), c.add(1), c.add(2)
-	if c.settle([]uint64{b}, committed) {
+	c := newConfirms(t)
+	a, b, d := c.Add(3), c.Add(1), c.Add(2)
+	if c.Settle([]uint64{b}, rabbit.Stored) {
 		t.Error("there is something to tell before the first is committed")
 	}
-	if got := told(t, &c); got != "" {
+	if got := told(t, c); got != "" {
 		t.Errorf("told %q", got)
 	}
-	if !c.settle([]uint64{a}, committed) {
+	if !c.Settle([]uint64{a}, rabbit.Stored) {
 		t.Error("there is nothing to tell")
 	}
-	if got := told(t, &c); got != "ack 4 true" {
+	if got := told(t, c); got != "ack 4 true" {
 		t.Errorf("told %q", got)
 	}
-	if !c.settle([]uint64{d}, committed) || told(t, &c) != "ack 6 true" {
+	if !c.Settle([]uint64{d}, rabbit.Stored) || told(t, c) != "ack 6 true" {
 		t.Error("the rest is not told")
 	}
-	e := c.add(1)
-	if !c.settle([]uint64{e}, committed) || told(t, &c) != "ack 7 false" {
+	e := c.Add(1)
+	if !c.Settle([]uint64{e}, rabbit.Stored) || told(t, c) != "ack 7 false" {
 		t.Error("one alone is not told alone")
 	}
 }
 
 func TestNackIsNeverCovered(t *testing.T) {
-	c := confirms{counts: new(stats.Set)}
-	c.enable()
+	c := newConfirms(t)
 	var spans []uint64
 	for range 5 {
-		spans = append(spans, c.add(2))
+		spans = append(spans, c.Add(2))
 	}
-	for i, f := range []outcome{committed, refused, refused, committed} {
-		c.settle([]uint64{spans[i]}, f)
+	for i, f := range []rabbit.Outcome{rabbit.Stored, rabbit.Refused, rabbit.Refused, rabbit.Stored} {
+		c.Settle([]uint64{spans[i]}, f)
 	}
-	if got, want := told(t, &c), "ack 2 true, nack 6 true, ack 8 true"; got != want {
+	if got, want := told(t, c), "ack 2 true, nack 6 true, ack 8 true"; got != want {
 		t.Errorf("told %q, want %q", got, want)
 	}
-	if c.settle([]uint64{spans[4]}, committed); told(t, &c) != "ack 10 true" {
+	if c.Settle([]uint64{spans[4]}, rabbit.Stored); told(t, c) != "ack 10 true" {
 		t.Error("the last is not told")
 	}
 }
@@ -87,22 +93,21 @@ func TestNackIsNeverCovered(t *testing.T) {
 // returned messages are acked immediately.
 func TestConfirmsTellEachPublishOnce(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
-	c := confirms{counts: new(stats.Set)}
-	c.enable()
+	c := newConfirms(t)
 	type span struct {
 		number, first, last uint64
-		fate                outcome
+		fate                rabbit.Outcome
 	}
 	var under []span
-	fates := []outcome{pending} // indexed by publish sequence number
+	fates := []rabbit.Outcome{rabbit.Pending} // indexed by publish sequence number
 	done := uint64(0)
 	skip := func() {
-		for done+1 < uint64(len(fates)) && fates[done+1] == returnedAcked {
+		for done+1 < uint64(len(fates)) && fates[done+1] == rabbit.ReturnedAcked {
 			done++
 		}
 	}
 	check := func() {
-		for line := range strings.SplitSeq(told(t, &c), ", ") {
+		for line := range strings.SplitSeq(told(t, c), ", ") {
 			if line == "" {
 				continue
 			}
@@ -116,7 +121,7 @@ func TestConfirmsTellEachPublishOnce(t *testing.T) {
 				t.Fatalf("%s after %d", line, done)
 			}
 			for done < tag {
-				if done++; fates[done] == pending || fates[done] != returnedAcked && (fates[done] == committed) != (word == "ack") {
+				if done++; fates[done] == rabbit.Pending || fates[done] != rabbit.ReturnedAcked && (fates[done] == rabbit.Stored) != (word == "ack") {
 					t.Fatalf("%s covers %d, whose fate is %d", line, done, fates[done])
 				}
 			}
@@ -128,18 +133,18 @@ func TestConfirmsTellEachPublishOnce(t *testing.T) {
 		for x := u.first; x <= u.last; x++ {
 			fates[x] = u.fate
 		}
-		c.settle([]uint64{u.number}, u.fate)
+		c.Settle([]uint64{u.number}, u.fate)
 	}
 	for range 5000 {
 		switch {
 		case r.IntN(5) == 0:
-			c.ackReturned(nil, 1)
-			fates = append(fates, returnedAcked)
+			c.AckReturned(nil)
+			fates = append(fates, rabbit.ReturnedAcked)
 		case r.IntN(2) == 0 || len(under) == 0:
 			n := 1 + r.IntN(3)
 			first := uint64(len(fates))
-			fates = append(fates, make([]outcome, n)...)
-			under = append(under, span{c.add(n), first, first + uint64(n) - 1, outcome(1 + r.IntN(2))})
+			fates = append(fates, make([]rabbit.Outcome, n)...)
+			under = append(under, span{c.Add(n), first, first + uint64(n) - 1, rabbit.Outcome(1 + r.IntN(2))})
 		default:
 			settle(r.IntN(len(under)))
 		}
@@ -217,14 +222,13 @@ func TestConfirmsBeforeTheCloseOfTheirChannel(t *testing.T) {
 	expect[wire.ChannelCloseOk](p, 1)
 	p.quiet()
 
-	c := confirms{counts: new(stats.Set)}
-	c.enable()
-	late := c.add(1)
-	if b := c.end(nil, 1); len(b) > 0 {
+	c := newConfirms(t)
+	late := c.Add(1)
+	if b := c.End(nil); len(b) > 0 {
 		t.Errorf("%d bytes are told of what is not known", len(b))
 	}
-	c.settle([]uint64{late}, committed)
-	if got := told(t, &c); got != "" {
+	c.Settle([]uint64{late}, rabbit.Stored)
+	if got := told(t, c); got != "" {
 		t.Errorf("told %q behind the end", got)
 	}
 }

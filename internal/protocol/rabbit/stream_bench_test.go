@@ -1,4 +1,4 @@
-package amqp
+package rabbit_test
 
 import (
 	"testing"
@@ -37,8 +37,7 @@ func BenchmarkStreamRead(b *testing.B) {
 			}
 		}
 		b.StopTimer()
-		p.s.channels[2].release()
-		p.s.removeChannel(p.s.channels[2])
+		p.send(2, &wire.ChannelClose{})
 		for ok := true; ok; {
 			_, ok = p.next(false)
 		}

@@ -1,4 +1,4 @@
-package amqp
+package rabbit_test
 
 import (
 	"io"
@@ -16,7 +16,7 @@ import (
 // regardless of the linger time.
 func TestOtherProtocol(t *testing.T) {
 	s := server(t, openBroker(t), nil)
-	s.times.linger = time.Hour
+	s.SetLingerTime(time.Hour)
 	nc, err := net.Dial("tcp", listening(t, s))
 	if err != nil {
 		t.Fatal(err)

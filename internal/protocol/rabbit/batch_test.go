@@ -1,4 +1,4 @@
-package amqp
+package rabbit_test
 
 import (
 	"fmt"

@@ -1,10 +1,11 @@
-package amqp
+package rabbit_test
 
 import (
 	"testing"
 
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit"
 	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
 	"github.com/polylog-mq/polylog/internal/protocol/rabbit/refusal"
 )
@@ -24,7 +25,7 @@ func TestImpersonator(t *testing.T) {
 		}
 	}
 	as := field.Properties{Flags: field.HasUserID, UserID: []byte("somebody")}
-	tag("administrator", ImpersonatorTag)
+	tag("administrator", rabbit.ImpersonatorTag)
 	p.publish(1, &wire.BasicPublish{RoutingKey: []byte("q")}, as, "m")
 	p.send(1, &wire.BasicGet{Queue: []byte("q"), NoAck: true})
 	expect[wire.BasicGetOk](p, 1)

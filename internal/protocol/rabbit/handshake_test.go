@@ -1,4 +1,4 @@
-package amqp
+package rabbit_test
 
 import (
 	"crypto/x509"
@@ -9,7 +9,9 @@ import (
 	"testing"
 
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit"
 	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
 	"github.com/polylog-mq/polylog/internal/protocol/rabbit/refusal"
 )
@@ -18,15 +20,15 @@ func TestProtocolHeader(t *testing.T) {
 	s := server(t, openBroker(t), nil)
 	for _, junk := range []string{"GET / HTTP/1.1\r\n", "AMQP\x00\x01\x00\x00", "AMQP\x01\x01\x09\x01", "\x16\x03\x01"} {
 		p := connect(t, s)
-		if p.raw([]byte(junk)); !errors.Is(p.err, errClosed) {
+		if p.raw([]byte(junk)); !errors.Is(p.err, rabbit.ErrClosed) {
 			t.Errorf("%q: %v", junk, p.err)
 		}
-		if got := string(p.s.out.take(nil)); got != wire.ProtocolHeader {
+		if got := string(p.s.TakeOutput(nil)); got != wire.ProtocolHeader {
 			t.Errorf("%q is answered by %q", junk, got)
 		}
 	}
 	p := connect(t, s)
-	if n, _, err := p.s.feed([]byte("AMQP\x00")); n != 0 || err != nil {
+	if n, _, err := p.s.Feed([]byte("AMQP\x00")); n != 0 || err != nil {
 		t.Errorf("half a header: %d, %v", n, err)
 	}
 }
@@ -40,7 +42,7 @@ func TestServerProperties(t *testing.T) {
 		s, _ := v.Str()
 		return string(s)
 	}
-	if get("product") != DefaultProduct || get("version") != DefaultVersion || get("platform") != "Polylog test" {
+	if get("product") != amqp.DefaultProduct || get("version") != amqp.DefaultVersion || get("platform") != "Polylog test" {
 		t.Errorf("product %q, version %q, platform %q", get("product"), get("version"), get("platform"))
 	}
 	if string(m.Mechanisms) != "PLAIN AMQPLAIN" || string(m.Locales) != "en_US" {
@@ -83,7 +85,7 @@ func TestLogin(t *testing.T) {
 	} {
 		for _, told := range []bool{true, false} {
 			p := connect(t, s)
-			p.s.principal.Loopback = !c.remote
+			p.s.SetLoopback(!c.remote)
 			p.raw([]byte(wire.ProtocolHeader))
 			expect[wire.ConnectionStart](p, 0)
 			p.send(0, &wire.ConnectionStartOk{
@@ -98,7 +100,7 @@ func TestLogin(t *testing.T) {
 				if m.ReplyCode != uint16(refusal.AccessRefused) || !strings.HasPrefix(string(m.ReplyText), "ACCESS_REFUSED - ") {
 					t.Errorf("%s: %d %s", c.name, m.ReplyCode, m.ReplyText)
 				}
-			case !errors.Is(p.err, errSilent):
+			case !errors.Is(p.err, rabbit.ErrSilent):
 				t.Errorf("%s: %v", c.name, p.err)
 			default:
 				p.quiet()
@@ -129,26 +131,27 @@ func TestLoginByCertificate(t *testing.T) {
 	bob := pkix.Name{CommonName: "bob", Organization: []string{"a,b"}, Country: []string{"DE"}}
 	for _, c := range []struct {
 		name   string
-		from   LoginFrom
+		from   rabbit.LoginFrom
 		cert   pkix.Name
 		remote bool
 		user   string // "": refused
 	}{
-		{"common name", FromCommonName, bob, true, "bob"},
-		{"distinguished name", FromDistinguishedName, bob, true, `CN=bob,O=a\,b,C=DE`},
-		{"nobody's name", FromDistinguishedName, pkix.Name{CommonName: "bob"}, false, ""},
-		{"guest", FromCommonName, pkix.Name{CommonName: "guest"}, false, "guest"},
-		{"guest from another machine", FromCommonName, pkix.Name{CommonName: "guest"}, true, ""},
-		{"no common name", FromCommonName, pkix.Name{Country: []string{"DE"}}, false, ""},
-		{"not offered", FromNothing, bob, false, ""},
+		{"common name", rabbit.FromCommonName, bob, true, "bob"},
+		{"distinguished name", rabbit.FromDistinguishedName, bob, true, `CN=bob,O=a\,b,C=DE`},
+		{"nobody's name", rabbit.FromDistinguishedName, pkix.Name{CommonName: "bob"}, false, ""},
+		{"guest", rabbit.FromCommonName, pkix.Name{CommonName: "guest"}, false, "guest"},
+		{"guest from another machine", rabbit.FromCommonName, pkix.Name{CommonName: "guest"}, true, ""},
+		{"no common name", rabbit.FromCommonName, pkix.Name{Country: []string{"DE"}}, false, ""},
+		{"not offered", rabbit.FromNothing, bob, false, ""},
 	} {
 		s := server(t, b, nil)
-		s.opts.LoginFrom = c.from
+		s.Options().LoginFrom = c.from
 		p := connect(t, s)
-		p.s.principal.Loopback, p.s.certificate = !c.remote, subject(t, c.cert)
+		p.s.SetLoopback(!c.remote)
+		p.s.SetCertificate(subject(t, c.cert))
 		p.raw([]byte(wire.ProtocolHeader))
 		offer := "PLAIN AMQPLAIN EXTERNAL"
-		if c.from == FromNothing {
+		if c.from == rabbit.FromNothing {
 			offer = "PLAIN AMQPLAIN"
 		}
 		if m := expect[wire.ConnectionStart](p, 0); string(m.Mechanisms) != offer {
@@ -156,14 +159,14 @@ func TestLoginByCertificate(t *testing.T) {
 		}
 		p.send(0, &wire.ConnectionStartOk{Mechanism: []byte("EXTERNAL"), Response: []byte("guest")})
 		if c.user == "" {
-			if !errors.Is(p.err, errSilent) {
+			if !errors.Is(p.err, rabbit.ErrSilent) {
 				t.Errorf("%s: %v", c.name, p.err)
 			}
 			continue
 		}
 		expect[wire.ConnectionTune](p, 0)
-		if p.s.principal.Name != c.user {
-			t.Errorf("%s: logged in as %q", c.name, p.s.principal.Name)
+		if p.s.Principal().Name != c.user {
+			t.Errorf("%s: logged in as %q", c.name, p.s.Principal().Name)
 		}
 	}
 }
@@ -228,7 +231,7 @@ func TestMethodsOutOfTurn(t *testing.T) {
 
 	p = connect(t, s)
 	p.raw([]byte(wire.ProtocolHeader))
-	if p.send(1, &wire.ChannelOpen{}); !errors.Is(p.err, errSilent) {
+	if p.send(1, &wire.ChannelOpen{}); !errors.Is(p.err, rabbit.ErrSilent) {
 		t.Errorf("a channel before the login: %v", p.err)
 	}
 }
@@ -273,12 +276,12 @@ func TestConnectionClose(t *testing.T) {
 	p.channel(1)
 	p.send(0, &wire.ConnectionClose{ReplyCode: 200})
 	expect[wire.ConnectionCloseOk](p, 0)
-	if !errors.Is(p.err, errClosed) {
+	if !errors.Is(p.err, rabbit.ErrClosed) {
 		t.Errorf("the connection goes on: %v", p.err)
 	}
 	p = open(t, s)
 	p.channel(1)
-	p.s.forceClose("test")
+	p.s.ForceClose("test")
 	p.send(1, &wire.BasicQos{}) // discarded
 	p.raw(wire.AppendHeartbeat(nil))
 	p.dropped(refusal.ConnectionForced, "CONNECTION_FORCED - test")
@@ -312,7 +315,7 @@ func TestFramesLost(t *testing.T) {
 		t.Errorf("closed with %d %s", m.ReplyCode, m.ReplyText)
 	}
 	for range 3 {
-		p.raw(make([]byte, maxReadBuffer))
+		p.raw(make([]byte, rabbit.MaxReadBuffer))
 	}
 	if f, ok := p.next(false); ok {
 		t.Errorf("it says more: %v", f)

@@ -1,4 +1,4 @@
-package amqp
+package rabbit_test
 
 import (
 	"errors"
@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit"
 )
 
 // A client with a heartbeat of 2 s falls silent. The server sends heartbeats on time, and
@@ -18,7 +19,7 @@ func TestHeartbeats(t *testing.T) {
 	s := server(t, openBroker(t), nil)
 	synctest.Test(t, func(t *testing.T) {
 		client, nc := net.Pipe()
-		c := s.newConn(nc)
+		c := s.NewConn(nc)
 		served := make(chan struct{})
 		go func() { c.Serve(); close(served) }()
 		go func() {
@@ -37,7 +38,7 @@ func TestHeartbeats(t *testing.T) {
 				_, _ = client.Write(wire.AppendHeartbeat(nil))
 			}
 			<-time.After(time.Second)
-			c.interruptRead()
+			c.InterruptRead()
 		}()
 		start := time.Now()
 		beats := 0
@@ -75,9 +76,10 @@ func TestSilentClientThatDoesNotRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		client, nc := net.Pipe()
 		defer client.Close()
-		c := s.newConn(nc)
-		c.session.heartbeat, c.session.phase = 2, running
-		c.session.out.append(wire.AppendHeartbeat)
+		c := s.NewConn(nc)
+		if _, _, err := c.Driver().Feed(login("\x00guest\x00guest", 2)); err != nil || c.Driver().Phase() != rabbit.Running {
+			t.Fatal("the login is refused", err)
+		}
 		start := time.Now()
 		c.Serve()
 		if ended := time.Since(start); ended > 6*time.Second {
@@ -91,7 +93,8 @@ func TestSilentClientThatDoesNotRead(t *testing.T) {
 func TestSilentClientIsReset(t *testing.T) {
 	s := server(t, openBroker(t), nil)
 	c, client := accepted(t, s)
-	c.session.phase, s.times.handshake = greeting, time.Millisecond
+	c.Driver().SetPhase(rabbit.Greeting)
+	s.SetHandshakeTime(time.Millisecond)
 	c.Serve()
 	if _, err := client.Write([]byte("A")); err == nil {
 		t.Error("the client can write to a connection that was given up")

@@ -1,4 +1,4 @@
-package amqp
+package rabbit_test
 
 import (
 	"bytes"
@@ -12,8 +12,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit"
 	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
 )
 
@@ -25,7 +27,7 @@ type dialer struct {
 }
 
 // listening runs a server on a socket until the test ends.
-func listening(t *testing.T, s *Server) (addr string) {
+func listening(t *testing.T, s *amqp.Server) (addr string) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -37,11 +39,11 @@ func listening(t *testing.T, s *Server) (addr string) {
 }
 
 // login returns the bytes that a client sends to open a connection.
-func login(as string) []byte {
+func login(as string, heartbeat uint16) []byte {
 	b := []byte(wire.ProtocolHeader)
 	for _, m := range []wire.Method{
 		&wire.ConnectionStartOk{Mechanism: []byte("PLAIN"), Response: []byte(as), Locale: []byte("en_US")},
-		&wire.ConnectionTuneOk{ChannelMax: 10, FrameMax: offerFrameMax},
+		&wire.ConnectionTuneOk{ChannelMax: 10, FrameMax: offerFrameMax, Heartbeat: heartbeat},
 		&wire.ConnectionOpen{VirtualHost: []byte("/")},
 	} {
 		b = wire.AppendMethod(b, 0, m)
@@ -65,7 +67,7 @@ func dialAs(t *testing.T, addr, as string) *dialer {
 	t.Cleanup(func() { _ = nc.Close() })
 	_ = nc.SetDeadline(time.Now().Add(30 * time.Second))
 	d := &dialer{Conn: nc, t: t}
-	b := login(as)
+	b := login(as, 0)
 	for _, m := range []wire.Method{&wire.ChannelOpen{}, &wire.QueueDeclare{Queue: []byte("q"), Durable: true}, &wire.ConfirmSelect{}} {
 		b = wire.AppendMethod(b, 1, m)
 	}
@@ -142,7 +144,7 @@ func TestFramesInPieces(t *testing.T) {
 	for i := range messages {
 		size := rng.IntN(200)
 		if rng.IntN(50) == 0 {
-			size = rng.IntN(3 * maxPolledRead)
+			size = rng.IntN(3 * rabbit.MaxPolledRead)
 		}
 		all = append(all, toQ(strconv.Itoa(i)+strings.Repeat(" ", size))...)
 		if rng.IntN(20) == 0 {
@@ -201,7 +203,7 @@ func TestRefusedOverASocket(t *testing.T) {
 // connection.close at shutdown.
 func TestWhoIsLentEnds(t *testing.T) {
 	s := server(t, openBroker(t), nil)
-	s.poller = listen.NewPoller(1)
+	s.SetPoller(listen.NewPoller(1))
 	addr := listening(t, s)
 	left, stays := dial(t, addr), dial(t, addr)
 	for i := range uint64(3) {
@@ -214,7 +216,7 @@ func TestWhoIsLentEnds(t *testing.T) {
 		}
 	}
 	_ = left.Close()
-	for end := time.Now().Add(20 * time.Second); len(s.gate.Open()) > 1; {
+	for end := time.Now().Add(20 * time.Second); s.OpenConns() > 1; {
 		if time.Now().After(end) {
 			t.Fatal("the connection of a client that has left is still open")
 		}
@@ -230,8 +232,21 @@ func TestWhoIsLentEnds(t *testing.T) {
 // clients report a failure, and amqp091-go can hang.
 func TestClientClosesTheSocket(t *testing.T) {
 	s := server(t, openBroker(t), nil)
-	s.times.linger = time.Hour
-	d := dial(t, listening(t, s))
+	s.SetLingerTime(time.Hour)
+	addr := listening(t, s)
+	checkClientClosesFirst(t, s, dial(t, addr))
+
+	nc, err := net.Dial("tcp", addr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	beforeLogin := &dialer{Conn: nc, t: t}
+	beforeLogin.write([]byte(wire.ProtocolHeader))
+	checkClientClosesFirst(t, s, beforeLogin)
+}
+
+func checkClientClosesFirst(t *testing.T, s *amqp.Server, d *dialer) {
+	t.Helper()
 	d.write(wire.AppendMethod(nil, 0, &wire.ConnectionClose{ReplyCode: 200}))
 	d.until(wire.IDConnectionCloseOk)
 	_ = d.SetReadDeadline(time.Now().Add(100 * time.Millisecond))
@@ -239,7 +254,7 @@ func TestClientClosesTheSocket(t *testing.T) {
 		t.Errorf("after connection.close-ok: %d bytes, %v", n, err)
 	}
 	_ = d.Close()
-	for end := time.Now().Add(20 * time.Second); len(s.gate.Open()) > 0; {
+	for end := time.Now().Add(20 * time.Second); s.OpenConns() > 0; {
 		if time.Now().After(end) {
 			t.Fatal("the connection is still open though its socket is closed")
 		}
@@ -248,7 +263,7 @@ func TestClientClosesTheSocket(t *testing.T) {
 
 // accepted returns the server side of an open connection, whose reader has not started, and the
 // client's socket.
-func accepted(t *testing.T, s *Server) (*conn, net.Conn) {
+func accepted(t *testing.T, s *amqp.Server) (*rabbit.Conn, net.Conn) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -264,30 +279,30 @@ func accepted(t *testing.T, s *Server) (*conn, net.Conn) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := s.newConn(nc)
+	c := s.NewConn(nc)
 	t.Cleanup(c.Abort)
-	if !c.session.run.MayLend() {
+	if !c.Driver().Runner().MayLend() {
 		t.Skip("sockets cannot be lent on this system")
 	}
-	c.session.phase = running
+	c.Driver().SetPhase(rabbit.Running)
 	return c, client
 }
 
 // An idle connection is always handed to the poller, so that it keeps no buffer.
 func TestQuietConnectionsRest(t *testing.T) {
 	s := server(t, openBroker(t), nil)
-	s.times.idle = time.Millisecond
+	s.SetIdleTime(time.Millisecond)
 	c, client := accepted(t, s)
-	c.session.run.Read(maxPolledRead + 1)
+	c.Driver().Runner().Read(rabbit.MaxPolledRead + 1)
 	if _, err := client.Write([]byte("x")); err != nil {
 		t.Fatal(err)
 	}
-	if err := c.read(0); err != nil || c.end != 1 || c.lendable() {
-		t.Fatalf("%d bytes came, %v", c.end, err)
+	if err := c.ReadMore(); err != nil || c.Buffered() != 1 || c.Lendable() {
+		t.Fatalf("%d bytes came, %v", c.Buffered(), err)
 	}
-	c.start = c.end
-	for i := 0; !c.lendable(); i++ { // the read deadline may have expired before the byte arrived
-		if err := c.read(0); err != nil || i > 1 {
+	c.SkipBuffered()
+	for i := 0; !c.Lendable(); i++ { // the read deadline may have expired before the byte arrived
+		if err := c.ReadMore(); err != nil || i > 1 {
 			t.Fatalf("%d reads without a byte: %v", i, err)
 		}
 	}
@@ -297,17 +312,17 @@ func TestQuietConnectionsRest(t *testing.T) {
 // the two would deadlock.
 func TestReadsWhileItCannotWrite(t *testing.T) {
 	c, client := accepted(t, server(t, openBroker(t), nil))
-	c.writing.Lock() // simulate a blocked writer
-	defer c.writing.Unlock()
+	c.Writing().Lock() // simulate a blocked writer
+	defer c.Writing().Unlock()
 	if _, err := client.Write(wire.AppendMethod(nil, 1, &wire.ChannelOpen{})); err != nil {
 		t.Fatal(err)
 	}
 	lent := make(chan error, 1)
-	go func() { lent <- c.lend() }()
+	go func() { lent <- c.Lend() }()
 	select {
 	case err := <-lent:
-		if err != nil || c.end == 0 {
-			t.Errorf("%d bytes came: %v", c.end, err)
+		if err != nil || c.Buffered() == 0 {
+			t.Errorf("%d bytes came: %v", c.Buffered(), err)
 		}
 	case <-time.After(10 * time.Second):
 		t.Fatal("nothing is read")
@@ -320,8 +335,8 @@ func TestShutdownTakesInWhatIsOnItsWay(t *testing.T) {
 	b := openBroker(t)
 	s := server(t, b, nil)
 	c, client := accepted(t, s)
-	c.session.phase = greeting
-	sent := login("\x00guest\x00guest")
+	c.Driver().SetPhase(rabbit.Greeting)
+	sent := login("\x00guest\x00guest", 0)
 	sent = wire.AppendMethod(sent, 1, &wire.ChannelOpen{})
 	sent = wire.AppendMethod(sent, 1, &wire.QueueDeclare{Queue: []byte("q")})
 	for range 100 {

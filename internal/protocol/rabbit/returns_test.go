@@ -1,4 +1,4 @@
-package amqp
+package rabbit_test
 
 import (
 	"testing"
@@ -54,12 +54,10 @@ func TestLateReturnsAreConfirmed(t *testing.T) {
 	gone := b.Queue("", "gone")
 	deleteIfEmpty(t, b, gone)
 
-	ch := p.s.channels[1]
-	ch.content.mandatory, ch.content.properties = true, new(field.Properties).AppendTo(nil)
 	for _, body := range []string{"a", "b"} { // as if they had been routed before the deletion
-		ch.enqueue([]*queues.Queue{gone}, queues.BatchInfo{}, []byte(body))
+		p.s.Channel(1).EnqueueMandatory(gone, []byte(body))
 	}
-	p.s.awaitPending()
+	p.s.AwaitPending()
 	for i, want := range []string{"a", "b"} {
 		expect[wire.BasicReturn](p, 1)
 		_, body := p.content(1)

@@ -1,4 +1,4 @@
-package amqp
+package rabbit_test
 
 import (
 	"bytes"
@@ -31,14 +31,14 @@ func TestAnswersKeepTheirOrder(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := server(t, openBroker(t), nil).newConn(nc)
-	if c.socket == nil {
+	c := server(t, openBroker(t), nil).NewConn(nc)
+	if !c.HasSocket() {
 		t.Skip("sockets are only written by their writers here")
 	}
-	c.writer.Store(true) // keep the writer from starting yet
+	c.Writer().Store(true) // keep the writer from starting yet
 	var sent []byte
 	add := func(n int) {
-		c.session.out.append(func(b []byte) []byte {
+		c.Driver().Send(func(b []byte) []byte {
 			for range n {
 				sent = binary.BigEndian.AppendUint64(sent, uint64(len(sent)))
 				b = append(b, sent[len(sent)-8:]...)
@@ -47,7 +47,7 @@ func TestAnswersKeepTheirOrder(t *testing.T) {
 		})
 		c.Flush()
 	}
-	for i := 0; len(c.unwritten) == 0; i++ { // until the socket is full
+	for i := 0; len(c.Unwritten()) == 0; i++ { // until the socket is full
 		if i > 1e6 {
 			t.Fatal("the socket takes everything")
 		}
@@ -56,8 +56,8 @@ func TestAnswersKeepTheirOrder(t *testing.T) {
 	for i := range 20 {
 		add(100 * i) // sometimes more than Flush writes
 	}
-	c.writer.Store(false)
-	c.wakeWriter()
+	c.Writer().Store(false)
+	c.WakeWriter()
 	got := make([]byte, len(sent)/2)
 	if _, err := io.ReadFull(client, got); err != nil {
 		t.Fatal(err)
@@ -66,18 +66,18 @@ func TestAnswersKeepTheirOrder(t *testing.T) {
 	for range 1000 {
 		add(100)
 	}
-	c.ending.Store(true)
-	c.wakeWriter()
+	c.Ending().Store(true)
+	c.WakeWriter()
 	got = slices.Concat(got, make([]byte, len(sent)-len(got)))
 	if _, err := io.ReadFull(client, got[half/2:]); err != nil {
 		t.Fatal(err)
 	}
-	<-c.finished
+	<-c.Finished()
 	if !bytes.Equal(got, sent) {
 		t.Fatalf("what came is not what was sent")
 	}
 	c.Abort()
-	c.session.end()
+	c.Driver().End()
 }
 
 // Several clients each wait for the confirm of every publish. All are confirmed, whichever
@@ -156,7 +156,7 @@ func oneAtATime(t *testing.T, addr string, n uint64) {
 // Output queued just as the writer exits is still written.
 func TestWritersComeAndGo(t *testing.T) {
 	s := server(t, openBroker(t), nil)
-	s.times.idle = 50 * time.Microsecond
+	s.SetIdleTime(50 * time.Microsecond)
 	addr := listening(t, s)
 	var clients sync.WaitGroup
 	for range 4 {

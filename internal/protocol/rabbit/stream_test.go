@@ -1,9 +1,8 @@
-package amqp
+package rabbit_test
 
 import (
 	"bytes"
 	"fmt"
-	"slices"
 	"testing"
 	"time"
 
@@ -79,7 +78,7 @@ func TestStreamsAreReadWhole(t *testing.T) {
 		p.send(2, &wire.ChannelClose{})
 		expect[wire.ChannelCloseOk](p, 2)
 	}
-	q := s.opts.Broker.Queue("", "s")
+	q := s.Options().Broker.Queue("", "s")
 	if st := q.Stats(); st.Ready != n || st.Consumers != 0 || !q.IsStream() {
 		t.Fatalf("afterwards: %+v", st)
 	}
@@ -123,7 +122,7 @@ func TestStreamIsDeletedUnderItsConsumers(t *testing.T) {
 	p.streamed(2, 1, 0, "m0")
 	other.channel(1)
 	other.read(1, "s", 10, from("next"))
-	q := s.opts.Broker.Queue("", "s")
+	q := s.Options().Broker.Queue("", "s")
 	if got := q.Stats().Consumers; got != 2 {
 		t.Errorf("%d consumers are counted", got)
 	}
@@ -141,7 +140,7 @@ func TestStreamIsDeletedUnderItsConsumers(t *testing.T) {
 				t.Fatal("nobody is told")
 			}
 			<-time.After(time.Millisecond)
-			x.s.runPosted()
+			x.s.RunPosted()
 		}
 		if id, _, _ := wire.SplitMethod(f.Payload); id != wire.IDBasicCancel {
 			t.Errorf("%s instead of basic.cancel", describe(f))
@@ -250,39 +249,4 @@ func TestTopicIsReadAsStream(t *testing.T) {
 	read(5, field.Table(nil).AppendTimestamp(argOffset, at/1000-9000), 100)
 	read(6, from("last"), 299)
 	read(7, field.Table(nil).AppendInt(argOffset, 42), 42)
-}
-
-// A message keeps its headers and gains x-stream-offset, which replaces any that the publisher
-// sent.
-func TestStampKeepsWhatIsThere(t *testing.T) {
-	x := &stream{}
-	for _, c := range []struct {
-		props field.Properties
-		want  []string
-	}{
-		{field.Properties{}, []string{argOffset}},
-		{field.Properties{Flags: field.HasContentType | field.HasPriority, ContentType: []byte("t"), Priority: 4}, []string{argOffset}},
-		{field.Properties{Flags: field.HasHeaders, Headers: field.Table(nil).AppendInt("a", 1).AppendInt(argOffset, 5).AppendInt("b", 2)}, []string{"a", "b", argOffset}},
-	} {
-		m := message{properties: c.props.AppendTo(nil)}
-		x.stamp(&m, 77)
-		var p field.Properties
-		if err := p.Parse(m.properties); err != nil {
-			t.Fatal(err)
-		}
-		var names []string
-		for name, v := range p.Headers.All() {
-			names = append(names, string(name))
-			if n, _ := v.Int(); string(name) == argOffset && n != 77 {
-				t.Errorf("the offset is %d", n)
-			}
-		}
-		if !slices.Equal(names, c.want) || p.Priority != c.props.Priority || !bytes.Equal(p.ContentType, c.props.ContentType) {
-			t.Errorf("%q %+v", names, p)
-		}
-	}
-	m := message{properties: []byte{0xff}}
-	if x.stamp(&m, 1); new(field.Properties).Parse(m.properties) != nil {
-		t.Error("what cannot be read is passed on")
-	}
 }

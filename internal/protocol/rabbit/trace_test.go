@@ -1,15 +1,17 @@
-package amqp
+package rabbit_test
 
 import (
 	"slices"
 	"testing"
 
+	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit"
 	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
 )
 
 // traced returns a server whose vhost is traced into queue t, and a client.
-func traced(t *testing.T) (*Server, *peer) {
+func traced(t *testing.T) (*amqp.Server, *peer) {
 	s := server(t, openBroker(t), nil)
 	s.Trace("/", true)
 	p := open(t, s)
@@ -93,7 +95,7 @@ func TestTraceOfOneVhost(t *testing.T) {
 			t.Errorf("after %s %t: %v, want %v", step.vhost, step.on, have, step.want)
 		}
 	}
-	if s.tracing.vhosts.Load() != nil {
+	if s.TracesAny() {
 		t.Error("without a traced vhost, messages still look for theirs")
 	}
 }
@@ -122,23 +124,21 @@ func TestExchangeCounts(t *testing.T) {
 		p.publish(1, &m, field.Properties{}, "m")
 		expect[wire.BasicAck](p, 1)
 	}
-	for name, want := range map[string]ExchangeCounts{"x": {2, 4}, "": {2, 1}, "amq.fanout": {}, "missing": {}} {
+	for name, want := range map[string]rabbit.ExchangeCounts{"x": {In: 2, Out: 4}, "": {In: 2, Out: 1}, "amq.fanout": {}, "missing": {}} {
 		if c := s.ExchangeCounts("/", name); c != want {
 			t.Errorf("exchange %q: %+v, want %+v", name, c, want)
 		}
 	}
-	if c := s.CountsByVhost()["/"]; c.Received != 4 || c.Routed != 5 {
+	if c := s.Stats().ByVhost()["/"]; c.Received != 4 || c.Routed != 5 {
 		t.Errorf("vhost: %+v", c)
 	}
 	p.send(1, &wire.ExchangeDelete{Exchange: []byte("x")})
 	expect[wire.ExchangeDeleteOk](p, 1)
 	declare()
-	if c := s.ExchangeCounts("/", "x"); c != (ExchangeCounts{}) {
+	if c := s.ExchangeCounts("/", "x"); c != (rabbit.ExchangeCounts{}) {
 		t.Errorf("declared anew: %+v", c)
 	}
-	s.exchanges.mu.Lock()
-	defer s.exchanges.mu.Unlock()
-	if s.forgetExchangesLocked(); len(s.exchanges.counts) != 1 || s.exchanges.kept != 1 {
-		t.Errorf("kept: %v", s.exchanges.counts)
+	if left, recorded := s.ForgetExchanges(); left != 1 || recorded != 1 {
+		t.Errorf("%d are kept, and %d recorded", left, recorded)
 	}
 }

@@ -1,4 +1,4 @@
-package amqp
+package rabbit_test
 
 import (
 	"bytes"
@@ -11,6 +11,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit"
 	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
 	"github.com/polylog-mq/polylog/internal/protocol/rabbit/refusal"
 )
@@ -81,7 +82,7 @@ func (p *peer) consume(channel uint16, queue string, change func(*wire.BasicCons
 // sync waits until the server has processed everything sent on the channel.
 func (p *peer) sync(channel uint16) {
 	p.tb.Helper()
-	p.send(channel, &wire.BasicQos{PrefetchCount: uint16(p.s.channels[channel].prefetch)})
+	p.send(channel, &wire.BasicQos{PrefetchCount: uint16(p.s.Channel(channel).Prefetch())})
 	expect[wire.BasicQosOk](p, channel)
 }
 
@@ -198,7 +199,7 @@ func TestPropertiesThatAreJudged(t *testing.T) {
 		{field.Properties{Flags: field.HasExpiration, Expiration: []byte("5s")}, `invalid expiration '5s': {leftover_string,"s"}`},
 		{field.Properties{Flags: field.HasExpiration, Expiration: []byte("-1")}, "invalid expiration '-1': {value_negative,-1}"},
 		{field.Properties{Flags: field.HasUserID, UserID: []byte("root")}, "user_id property set to 'root' but authenticated user was 'guest'"},
-		{field.Properties{Flags: field.HasReplyTo, ReplyTo: []byte(replyQueue)}, "fast reply consumer does not exist"},
+		{field.Properties{Flags: field.HasReplyTo, ReplyTo: []byte(rabbit.ReplyQueue)}, "fast reply consumer does not exist"},
 		{header("CC", field.Value{Tag: field.TagString, Raw: []byte("q")}), `invalid message: {unacceptable_type_in_header,"CC",longstr}`},
 		{header("BCC", field.Value{Tag: field.TagArray, Raw: field.Array(nil).Append(field.Value{Tag: field.TagVoid})}), `invalid message: {unacceptable_type_in_header,"BCC",void}`},
 	} {
@@ -209,7 +210,7 @@ func TestPropertiesThatAreJudged(t *testing.T) {
 	p.channel(1)
 	p.publish(1, to, field.Properties{Flags: field.HasUserID | field.HasExpiration, UserID: []byte("guest"), Expiration: []byte("1000")}, "x")
 	p.sync(1)
-	p.raw(append(wire.AppendMethod(nil, 1, to), wire.AppendContentHeader(nil, 1, DefaultMaxMessage+1, &field.Properties{})...))
+	p.raw(append(wire.AppendMethod(nil, 1, to), wire.AppendContentHeader(nil, 1, rabbit.DefaultMaxMessage+1, &field.Properties{})...))
 	p.refused(1, refusal.PreconditionFailed, "PRECONDITION_FAILED - message size 134217729 is larger than configured max size 134217728")
 	p.channel(1)
 	p.raw(append(wire.AppendMethod(nil, 1, to), wire.AppendContentHeader(nil, 1, maxFrameBody+1, &field.Properties{})...))
@@ -247,11 +248,11 @@ func TestLargeMessagesWaitForMemory(t *testing.T) {
 	}), nil))
 	p.channel(1)
 	waits := 0
-	p.s.waitForAlarm = func() bool { waits++; low.Store(false); return true }
-	for _, size := range []uint64{maxBatchBytes, maxBatchBytes + 1} {
+	p.s.OnAlarm(func() bool { waits++; low.Store(false); return true })
+	for _, size := range []uint64{rabbit.MaxBatchBytes, rabbit.MaxBatchBytes + 1} {
 		low.Store(true)
 		p.raw(append(wire.AppendMethod(nil, 1, &wire.BasicPublish{}), wire.AppendContentHeader(nil, 1, size, &field.Properties{})...))
-		if large := size > maxBatchBytes; (waits > 0) != large {
+		if large := size > rabbit.MaxBatchBytes; (waits > 0) != large {
 			t.Errorf("%d bytes: waited %d times", size, waits)
 		}
 		p.raw(wire.AppendBody(nil, 1, make([]byte, size), offerFrameMax))
@@ -343,7 +344,7 @@ func TestConsumerTimeout(t *testing.T) {
 		} else {
 			p.get(channel, q, "m")
 		}
-		for deadline := time.After(10 * time.Second); !p.s.runPosted(); {
+		for deadline := time.After(10 * time.Second); !p.s.RunPosted(); {
 			select {
 			case <-deadline:
 				t.Fatal("the session is not told")
@@ -475,14 +476,14 @@ func TestDirectReplies(t *testing.T) {
 	client, worker := open(t, s), open(t, s)
 	client.channel(1)
 	worker.channel(1)
-	client.consume(1, replyQueue, func(m *wire.BasicConsume) { m.NoAck = true })
+	client.consume(1, rabbit.ReplyQueue, func(m *wire.BasicConsume) { m.NoAck = true })
 	client.queue(1, wire.QueueDeclare{Queue: []byte("rpc")})
-	client.publish(1, &wire.BasicPublish{RoutingKey: []byte("rpc")}, field.Properties{Flags: field.HasReplyTo, ReplyTo: []byte(replyQueue)}, "question")
+	client.publish(1, &wire.BasicPublish{RoutingKey: []byte("rpc")}, field.Properties{Flags: field.HasReplyTo, ReplyTo: []byte(rabbit.ReplyQueue)}, "question")
 	client.queue(1, wire.QueueDeclare{Queue: []byte("rpc"), Passive: true}) // waits for what was published
 	worker.send(1, &wire.BasicGet{Queue: []byte("rpc"), NoAck: true})
 	expect[wire.BasicGetOk](worker, 1)
 	props, _ := worker.content(1)
-	if !isReplyAddress(string(props.ReplyTo)) {
+	if !rabbit.IsReplyAddress(string(props.ReplyTo)) {
 		t.Fatalf("reply to %q", props.ReplyTo)
 	}
 	worker.send(1, &wire.QueueDeclare{Queue: props.ReplyTo, Passive: true})
@@ -497,7 +498,7 @@ func TestDirectReplies(t *testing.T) {
 	worker.publish(1, &wire.BasicPublish{RoutingKey: props.ReplyTo, Mandatory: true}, field.Properties{}, "too late")
 	expect[wire.BasicReturn](worker, 1)
 	worker.content(1)
-	worker.send(1, &wire.BasicConsume{Queue: []byte(replyQueue)})
+	worker.send(1, &wire.BasicConsume{Queue: []byte(rabbit.ReplyQueue)})
 	worker.refused(1, refusal.PreconditionFailed, "PRECONDITION_FAILED - reply consumer cannot acknowledge")
 }
 

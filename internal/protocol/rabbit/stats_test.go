@@ -1,4 +1,4 @@
-package amqp
+package rabbit_test
 
 import (
 	"strconv"
@@ -6,7 +6,9 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit"
 	"github.com/polylog-mq/polylog/internal/protocol/rabbit/refusal"
 	"github.com/polylog-mq/polylog/internal/state/parameter"
 )
@@ -23,7 +25,7 @@ func limited(t *testing.T, b *broker.Broker, component, whose, name string, n in
 }
 
 // knock connects and sends connection.open for the vhost "/", without checking the reply.
-func knock(t *testing.T, s *Server) *peer {
+func knock(t *testing.T, s *amqp.Server) *peer {
 	t.Helper()
 	p := connect(t, s)
 	p.raw([]byte(wire.ProtocolHeader))
@@ -47,10 +49,10 @@ func TestLimitsOfConnections(t *testing.T) {
 		open(t, s)
 		third := knock(t, s)
 		third.dropped(refusal.NotAllowed, c.text)
-		third.s.end() // must not free a connection slot
+		third.s.End() // must not free a connection slot
 		knock(t, s).dropped(refusal.NotAllowed, c.text)
-		first.s.end()
-		first.err = errClosed
+		first.s.End()
+		first.err = rabbit.ErrClosed
 		expect[wire.ConnectionOpenOk](knock(t, s), 0)
 
 		limited(t, b, c.component, c.whose, parameter.MaxConnections, -1)

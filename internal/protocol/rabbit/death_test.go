@@ -1,4 +1,4 @@
-package amqp
+package rabbit_test
 
 import (
 	"runtime"
@@ -77,7 +77,7 @@ func TestDeadLettersAreRoutedAsRabbitMQDoes(t *testing.T) {
 		p.send(1, &wire.BasicReject{DeliveryTag: tag})
 		p.send(1, &wire.QueueUnbind{Queue: []byte(c.queue), Exchange: []byte("in")})
 		expect[wire.QueueUnbindOk](p, 1)
-		if q := p.s.server.opts.Broker.Queue("/", c.queue); q != nil { // wait for dead-lettering to finish
+		if q := p.server.Options().Broker.Queue("/", c.queue); q != nil { // wait for dead-lettering to finish
 			for q.Stats().DeadLettering+q.Stats().Unacked > 0 {
 				runtime.Gosched()
 			}

@@ -1,4 +1,4 @@
-package amqp
+package rabbit_test
 
 import (
 	"testing"
@@ -42,24 +42,12 @@ func TestCounts(t *testing.T) {
 	expect[wire.ChannelCloseOk](p, 1)
 	p.channel(2)
 
-	want := Counts{
+	want := stats.Counts{
 		Received: 2, ReceivedConfirm: 1, Routed: 2, Confirmed: 1, Dropped: 1, GotManual: 2, GotAuto: 1, GotNothing: 1,
 		Redelivered: 1, Acknowledged: 1, Declared: 2, ReceivedBytes: int64(len("dropped") + len("to both")), Sizes: [9]int64{2},
 		Connections: 1, ConnectionsOpened: 1, Logins: 1, Channels: 1, ChannelsOpened: 2, ChannelsClosed: 1,
 	}
-	if got := s.Counts(); got != want {
+	if got := s.Stats().Counts(); got != want {
 		t.Errorf("counted\n%+v, want\n%+v", got, want)
-	}
-}
-
-func TestSizeClasses(t *testing.T) {
-	var all stats.Set
-	for _, size := range []int{0, 100, 101, 1_000, 10_001, 100_000_001} {
-		all.receive(size)
-	}
-	var c Counts
-	c.add(&all)
-	if want := [9]int64{2, 2, 0, 1, 0, 0, 0, 0, 1}; c.Sizes != want || c.Received != 6 {
-		t.Errorf("%d messages by size: %v, want 6: %v", c.Received, c.Sizes, want)
 	}
 }

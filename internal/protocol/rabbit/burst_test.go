@@ -1,36 +1,18 @@
-package amqp
+package rabbit_test
 
 import (
+	"bytes"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit"
 	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
 	"github.com/polylog-mq/polylog/internal/protocol/rabbit/stats"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
-
-func TestGiveWay(t *testing.T) {
-	c := &conn{aborted: make(chan struct{})}
-	asked := 0
-	c.yieldToConsumers(func() bool { asked++; return asked < 3 })
-	if asked != 3 {
-		t.Errorf("it looked %d times at a queue that was behind twice", asked)
-	}
-	asked = 0
-	c.yieldToConsumers(func() bool { asked++; return true })
-	if asked != yieldSteps {
-		t.Errorf("it looked %d times at a queue that stays behind", asked)
-	}
-	asked = 0
-	close(c.aborted)
-	c.yieldToConsumers(func() bool { asked++; return true })
-	if asked >= yieldSteps {
-		t.Error("it does not end with the connection")
-	}
-}
 
 // pair opens a connection that publishes, with a channel, and one that consumes
 // the queue q.
@@ -56,9 +38,9 @@ func TestOutrun(t *testing.T) {
 	m := message0(1, &wire.BasicPublish{RoutingKey: []byte("q")}, field.Properties{}, strings.Repeat("x", 100_000))
 	for range 170 { // 17 MB
 		publisher.raw(m)
-		publisher.s.awaitPending()
+		publisher.s.AwaitPending()
 	}
-	if publisher.s.phase != running {
+	if publisher.s.Phase() != rabbit.Running {
 		t.Fatal("the publisher was refused")
 	}
 	for asked, end := false, time.Now().Add(20*time.Second); !asked; {
@@ -69,14 +51,14 @@ func TestOutrun(t *testing.T) {
 		consumer.content(1)
 		consumer.send(1, &wire.BasicAck{DeliveryTag: tag})
 		publisher.raw(m)
-		publisher.s.awaitPending()
-		queue := publisher.s.behind
-		if q := publisher.s.laggingQueue(); q != nil {
+		publisher.s.AwaitPending()
+		queue := publisher.s.Behind()
+		if q := publisher.s.LaggingQueue(); q != nil {
 			asked = true
-			consumer.s.behind = queue
+			consumer.s.SetBehind(queue)
 		}
 	}
-	if consumer.s.laggingQueue() != nil {
+	if consumer.s.LaggingQueue() != nil {
 		t.Error("a connection that consumes is asked to give way")
 	}
 }
@@ -95,7 +77,7 @@ func TestMessagesAllocateNothing(t *testing.T) {
 func checkBurstAllocations(t *testing.T, rules []access.Rule) {
 	t.Helper()
 	publisher, consumer := pair(t, 0, &wire.BasicConsume{Queue: []byte("q"), ConsumerTag: []byte("c"), NoAck: true})
-	if err := broker.Await(func(done func(error)) { publisher.s.server.opts.Broker.Metadata.PutRules(nil, rules, done) }); err != nil {
+	if err := broker.Await(func(done func(error)) { publisher.server.Options().Broker.Metadata.PutRules(nil, rules, done) }); err != nil {
 		t.Fatal(err)
 	}
 	const messages = 1000
@@ -103,19 +85,33 @@ func checkBurstAllocations(t *testing.T, rules []access.Rule) {
 	for range messages {
 		burst = append(burst, message0(1, &wire.BasicPublish{RoutingKey: []byte("q")}, field.Properties{}, "twelve bytes")...)
 	}
-	delivered := &consumer.s.channels[1].counts[stats.DeliveredAuto]
+	delivered := &consumer.s.Channel(1).Counters()[stats.DeliveredAuto]
 	var spare []byte
 	n := testing.AllocsPerRun(20, func() {
 		before := delivered.Load()
 		publisher.raw(burst)
-		publisher.s.awaitPending()
+		publisher.s.AwaitPending()
 		for delivered.Load() < before+messages {
-			<-consumer.s.out.wake
-			consumer.s.grantCredit()
-			spare = consumer.s.out.take(spare)
+			<-consumer.s.Woken()
+			consumer.s.GrantCredit()
+			spare = consumer.s.TakeOutput(spare)
 		}
 	})
 	if n > messages/2 {
 		t.Errorf("%v allocations for %d messages", n, messages)
+	}
+}
+
+// A direct reply bypasses the broker, and allocates nothing.
+func TestDirectReplyAllocations(t *testing.T) {
+	p := open(t, server(t, openBroker(t), nil))
+	p.channel(1)
+	p.consume(1, rabbit.ReplyQueue, func(m *wire.BasicConsume) { m.NoAck = true })
+	const messages = 100
+	to := &wire.BasicPublish{RoutingKey: []byte(p.s.Channel(1).ReplyAddress())}
+	burst := bytes.Repeat(message0(1, to, field.Properties{}, "answer"), messages)
+	var spare []byte
+	if n := testing.AllocsPerRun(20, func() { p.raw(burst); spare = p.s.TakeOutput(spare) }); n > messages/2 || len(spare) < len(burst) {
+		t.Errorf("%v allocations and %d bytes for %d replies", n, len(spare), messages)
 	}
 }

@@ -1,4 +1,4 @@
-package amqp
+package rabbit_test
 
 import (
 	"fmt"
@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit"
 	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
 )
 
@@ -25,7 +26,7 @@ func BenchmarkPublishInTurn(b *testing.B) {
 			expect[wire.ConfirmSelectOk](p, 1)
 			var burst []byte
 			n := 0
-			for i := 0; len(burst) < maxReadBuffer-256; i++ {
+			for i := 0; len(burst) < rabbit.MaxReadBuffer-256; i++ {
 				m := &wire.BasicPublish{RoutingKey: fmt.Append(nil, "q", i%queues)}
 				burst = append(burst, message0(1, m, field.Properties{}, "twelve bytes")...)
 				n++
@@ -38,12 +39,12 @@ func BenchmarkPublishInTurn(b *testing.B) {
 			published := 0
 			for ; published < b.N; published += n {
 				p.raw(burst)
-				for p.s.overLimit() {
-					p.s.awaitPending()
+				for p.s.OverLimit() {
+					p.s.AwaitPending()
 				}
-				p.s.out.take(nil)
+				p.s.TakeOutput(nil)
 			}
-			p.s.awaitPending()
+			p.s.AwaitPending()
 			b.StopTimer()
 			if err := syscall.Getrusage(syscall.RUSAGE_SELF, &after); err != nil {
 				b.Fatal(err)

@@ -1,4 +1,4 @@
-package amqp
+package rabbit_test
 
 import (
 	"fmt"
@@ -18,7 +18,7 @@ import (
 func (p *peer) topic(name string, partitions int32) {
 	p.tb.Helper()
 	done := make(chan error, 1)
-	p.s.server.opts.Broker.Metadata.CreateTopics(nil, []metadata.NewTopic{{Name: name, Partitions: partitions, Replication: -1}}, false,
+	p.server.Options().Broker.Metadata.CreateTopics(nil, []metadata.NewTopic{{Name: name, Partitions: partitions, Replication: -1}}, false,
 		func(r []metadata.TopicResult) { done <- r[0].Err })
 	if err := <-done; err != nil {
 		p.tb.Fatal(err)
@@ -31,7 +31,7 @@ func (p *peer) topic(name string, partitions int32) {
 // as routing key and body. It uses a separate connection.
 func (p *peer) spread(from, to int) {
 	p.tb.Helper()
-	p = open(p.tb, p.s.server)
+	p = open(p.tb, p.server)
 	p.channel(998)
 	p.send(998, &wire.ConfirmSelect{})
 	expect[wire.ConfirmSelectOk](p, 998)
@@ -104,7 +104,7 @@ func TestNoDeliveryOfATopicPrecedesConsumeOk(t *testing.T) {
 	var stop atomic.Bool
 	writer.Go(func() {
 		for !stop.Load() {
-			p.s.grantCredit()
+			p.s.GrantCredit()
 			runtime.Gosched()
 		}
 	})
@@ -195,13 +195,13 @@ func TestTopicGrows(t *testing.T) {
 	p.channel(1)
 	p.topic("events", 1)
 	p.consume(1, "events", nil)
-	b := p.s.server.opts.Broker
+	b := p.server.Options().Broker
 	done := make(chan error, 1)
 	b.Metadata.CreatePartitions(nil, []metadata.GrowTopic{{Name: "events", Partitions: 8}}, false, func(r []metadata.TopicResult) { done <- r[0].Err })
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}
-	p.s.partitionsCheckedAt -= partitionCheckInterval
+	p.s.ExpirePartitionCheck()
 	p.sync(1)
 	p.spread(0, 40)
 	seen := map[string]bool{}

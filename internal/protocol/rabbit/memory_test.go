@@ -1,4 +1,4 @@
-package amqp
+package rabbit_test
 
 import (
 	"log/slog"
@@ -11,19 +11,20 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/lib/budget"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit"
 	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
 )
 
 // Publishes release their memory, whatever their outcome.
 func TestPublishesReleaseTheirMemory(t *testing.T) {
 	s := server(t, openBroker(t), nil)
-	s.opts.Budget.SetLimit(1 << 20)
+	s.Options().Budget.SetLimit(1 << 20)
 	p, large := open(t, s), strings.Repeat("x", 600_000)
 	to := func(queue string) *wire.BasicPublish { return &wire.BasicPublish{RoutingKey: []byte(queue)} }
 	check := func(when string, held bool) {
 		t.Helper()
-		p.s.awaitPending()
-		if requests, _ := s.opts.Budget.Usage(); (requests.Reserved > 0) != held {
+		p.s.AwaitPending()
+		if requests, _ := s.Options().Budget.Usage(); (requests.Reserved > 0) != held {
 			t.Fatalf("%s: %d bytes are reserved", when, requests.Reserved)
 		}
 	}
@@ -59,14 +60,14 @@ func TestCreditFollowsTheBudget(t *testing.T) {
 	for range 3 {
 		p.publish(1, &wire.BasicPublish{RoutingKey: []byte("q")}, field.Properties{}, large)
 	}
-	p.s.awaitPending()
-	for MessageSize(s.opts.Broker.Queue("/", "q")) == 0 { // the counts are published after the confirms
+	p.s.AwaitPending()
+	for rabbit.MessageSize(s.Options().Broker.Queue("/", "q")) == 0 { // the counts are published after the confirms
 		runtime.Gosched()
 	}
-	s.opts.Budget.SetLimit(1 << 20) // a larger budget would admit a message of this size even when full
-	others := s.opts.Budget.Open("others", nil, nil)
+	s.Options().Budget.SetLimit(1 << 20) // a larger budget would admit a message of this size even when full
+	others := s.Options().Budget.Open("others", nil, nil)
 	taken := others.Answers.NewReservation()
-	taken.Resize(int(s.opts.Budget.Limit()))
+	taken.Resize(int(s.Options().Budget.Limit()))
 	p.send(1, &wire.BasicConsume{Queue: []byte("q"), NoAck: true})
 	expect[wire.BasicConsumeOk](p, 1)
 	p.send(1, &wire.QueueDeclare{Queue: []byte("q"), Passive: true})
@@ -83,7 +84,7 @@ func TestCreditFollowsTheBudget(t *testing.T) {
 // A message larger than the memory budget is accepted, and arrives intact and in order.
 func TestAMessageLargerThanTheBudgetPasses(t *testing.T) {
 	s := server(t, openBroker(t), nil)
-	s.opts.Budget.SetLimit(32 << 20)
+	s.Options().Budget.SetLimit(32 << 20)
 	p := open(t, s)
 	p.channel(1)
 	p.queue(1, wire.QueueDeclare{Queue: []byte("q")})
@@ -91,8 +92,8 @@ func TestAMessageLargerThanTheBudgetPasses(t *testing.T) {
 	for _, body := range bodies {
 		p.publish(1, &wire.BasicPublish{RoutingKey: []byte("q")}, field.Properties{}, body)
 	}
-	p.s.awaitPending()
-	s.opts.Budget.SetLimit(budget.DefaultLimit) // this peer has no writer that would release its outbox
+	p.s.AwaitPending()
+	s.Options().Budget.SetLimit(budget.DefaultLimit) // this peer has no writer that would release its outbox
 	for i, want := range bodies {
 		p.send(1, &wire.BasicGet{Queue: []byte("q"), NoAck: true})
 		expect[wire.BasicGetOk](p, 1)

@@ -1,4 +1,4 @@
-package amqp
+package rabbit_test
 
 import (
 	"context"
@@ -12,13 +12,30 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit"
 	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
 	"github.com/polylog-mq/polylog/internal/protocol/rabbit/refusal"
 	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/store"
 	"github.com/polylog-mq/polylog/internal/testkit/brokertest"
+)
+
+// The limits and names that AMQP 0-9-1 clients see.
+const (
+	offerFrameMax   = 131_072
+	offerChannelMax = 2047
+	offerHeartbeat  = 60
+	maxFrameBody    = 512 << 20
+
+	argOffset     = "x-stream-offset"
+	argFilter     = "x-stream-filter"
+	argUnfiltered = "x-stream-match-unfiltered"
+	headerFilter  = "x-stream-filter-value"
+	fieldKey      = "key"
+	traceExchange = "amq.rabbitmq.trace"
 )
 
 // openBroker runs a broker on a store in memory until the test ends.
@@ -72,47 +89,47 @@ func openBrokerWith(tb testing.TB, change func(*broker.Options)) *broker.Broker 
 }
 
 // server creates a server for loopback clients.
-func server(tb testing.TB, b *broker.Broker, a Authorizer) *Server {
+func server(tb testing.TB, b *broker.Broker, a rabbit.Authorizer) *amqp.Server {
 	tb.Helper()
 	if a == nil {
 		a = b
 	}
-	return New(Options{Broker: b, Access: a, Logger: slog.New(slog.DiscardHandler), Software: "Polylog test"})
+	log := slog.New(slog.DiscardHandler)
+	return amqp.New(rabbit.New(rabbit.Options{Broker: b, Access: a, Logger: log}), amqp.Options{Logger: log, Software: "Polylog test"})
 }
 
 // peer is a test client without a socket: it feeds bytes to a session and reads the session's
 // outbox.
 type peer struct {
-	tb  testing.TB
-	s   *session
-	in  []byte // written by the session, not yet read
-	err error  // what ended the session
+	tb     testing.TB
+	server *amqp.Server
+	s      rabbit.Driver
+	in     []byte // written by the session, not yet read
+	err    error  // what ended the session
 
 	breaths int  // how often the session waited for the broker to have room
 	polled  bool // the last burst went through the poller's code path
 }
 
 // connect returns a peer that has sent nothing.
-func connect(tb testing.TB, s *Server) *peer {
+func connect(tb testing.TB, s *amqp.Server) *peer {
 	tb.Helper()
-	p := &peer{tb: tb, s: newSession(s, "127.0.0.1:1", true)}
-	p.s.waitForAlarm = func() bool { return false }
-	p.s.wakeReader = func() { signal(p.s.out.wake) }
-	p.s.awaitAccepting = func() bool {
+	p := &peer{tb: tb, server: s}
+	p.s = s.NewDriver(func() bool {
 		p.breaths++
 		runtime.Gosched()
 		return true
-	}
+	})
 	tb.Cleanup(func() {
 		if p.err == nil {
-			p.s.end()
+			p.s.End()
 		}
 	})
 	return p
 }
 
 // open returns a peer whose connection is open.
-func open(tb testing.TB, s *Server) *peer {
+func open(tb testing.TB, s *amqp.Server) *peer {
 	tb.Helper()
 	p := connect(tb, s)
 	p.raw([]byte(wire.ProtocolHeader))
@@ -144,15 +161,12 @@ func (p *peer) raw(b []byte) {
 	if p.err != nil {
 		p.tb.Fatalf("the session has ended: %v", p.err)
 	}
-	if p.polled = !p.polled; p.polled && p.s.phase == running && len(p.s.topicConsumers) == 0 {
-		p.s.deferred, p.s.run.Polled = false, true
-		b = b[p.s.handleNonBlocking(b):]
-		p.s.run.Polled = false
-		p.s.runPosted()
+	if p.polled = !p.polled; p.polled {
+		b = b[p.s.Poll(b):]
 	}
-	n, _, err := p.s.feed(b)
-	p.s.endBurst()
-	p.s.runPosted()
+	n, _, err := p.s.Feed(b)
+	p.s.EndBurst()
+	p.s.RunPosted()
 	if p.err = err; err == nil && n != len(b) {
 		p.tb.Fatalf("%d of %d bytes were taken", n, len(b))
 	}
@@ -188,17 +202,17 @@ func (p *peer) next(wait bool) (f wire.Frame, ok bool) {
 			p.in = p.in[n:]
 			return f, true
 		}
-		if b := p.s.out.take(nil); len(b) > 0 {
+		if b := p.s.TakeOutput(nil); len(b) > 0 {
 			p.in = append(p.in, b...)
 			continue
 		}
-		p.s.runPosted()
-		p.s.grantCredit()
+		p.s.RunPosted()
+		p.s.GrantCredit()
 		if !wait {
 			return f, false
 		}
 		select {
-		case <-p.s.out.wake:
+		case <-p.s.Woken():
 		case <-timeout:
 			p.tb.Fatal("nothing comes")
 		}
@@ -283,8 +297,8 @@ func (p *peer) dropped(c refusal.Code, text string) {
 		p.tb.Fatalf("%d %q instead of %d %q", m.ReplyCode, m.ReplyText, c, text)
 	}
 	p.send(0, &wire.ConnectionCloseOk{})
-	if !errors.Is(p.err, errClosed) {
+	if !errors.Is(p.err, rabbit.ErrClosed) {
 		p.tb.Fatalf("the connection goes on after close-ok: %v", p.err)
 	}
-	p.s.end()
+	p.s.End()
 }
