@@ -11,7 +11,7 @@ type methodRow struct {
 	// during is the connection phase in which a client may send this connection-class method.
 	during phase
 	// needs lists the required permissions, each of which the handler checks through
-	// session.allows. Empty means unrestricted.
+	// package rabbit. Empty means unrestricted.
 	needs []permission
 	// The connection field handles the method on channel 0, and the channel field handles it on
 	// all other channels. If the applicable handler is nil, the method is refused.

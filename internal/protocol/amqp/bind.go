@@ -30,10 +30,7 @@ func queueBind(ch *channel, m *wire.QueueBind) error {
 	if err == nil {
 		err = ch.Bind(x)
 	}
-	if err == nil && !m.NoWait {
-		ch.reply(&wire.QueueBindOk{})
-	}
-	return err
+	return ch.answer(err, m.NoWait, &wire.QueueBindOk{})
 }
 
 func queueUnbind(ch *channel, m *wire.QueueUnbind) error {
@@ -41,10 +38,7 @@ func queueUnbind(ch *channel, m *wire.QueueUnbind) error {
 	if err == nil {
 		err = ch.Unbind(x)
 	}
-	if err == nil {
-		ch.reply(&wire.QueueUnbindOk{})
-	}
-	return err
+	return ch.answer(err, false, &wire.QueueUnbindOk{})
 }
 
 func (ch *channel) queueBinding(queue []byte, exchange string, key []byte, args field.Table) (*metadata.Binding, error) {

@@ -4,4 +4,6 @@
 // The table in api.go lists every method that clients send, with its permissions and
 // handler; docs/reference/amqp.md is generated from it. The handlers are in files named
 // after their methods or classes. Package wire does the encoding.
+//
+// The tests that exchange frames are in package rabbit.
 package amqp

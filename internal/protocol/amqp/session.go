@@ -18,7 +18,6 @@ type phase uint8
 const (
 	greeting phase = iota // the protocol header is awaited
 	starting              // awaiting connection.start-ok
-	securing              // awaiting connection.secure-ok
 	tuning                // awaiting connection.tune-ok
 	opening               // awaiting connection.open
 	running
@@ -27,7 +26,7 @@ const (
 
 // String names the phase as RabbitMQ does.
 func (p phase) String() string {
-	return [...]string{"pre_init", "starting", "securing", "tuning", "opening", "running", "closing"}[p]
+	return [...]string{"pre_init", "starting", "tuning", "opening", "running", "closing"}[p]
 }
 
 // session is the state of a connection. The reader owns it, unless a comment says otherwise.
@@ -230,27 +229,27 @@ func (s *session) fail(ch *channel, id wire.ID, err error, hard bool) error {
 		return nil
 	}
 	switch s.phase {
-	case greeting, starting, securing:
+	case greeting, starting:
 		if f.Code != refusal.AccessRefused || !s.capabilities.authenticationFailureClose {
 			return fmt.Errorf("%w: %w", rabbit.ErrSilent, f)
 		}
 		id = 0 // as in RabbitMQ
 	default:
 	}
+	s.BeginClose()
 	s.close(f.Code, text, id)
 	return nil
 }
 
-// failDeferred calls session.fail for an error that the poller deferred.
+// failDeferred calls session.fail for an error that the poller deferred or that no frame has caused.
 func (s *session) failDeferred(ch *channel, id wire.ID, err error, hard bool) {
 	if s.phase == running && (ch == nil || !ch.Released()) {
 		_ = s.fail(ch, id, err, hard) // the result is always nil in this phase
 	}
 }
 
-// close sends connection.close, after which only the reply is handled.
+// close sends connection.close, after which only the reply is handled. It follows Client.BeginClose.
 func (s *session) close(c refusal.Code, text string, id wire.ID) {
-	s.BeginClose()
 	s.phase = closing
 	s.method(0, &wire.ConnectionClose{
 		ReplyCode: uint16(c), ReplyText: []byte(text), FailedClass: id.Class(), FailedMethod: id.Number(),

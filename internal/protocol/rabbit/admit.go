@@ -2,17 +2,17 @@ package rabbit
 
 import (
 	"errors"
-	"github.com/polylog-mq/polylog/internal/state/member"
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/protocol/rabbit/refusal"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/access"
+	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // This file keeps a cluster node from answering with stale definitions, and from executing
-// methods that clients abandoned while the node was frozen or partitioned.
+// requests that clients abandoned while the node was frozen or partitioned.
 
 // admit calls Broker.AdmitRequest, which holds a request back while the node is out of contact
 // with its cluster. It returns ErrClosed if the client has disconnected.
@@ -77,7 +77,7 @@ func (ch *Channel) admitPublish() error {
 	return ch.admit()
 }
 
-// confirmed runs the handler of a method that names a queue, exchange or vhost. If the handler
+// confirmed runs the handler of a request that names a queue, exchange or vhost. If the handler
 // fails with NOT_FOUND or ACCESS_REFUSED, it has changed nothing, and is run again after the
 // node has caught up with the cluster's metadata. The poller cannot wait for that, so on the
 // poller the first result is final.

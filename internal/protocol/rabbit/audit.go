@@ -24,16 +24,16 @@ func (s *Client) LogRefusal(operation, text string, err error) {
 
 func (s *Client) log() *slog.Logger { return s.server.opts.Logger.With("protocol", s.traits.Name) }
 
-// auditDenied audits a method that was refused for lack of a permission.
-func (s *Client) auditDenied(method string, f *refusal.Error) {
+// auditDenied audits an operation that was refused for lack of a permission.
+func (s *Client) auditDenied(operation string, f *refusal.Error) {
 	if !s.inProcess {
-		s.server.opts.Audit.Denied(audit.Entry{Protocol: s.traits.Name, Who: s.principal, Operation: method, Error: f.Text})
+		s.server.opts.Audit.Denied(audit.Entry{Protocol: s.traits.Name, Who: s.principal, Operation: operation, Error: f.Text})
 	}
 }
 
 // auditChange audits a change that was made to a queue or an exchange.
-func (s *Client) auditChange(method, kind, name string) {
-	s.auditTarget(method, kind+" '"+name+"'")
+func (s *Client) auditChange(operation, kind, name string) {
+	s.auditTarget(operation, kind+" '"+name+"'")
 }
 
 // auditBinding audits a binding that was added or removed.

@@ -90,7 +90,7 @@ func (s *Client) endQuiet() {
 }
 
 // AwaitPending ends the burst and waits for all of the connection's operations in flight, so
-// that the next method sees their effects.
+// that the next request sees their effects.
 func (s *Client) AwaitPending() {
 	s.endBurst()
 	s.awaitBroker()

@@ -43,8 +43,8 @@ type Channel struct {
 	// ch.limit is the channel-wide prefetch count, 0 for unlimited; ch.counted is the number of
 	// deliveries that count against that limit.
 	limit, counted int
-	// ch.held lists, in order, the deliveries that the channel-wide prefetch count holds back.
-	// ch.parked lists the consumers that got no credit because of that limit.
+	// ch.held lists, in order, the deliveries that the client may not get yet (held.go).
+	// ch.parked lists the consumers that got no credit because of ch.limit.
 	held       []heldDelivery
 	parked     []*Subscription
 	heldMemory budget.Reservation // for ch.held

@@ -19,7 +19,7 @@ type Phase uint8
 
 // The phases, in order.
 const (
-	Greeting Phase = iota // no login was attempted
+	Greeting Phase = iota // until Client.Login or Client.Leave
 	Opening               // until Client.Open
 	Running
 	Closing // the server has closed the connection, and waits for the client's answer
@@ -29,7 +29,7 @@ var (
 	// ErrClosed ends a connection normally.
 	ErrClosed = errors.New("closed")
 	// ErrSilent closes the socket after a delay, which slows the guessing of passwords.
-	ErrSilent = errors.New("refused without connection.close")
+	ErrSilent = errors.New("refused during the handshake")
 )
 
 // Client is the state of a connection, without its socket. The reader owns it, unless a
@@ -155,6 +155,7 @@ func (s *Client) Defer(fn func()) {
 // Leave completes the work of a client that says goodbye, and releases its deliveries and
 // exclusive queues. The protocol then answers, and returns ErrClosed.
 func (s *Client) Leave() {
+	s.phase = max(s.phase, Opening) // even without a login, the client closes the socket first
 	s.endBurst()
 	s.submitParked()
 	s.AwaitPending()

@@ -9,7 +9,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// Cluster reaches the AMQP servers of other nodes. *membership.Calls implements it and
+// Cluster reaches the servers of other nodes. *membership.Calls implements it and
 // documents the methods.
 type Cluster interface {
 	Handle(service string, handler func(body []byte) (answer []byte))
@@ -26,7 +26,7 @@ func (noCluster) Tell(record.NodeID, string, []byte) bool                   { re
 func (noCluster) Ask(context.Context, record.NodeID, string, []byte) []byte { return nil }
 func (noCluster) AskAll(context.Context, string, []byte) [][]byte           { return nil }
 
-// The services that the nodes' AMQP servers call on each other.
+// The services that the nodes' servers call on each other.
 const (
 	serviceReply       = "amqp.reply"       // request: reply address, properties, body, and any sections
 	serviceReplier     = "amqp.replier"     // request: a reply address; answered if the address is in use
@@ -85,7 +85,7 @@ func (s *Server) ClusterConnections(ctx context.Context) []ConnectionInfo {
 	return sorted(all)
 }
 
-// CloseConnection closes the connection of this name, at any node, with CONNECTION_FORCED. It
+// CloseConnection closes the connection of this name at any node, and tells its client the reason. It
 // reports whether the connection existed.
 func (s *Server) CloseConnection(name, reason string) bool {
 	return s.closeConnection(name, reason) || len(s.opts.Cluster.AskAll(context.Background(), serviceClose, []byte(name+"\x00"+reason))) > 0

@@ -9,8 +9,8 @@ import (
 
 // confirms tracks a channel's unconfirmed publishes, numbered from 1 in confirm mode.
 // Consecutive publishes that share an outcome form a span. Confirms are sent in order,
-// one cumulative ack or nack for adjacent spans with the same outcome, so an ack never
-// covers a nack. Only returned messages are acked out of order (ackReturned).
+// one Confirm for adjacent spans with the same outcome, so a cumulative ack never
+// covers a refusal. Only returned messages are acked out of order (ackReturned).
 type confirms struct {
 	mu    sync.Mutex
 	next  uint64 // number of the next publish; 0: not in confirm mode
@@ -101,7 +101,7 @@ func (c *confirms) add(n int) (spanNumber uint64) {
 }
 
 // ackReturned numbers a returned publish and appends its ack. The ack must directly follow
-// basic.return, because some clients match a return with the next confirm. Like add, it
+// the return, because some clients match a return with the next confirm. Like add, it
 // must be called in publish order.
 func (c *confirms) ackReturned(b []byte) []byte {
 	number := c.add(1)

@@ -19,7 +19,7 @@ import (
 
 // content is the message that a channel is assembling.
 type content struct {
-	// Message has no Body. Its buffers are reused between messages.
+	// Message.Body is set by content.with. The other buffers are reused between messages.
 	message.Message
 	name string // exchange name, cached between messages
 	// allowedBy is the access snapshot that allowed publishing to that exchange with any
@@ -38,20 +38,15 @@ type content struct {
 	reserved  int    // bytes of the memory budget; see input.go
 }
 
-// with returns the message with its body.
+// with returns the message with its body. It is valid until Discard.
 func (c *content) with(body []byte) *message.Message {
-	m := c.Message
-	m.Body = body
-	return &m
+	c.Body = body
+	return &c.Message
 }
 
 // record returns the record of the channel's message, which is valid until the next call.
 func (ch *Channel) record(body []byte) record.Record {
-	c := &ch.content
-	c.Body = body
-	r := ch.convert.ToRecord(&c.Message, &ch.props, ch.now())
-	c.Body = nil
-	return r
+	return ch.convert.ToRecord(ch.content.with(body), &ch.props, ch.now())
 }
 
 // Route sets the destination of the next message. mandatory means that the client is told if the
@@ -171,7 +166,7 @@ func (ch *Channel) Publish(m *message.Message) error {
 func (ch *Channel) Discard() {
 	c := &ch.content
 	ch.releaseMessage(0)
-	if c.Sections = nil; c.body != nil {
+	if c.Body, c.Sections = nil, nil; c.body != nil {
 		ch.recycleBody()
 	}
 	if cap(c.Properties) > maxKeptProperties {

@@ -174,7 +174,7 @@ func (c *Subscription) dropStreamBuffer() {
 	s.reserved = 0
 }
 
-// awaitStreamCredit makes a stream consumer wait for an acknowledgement or for the stream's
+// awaitStreamCredit makes a stream consumer wait for credit or for the stream's
 // deletion; either event schedules the consumer again. Records that were read ahead are dropped
 // after a short wait, to free their memory.
 func (c *Subscription) awaitStreamCredit() {

@@ -51,8 +51,8 @@ func (ch *Channel) Get(name string, noAck bool, encode GetEncoder) (bool, error)
 	return got, err
 }
 
-// sendGetOk answers Get, on a shard's loop.
-func (ch *Channel) sendGetOk(q *queues.Queue, d *queues.Delivery, remaining int64, noAck bool, encode GetEncoder) {
+// answerGet answers Get, on a shard's loop.
+func (ch *Channel) answerGet(q *queues.Queue, d *queues.Delivery, remaining int64, noAck bool, encode GetEncoder) {
 	ch.mu.Lock()
 	defer ch.mu.Unlock()
 	if noAck {
@@ -81,7 +81,7 @@ func (ch *Channel) getFrom(targets []*queues.Queue, noAck bool, encode GetEncode
 			q.Get(ch.leaseSession(), noAck, func(d *queues.Delivery, remaining int64, ok bool, e error) {
 				if err = e; err == nil && ok {
 					got = true
-					ch.sendGetOk(q, d, remaining+others, noAck, encode)
+					ch.answerGet(q, d, remaining+others, noAck, encode)
 				}
 				done()
 			})

@@ -59,12 +59,12 @@ func (ch *Channel) sendHeldLocked() {
 	}
 	kept, i := ch.held[:0], 0
 	for ; i < len(ch.held) && !ch.fullLocked(); i++ {
-		h := ch.held[i]
+		h := &ch.held[i] // a copy would escape to the heap
 		if h.consumer.fullLocked() {
-			kept = append(kept, h)
+			kept = append(kept, *h)
 			continue
 		}
-		ch.unholdLocked(&h)
+		ch.unholdLocked(h)
 		ch.counted++
 		tag := ch.unacked.add(delivery{lease: h.lease, consumer: h.consumer, live: true})
 		ch.out.append(func(b []byte) []byte { return h.consumer.sendLocked(b, &h.message, tag) })

@@ -73,7 +73,7 @@ func (s *Client) mayGrowBuffer(size int) bool {
 	return true
 }
 
-// IsLarge reports whether a message reserves memory as soon as its header arrives.
+// IsLarge reports whether a message reserves memory as soon as it is announced.
 func IsLarge(body uint64, properties int) bool {
 	return body > budget.Allowance || properties > maxKeptProperties
 }

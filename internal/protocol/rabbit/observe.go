@@ -65,7 +65,7 @@ type ChannelInfo struct {
 	PerConsumer int
 	Unacked     int
 	// Unconfirmed counts publishes awaiting a confirm. Uncommitted and UncommittedAcks count
-	// the messages and acknowledgements that await tx.commit.
+	// the messages and acknowledgements that await Channel.Commit.
 	Unconfirmed, Uncommitted, UncommittedAcks int
 	Counts                                    stats.Counts
 	Consumers                                 []ConsumerInfo
@@ -124,7 +124,7 @@ func NodeName(b *broker.Broker) string { return NameOfNode(b.NodeID()) }
 // NameOfNode is like NodeName, for any node ID.
 func NameOfNode(id record.NodeID) string { return fmt.Sprintf("polylog@node-%d", id) }
 
-// closeConnection closes the connection of this name with CONNECTION_FORCED. It reports whether
+// closeConnection closes the connection of this name at this node. It reports whether
 // the connection existed.
 func (s *Server) closeConnection(name, reason string) bool {
 	for _, c := range s.open() {
@@ -136,8 +136,7 @@ func (s *Server) closeConnection(name, reason string) bool {
 	return false
 }
 
-// endVhost closes the connections to a deleted vhost with CONNECTION_FORCED, and stops tracing
-// it.
+// endVhost closes the connections to a deleted vhost, and stops tracing it.
 func (s *Server) endVhost(vhost string) {
 	s.Trace(vhost, false)
 	reason := fmt.Sprintf("vhost '%s' is deleted", vhost)
@@ -150,7 +149,7 @@ func (s *Server) endVhost(vhost string) {
 	}
 }
 
-// endUser closes the connections of a user who was deleted, with CONNECTION_FORCED:
+// endUser closes the connections of a user who was deleted:
 // otherwise their consumers would keep receiving messages. In-process connections stay.
 func (s *Server) endUser(user string) {
 	reason := userDeleted(user)

@@ -2,7 +2,7 @@ package rabbit
 
 // This file is the poller's part of a connection; see listen.Runner. The poller handles
 // frames that never block: publishes, settlements and heartbeats. It leaves to the
-// connection's goroutine all other methods, partial frames, large reads, back-pressure,
+// connection's goroutine all other frames, partial frames, large reads, back-pressure,
 // messages that reserve memory, traced vhosts, and errors, since closing a channel blocks.
 
 // lendable reports whether the socket may be handed to the poller.

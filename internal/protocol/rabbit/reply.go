@@ -117,7 +117,7 @@ func (ch *Channel) HasReplier(address []byte) (has bool) {
 // isReply reports whether the channel's message is a direct reply.
 func (ch *Channel) isReply() bool {
 	c := &ch.content
-	return len(c.Exchange) == 0 && len(c.Key) > len(ReplyQueue) && IsReplyAddress(string(c.Key))
+	return len(c.Exchange) == 0 && len(c.Key) > len(ReplyQueue) && IsReplyAddress(string(c.Key[:len(ReplyQueue)+1]))
 }
 
 // sendDirectReply delivers the channel's message to the reply consumer that its routing key
@@ -162,6 +162,9 @@ func (r *replier) deliver(m *message.Message) {
 	to.mu.Lock()
 	defer to.mu.Unlock()
 	if !to.closed {
-		to.out.append(func(b []byte) []byte { return r.to.appendLocked(b, &message.Delivery{Message: *m}, queues.LeaseID{}) })
+		d := &r.to.current
+		d.Message = *m
+		to.out.append(func(b []byte) []byte { return r.to.appendLocked(b, d, queues.LeaseID{}) })
+		*d = message.Delivery{} // it would keep the publisher's buffers alive
 	}
 }

@@ -7,7 +7,7 @@ import (
 )
 
 // When a user loses the permission to read a queue, the channels on which the user consumes
-// that queue are closed with ACCESS_REFUSED, which requeues their unacknowledged deliveries.
+// that queue are failed with refusal.AccessRefused, which requeues their unacknowledged deliveries.
 // CloseOnRevocation does this promptly. The permission is also checked for each batch of
 // deliveries, because a batch may arrive before CloseOnRevocation has run.
 

@@ -20,7 +20,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
-// Authorizer checks the permissions of every method. Authorize returns nil if the principal may
+// Authorizer checks the permissions of every request. Authorize returns nil if the principal may
 // perform action a on resource r.
 type Authorizer interface {
 	Authorize(who access.Principal, a access.Action, r access.Resource) error

@@ -57,8 +57,8 @@ func (s *Client) settleDone(err error) {
 }
 
 // Settle applies an outcome to one delivery tag, or to all tags up to that one. In a
-// transaction the settlement is deferred until the commit, except for the requeue that
-// basic.recover causes, as in RabbitMQ.
+// transaction the settlement is deferred until the commit, except for queues.Release, which
+// RabbitMQ's basic.recover applies at once.
 func (ch *Channel) Settle(tag uint64, multiple bool, v queues.Outcome) error {
 	waits := ch.tx != nil && v != queues.Release
 	ch.mu.Lock()

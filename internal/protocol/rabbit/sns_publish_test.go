@@ -112,11 +112,11 @@ func TestDeadLetterToSNSTopic(t *testing.T) {
 		p.send(1, &wire.BasicReject{DeliveryTag: tag})
 	}
 	for t.Context().Err() == nil {
-		refusal, err := broker.AwaitValue(func(done func(queues.Refusal, error)) { b.Queue("", "source").DeadLetterRefusal(done) })
+		last, err := broker.AwaitValue(func(done func(queues.Refusal, error)) { b.Queue("", "source").DeadLetterRefusal(done) })
 		if err != nil {
 			t.Fatal(err)
 		}
-		if refusal.Reason != nil {
+		if last.Reason != nil {
 			break
 		}
 	}

@@ -19,10 +19,10 @@ import (
 // from an offset of its choice. A topic created through another protocol is read the same way
 // if the consumer sets x-stream-offset.
 //
-// A stream consumer must set a prefetch count and acknowledge its deliveries; acknowledgements
-// only make room for more deliveries. Streams refuse basic.get, purge, nack and reject (540).
+// A stream consumer has link credit, or else must set a prefetch count and acknowledge its
+// deliveries, which only makes room for more. Streams refuse Get, PurgeQueue and other outcomes.
 
-// Stream-specific arguments of basic.consume, and message headers.
+// Stream-specific arguments of a subscription, and message headers.
 const (
 	argOffset     = message.FieldOffset
 	argFilter     = "x-stream-filter"
@@ -94,7 +94,7 @@ func (ch *Channel) consumeStream(queues []*queues.Queue, m *SubscriptionSpec, ta
 }
 
 // startLookup finds the offset at which a consumer starts. It may read the disk, and may be
-// repeated: records appended after basic.consume do not change its result.
+// repeated: records appended after Subscribe do not change its result.
 type startLookup func() (record.Offset, error)
 
 // streamStart parses where a consumer starts to read. now is in ms.

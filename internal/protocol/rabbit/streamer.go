@@ -11,7 +11,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/budget"
 )
 
-// streamer serves a connection's stream consumers round-robin, within their prefetch counts and
+// streamer serves a connection's stream consumers round-robin, within their credit and
 // the outbox limit. It has its own goroutine, started with the first consumer, because reading
 // a stream may block on the disk, and neither the shard loops nor the connection's reader may
 // block.
@@ -166,7 +166,7 @@ func (c *Subscription) serve() (more bool) {
 }
 
 // failStream cancels a consumer whose stream is deleted or unreadable. The cancel is posted
-// to the reader, so that it follows a pending queue.delete-ok.
+// to the reader, so that it follows the answer to the client's own deletion.
 func (c *Subscription) failStream(err error) {
 	s := c.ch.Client
 	c.dropStreamBuffer()
@@ -191,9 +191,12 @@ func (c *Subscription) streamDrainLocked() (round int) {
 
 // endStreamDrain ends the drain of the given round, which has reached the end of the stream.
 func (c *Subscription) endStreamDrain(round int) {
+	if round == 0 {
+		return
+	}
 	c.ch.mu.Lock()
 	defer c.ch.mu.Unlock()
-	if round > 0 && c.streamDrainLocked() == round {
+	if c.streamDrainLocked() == round {
 		c.endDrainLocked()
 	}
 }

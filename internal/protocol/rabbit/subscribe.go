@@ -99,9 +99,7 @@ func (ch *Channel) consume(q *queues.Queue, m *SubscriptionSpec, tag string, pri
 	short := c.credit < want
 	ch.consumers[tag] = c
 	ch.mu.Unlock()
-	err := ch.attachConsumer(c, m.Exclusive, priority, func() {
-		m.Started(c)
-	})
+	err := ch.attachConsumer(c, m.Exclusive, priority, func() { m.Started(c) })
 	if err != nil {
 		ch.abortConsumer(c)
 	} else if short {
@@ -214,7 +212,7 @@ func (ch *Channel) Cancel(tag string) {
 
 // deleteIfUnused deletes an auto-delete queue that has no consumers left. The broker would
 // delete it asynchronously anyway; deleting it here ensures that it is gone before the
-// connection's next method.
+// connection's next request.
 func (ch *Channel) deleteIfUnused(q *queues.Queue) {
 	if d := q.Definition(); d == nil || !d.AutoDelete || q.Deleted() {
 		return

@@ -22,8 +22,8 @@ type consumeState struct {
 	// checked for new partitions, in ms.
 	topicConsumers      []*Subscription
 	partitionsCheckedAt int64
-	turn                int // rotates basic.get over a topic's partitions
-	// consumed is set by the first basic.consume. Any goroutine may read it.
+	turn                int // rotates Channel.Get over a topic's partitions
+	// consumed is set by the first Channel.Subscribe. Any goroutine may read it.
 	consumed atomic.Bool
 }
 
@@ -75,7 +75,7 @@ func (c *Subscription) wantLocked() int {
 	return min(c.window(), c.freeLocked(c.unacked))
 }
 
-// freeLocked returns how many more deliveries the prefetch limits allow, given the
+// freeLocked returns how many more deliveries link credit or the prefetch limits allow, given the
 // consumer's unacked count.
 func (c *Subscription) freeLocked(unacked int) int {
 	if c.link != nil {

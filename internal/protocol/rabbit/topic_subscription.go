@@ -2,8 +2,8 @@ package rabbit
 
 import "github.com/polylog-mq/polylog/internal/broker/queues"
 
-// A subscription to a topic (rather than of a declared queue) consists of one broker consumer
-// per partition, called its parts. The parts share a consumer tag, a prefetch count and an
+// A subscription to a topic (rather than to a declared queue) consists of one broker consumer
+// per partition, called its parts. The parts share a consumer tag, a prefetch count or link, and an
 // entry in the channel. Available credit is split equally among them. If there is less than one
 // credit per partition, the non-empty partitions take turns and the split is soon recomputed.
 // If all partitions are empty, each part gets one credit, and deliveries beyond the prefetch

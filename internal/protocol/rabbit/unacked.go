@@ -16,7 +16,7 @@ type unacked struct {
 // until the delivery is settled.
 type delivery struct {
 	lease queues.LeaseID
-	// consumer is the recipient, nil for basic.get.
+	// consumer is the recipient, nil for Channel.Get and for links.
 	consumer *Subscription
 	live     bool
 }

@@ -68,9 +68,9 @@ func amqpOperations(n *node, _ string) (all []operation) {
 			continue
 		}
 		op := operation{name: id.String(), plain: amqpRequest(id, n.or(queue), ""), oversized: map[string][]byte{}}
-		for field := range reflect.TypeOf(wire.New(id)).Elem().Fields() {
+		for f := range reflect.TypeOf(wire.New(id)).Elem().Fields() {
 			if n.target == "" {
-				op.oversized[field.Name] = amqpRequest(id, queue, field.Name)
+				op.oversized[f.Name] = amqpRequest(id, queue, f.Name)
 			}
 		}
 		op.unfinished = bytes.Clone(op.plain)
@@ -91,15 +91,15 @@ func amqpOperations(n *node, _ string) (all []operation) {
 // that the parameter oversize names gets a large value.
 func amqpRequest(id wire.ID, name, oversize string) []byte {
 	m := wire.New(id)
-	for field, v := range reflect.ValueOf(m).Elem().Fields() {
-		switch large := field.Name == oversize; {
+	for f, v := range reflect.ValueOf(m).Elem().Fields() {
+		switch large := f.Name == oversize; {
 		case v.Type() == reflect.TypeFor[field.Table]():
 			for i := 0; large && i < longList; i++ {
 				v.SetBytes(field.Table(v.Bytes()).AppendBool(strconv.Itoa(i), true))
 			}
 		case v.Kind() == reflect.Slice && large:
 			v.SetBytes(bytes.Repeat([]byte("x"), 255))
-		case field.Name == "Type":
+		case f.Name == "Type":
 			v.SetBytes([]byte("headers"))
 		case v.Kind() == reflect.Slice:
 			v.SetBytes([]byte(name))

@@ -118,6 +118,7 @@ type ClosedError struct {
 	Channel bool
 }
 
+// Error returns the reply code and text.
 func (e *ClosedError) Error() string { return fmt.Sprintf("%d %s", e.Code, e.Text) }
 
 // Explanation returns Text without the leading name of the reply code.

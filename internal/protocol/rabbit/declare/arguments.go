@@ -13,7 +13,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
-// argument is a row of the table of arguments of queue.declare.
+// argument is a row of the table of queue arguments.
 type argument struct {
 	name string
 	// The fields values and means hold the allowed values and the meaning, for the generated

@@ -16,16 +16,13 @@ type Code uint16
 
 // The reply codes (AMQP 0-9-1 §1.2, constants).
 const (
-	Success            Code = 200
 	NoRoute            Code = 312
 	ConnectionForced   Code = 320
-	InvalidPath        Code = 402
 	AccessRefused      Code = 403
 	NotFound           Code = 404
 	ResourceLocked     Code = 405
 	PreconditionFailed Code = 406
 	FrameError         Code = 501
-	SyntaxError        Code = 502
 	CommandInvalid     Code = 503
 	ChannelError       Code = 504
 	UnexpectedFrame    Code = 505
@@ -43,13 +40,11 @@ var replyCodes = map[Code]struct {
 }{
 	NoRoute:            {"NO_ROUTE", false},
 	ConnectionForced:   {"CONNECTION_FORCED", true},
-	InvalidPath:        {"INVALID_PATH", true},
 	AccessRefused:      {"ACCESS_REFUSED", false},
 	NotFound:           {"NOT_FOUND", false},
 	ResourceLocked:     {"RESOURCE_LOCKED", false},
 	PreconditionFailed: {"PRECONDITION_FAILED", false},
 	FrameError:         {"FRAME_ERROR", true},
-	SyntaxError:        {"SYNTAX_ERROR", true},
 	CommandInvalid:     {"COMMAND_INVALID", true},
 	ChannelError:       {"CHANNEL_ERROR", true},
 	UnexpectedFrame:    {"UNEXPECTED_FRAME", true},

@@ -20,7 +20,7 @@ const (
 	GotEmpty                          // basic.get of an empty queue
 	Redelivered                       // messages sent or fetched again
 	Acknowledged                      // messages that clients have acknowledged
-	Declared                          // successful queue.declare, also of existing queues
+	Declared                          // successful declarations of queues, also of existing ones
 	receivedBytes                     // body bytes of published messages
 	received                          // published messages; first of one counter per size class
 	counters           = received + Counter(len(SizeClasses)+1)
@@ -78,14 +78,20 @@ type Counts struct {
 
 // Add adds a channel's counters.
 func (c *Counts) Add(t *Set) {
-	for to, n := range map[*int64]Counter{
-		&c.ReceivedConfirm: ReceivedConfirm, &c.ReceivedBytes: receivedBytes, &c.Routed: Routed, &c.Confirmed: Confirmed,
-		&c.Returned: ReturnedUnroutable, &c.Dropped: Dropped, &c.DeliveredManual: DeliveredManual, &c.DeliveredAuto: DeliveredAuto,
-		&c.GotManual: GotManual, &c.GotAuto: GotAuto, &c.GotNothing: GotEmpty, &c.Redelivered: Redelivered,
-		&c.Acknowledged: Acknowledged, &c.Declared: Declared,
-	} {
-		*to += t[n].Load()
-	}
+	c.ReceivedConfirm += t[ReceivedConfirm].Load()
+	c.ReceivedBytes += t[receivedBytes].Load()
+	c.Routed += t[Routed].Load()
+	c.Confirmed += t[Confirmed].Load()
+	c.Returned += t[ReturnedUnroutable].Load()
+	c.Dropped += t[Dropped].Load()
+	c.DeliveredManual += t[DeliveredManual].Load()
+	c.DeliveredAuto += t[DeliveredAuto].Load()
+	c.GotManual += t[GotManual].Load()
+	c.GotAuto += t[GotAuto].Load()
+	c.GotNothing += t[GotEmpty].Load()
+	c.Redelivered += t[Redelivered].Load()
+	c.Acknowledged += t[Acknowledged].Load()
+	c.Declared += t[Declared].Load()
 	for i := range c.Sizes {
 		n := t[received+Counter(i)].Load()
 		c.Sizes[i] += n
