@@ -48,7 +48,8 @@ var answered = []struct {
 		{"internal/broker", "ErrChanged", "Kafka does not change protocol attributes"},
 		{"internal/broker", "ErrAnnotationsFull ErrConsumerTimeout ErrExclusive ErrLeaseLost ErrLeaseOver ErrNotEmpty ErrNotQueue ErrNotScheduled ErrSettled ErrTooLong", "Kafka does not consume from queues"},
 	}},
-	{"internal/protocol/amqp", []exception{
+	{"internal/protocol/rabbit", []exception{
+		{"internal/broker/queues", "ErrAnnotationsFull", "a settlement has no answer, so its errors are logged"},
 		{"internal/broker/coordinator", "ErrRecoveryPending", "only the operator's recovery of a shard receives it"},
 		{"internal/broker/shard", "ErrResharded", "only Kinesis clients write to Kinesis shards"},
 		{"internal/broker/shard", "ErrBody", "an entry of the log that cannot be read is an internal error"},
@@ -198,12 +199,13 @@ func (f *file) selected(e ast.Expr) (s sentinel, ok bool) {
 }
 
 // unanswered returns the sentinel errors that a package does not refer to and has no exception
-// for. It also returns the exceptions that are unused.
+// for. It also returns the exceptions that are unused. A sub-package named refusal counts as
+// part of the package.
 func unanswered(pkgs []pkg, in string, excepted []exception) (missing []sentinel, idle []exception) {
 	stands := sentinels(pkgs)
 	named := map[sentinel]bool{}
 	for _, p := range pkgs {
-		if p.path != in {
+		if p.path != in && p.path != in+"/refusal" {
 			continue
 		}
 		for _, f := range p.files {
