@@ -51,7 +51,7 @@ type Activity uint8
 const (
 	Publishing Activity = iota // the outcome of a publish is unknown, or cannot be reported
 	Consuming                  // the user has lost the right
-	Settling                   // a delivery has reached the consumer timeout
+	Settling                   // a delivery has reached the consumer timeout, or lost its annotations
 )
 
 // Returner is a ChannelProtocol whose confirms say only yes or no, as in AMQP 0-9-1. It sends

@@ -112,6 +112,11 @@ func (ch *Channel) SettleAnnotated(tag uint64, v queues.Outcome, annotations []b
 	ch.unacked.take(tag, false, func(_ uint64, d delivery) {
 		ch.mayDeadLetter(d.lease.Partition)
 		ch.begin(0)
-		ch.Broker().Queues.SettleAnnotated(ch.leases, v, d.lease, annotations, ch.settleDone)
+		ch.Broker().Queues.SettleAnnotated(ch.leases, v, d.lease, annotations, func(err error) {
+			if errors.Is(err, broker.ErrAnnotationsFull) { // a settlement has no answer that could say so
+				ch.Post(func() { ch.fail(Settling, err) })
+			}
+			ch.settleDone(err)
+		})
 	})
 }

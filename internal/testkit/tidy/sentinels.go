@@ -49,7 +49,6 @@ var answered = []struct {
 		{"internal/broker", "ErrAnnotationsFull ErrConsumerTimeout ErrExclusive ErrLeaseLost ErrLeaseOver ErrNotEmpty ErrNotQueue ErrNotScheduled ErrSettled ErrTooLong", "Kafka does not consume from queues"},
 	}},
 	{"internal/protocol/rabbit", []exception{
-		{"internal/broker/queues", "ErrAnnotationsFull", "a settlement has no answer, so its errors are logged"},
 		{"internal/broker/coordinator", "ErrRecoveryPending", "only the operator's recovery of a shard receives it"},
 		{"internal/broker/shard", "ErrResharded", "only Kinesis clients write to Kinesis shards"},
 		{"internal/broker/shard", "ErrBody", "an entry of the log that cannot be read is an internal error"},
@@ -85,7 +84,6 @@ var answered = []struct {
 		{"internal/state/route", "ErrStale ErrUnknownBinding", "AMQP alters no binding in place"},
 		{"internal/broker", "ErrChanged", "AMQP stores no protocol attributes"},
 		{"internal/broker", "ErrLeaseLost ErrLeaseOver ErrNotScheduled ErrSettled ErrTooLong", "leases by time and scheduled messages have no method in AMQP"},
-		{"internal/broker", "ErrAnnotationsFull", "AMQP 0-9-1 cannot annotate a message"},
 	}},
 	{"internal/ops", []exception{
 		{"internal/broker", "ErrFIFOQueue", "it wraps ErrInvalidArgument"},

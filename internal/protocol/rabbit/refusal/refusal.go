@@ -113,6 +113,7 @@ var codes = []struct {
 
 	{broker.ErrUnavailable, ConnectionForced},
 	{broker.ErrClosed, ConnectionForced},
+	{broker.ErrAnnotationsFull, ResourceError},
 	{broker.ErrBusy, ResourceError},
 	{broker.ErrDiskFull, ResourceError},
 	{broker.ErrNoRoom, ResourceError},
