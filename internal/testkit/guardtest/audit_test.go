@@ -1,6 +1,7 @@
 package guardtest
 
 import (
+	"cmp"
 	"net"
 	"strings"
 	"testing"
@@ -25,6 +26,7 @@ func TestFailedLoginsAreDelayedAndAudited(t *testing.T) {
 	}{
 		{&kafkaProtocol, "PLAIN", "ErrorCode:58 ", kafkaLogIn},
 		{&amqpProtocol, "PLAIN", "ACCESS_REFUSED", amqpLogIn},
+		{&amqp10Protocol, "PLAIN", "sasl-outcome 1", amqp10LogIn},
 		{&redisProtocol, "AUTH", "-WRONGPASS", redisLogIn},
 		{&awsProtocol, "signature", "InvalidSignature", asking(awsRequest(&service, "ListQueues", "{}", root, guess))},
 		{&httpProtocol, "Basic", "401", asking(httpRequest("GET /v1/users", basic(root, guess), ""))},
@@ -41,7 +43,7 @@ func TestFailedLoginsAreDelayedAndAudited(t *testing.T) {
 	}
 	log := n.auditLog()
 	for _, c := range cases {
-		if line := `"login-failed","protocol":"` + c.name + `","client":"127.0.0.1","user":"root","operation":"` + c.mechanism; !strings.Contains(log, line) {
+		if line := `"login-failed","protocol":"` + cmp.Or(c.auditedAs, c.name) + `","client":"127.0.0.1","user":"root","operation":"` + c.mechanism; !strings.Contains(log, line) {
 			t.Errorf("no %s in\n%s", line, log)
 		}
 	}
@@ -63,6 +65,7 @@ func creations() []creation {
 		{&redisProtocol, redisCommand("XADD new-r * k v"), `"XADD","target":"topic 'new-r'"}`},
 		{&awsProtocol, awsRequest(&service, "CreateQueue", `{"QueueName":"new-s"}`, root, password), `"sqs:CreateQueue","target":"topic 'new-s'"}`},
 		{&httpProtocol, httpRequest("PUT /api/queues/%2F/new-h", basic(root, password), `{"durable":true}`), `"PUT /api/queues/%2F/new-h"}`},
+		{&amqp10Protocol, amqp10Manage("PUT /queues/new-m", nil), `"queue.declare","target":"queue 'new-m'"}`},
 	}
 }
 
@@ -91,7 +94,7 @@ func TestChangesAreAudited(t *testing.T) {
 		if c.line == "" {
 			continue
 		}
-		before, after, found := strings.Cut(log, `"change","protocol":"`+c.name+`","client":"127.0.0.1","user":"root","operation":`+c.line)
+		before, after, found := strings.Cut(log, `"change","protocol":"`+cmp.Or(c.auditedAs, c.name)+`","client":"127.0.0.1","user":"root","operation":`+c.line)
 		if log = before + after; !found {
 			t.Errorf("the audit log lacks %s", c.line)
 		}

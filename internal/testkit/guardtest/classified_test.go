@@ -9,7 +9,7 @@ import (
 )
 
 // onlyLooks matches the operations whose names show that they are read-only.
-var onlyLooks = regexp.MustCompile(`^(kafka (Describe|List)|aws \w+:(Describe|List|Get)|(http|console|registry|sql|connect) GET |redis \w+ HELP$)`)
+var onlyLooks = regexp.MustCompile(`^(kafka (Describe|List)|aws \w+:(Describe|List|Get)|(http|console|registry|sql|connect|amqp10 management,) GET |redis \w+ HELP$)`)
 
 // sparesRecords lists, by protocol, the operations that onlyLooks does not match but that
 // neither write nor remove records. Spaces within a name are written as +.
@@ -24,6 +24,8 @@ var sparesRecords = map[string]string{
 		channel.close channel.close-ok channel.flow channel.flow-ok channel.open
 		connection.close connection.close-ok connection.open connection.start-ok connection.tune-ok connection.update-secret
 		exchange.bind exchange.declare exchange.delete exchange.unbind queue.bind queue.unbind`,
+	"amqp10": `attach,+exchange attach,+dynamic+source attach,+dynamic+target management,+PUT+/auth/tokens
+		management,+PUT+/exchanges/* management,+DELETE+/exchanges/* management,+POST+/bindings management,+DELETE+/bindings`,
 	"redis": `AUTH HELLO PING ECHO QUIT RESET SELECT READONLY READWRITE WAIT WAITAOF INFO LASTSAVE TIME MULTI DISCARD WATCH UNWATCH
 		CLIENT+GETNAME CLIENT+ID CLIENT+INFO CLIENT+KILL CLIENT+LIST CLIENT+NO-EVICT CLIENT+NO-TOUCH CLIENT+REPLY CLIENT+SETINFO CLIENT+SETNAME
 		PUBLISH SPUBLISH SUBSCRIBE PSUBSCRIBE SSUBSCRIBE UNSUBSCRIBE PUNSUBSCRIBE SUNSUBSCRIBE

@@ -123,7 +123,7 @@ func TestAnswersFollowTheModel(t *testing.T) {
 		requireSame(t, "reordering", first, play(t, shuffled), modelUsers...)
 		play(t, randomRounds(r, true))
 	}
-	for _, via := range []string{"AMQP", "Kafka", "Redis", "sqs", "sns", "/api/", "/v1/", "the console"} {
+	for _, via := range []string{"AMQP", "AMQP 1.0", "Kafka", "Redis", "sqs", "sns", "/api/", "/v1/", "the console"} {
 		if !seen[fmt.Sprint(via, true)] || !seen[fmt.Sprint(via, false)] {
 			t.Errorf("the requests via %s were all refused, or none", via)
 		}

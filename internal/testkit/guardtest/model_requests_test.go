@@ -51,6 +51,10 @@ func viaAMQP(frames []byte) sent {
 	return sent{via: "AMQP", protocol: &amqpProtocol, refusal: amqpRefused, bytes: func(string) []byte { return slices.Concat(frames, amqpEnd) }}
 }
 
+func viaAMQP10(request []byte) sent {
+	return sent{via: "AMQP 1.0", protocol: &amqp10Protocol, refusal: amqp10Protocol.refusal, bytes: func(string) []byte { return request }}
+}
+
 func viaHTTP(route, format string, args ...any) sent {
 	via, headers := "the console", "Content-Type: application/x-www-form-urlencoded\r\n"
 	if parts := strings.Split(route, "/"); len(parts) > 2 {
@@ -111,6 +115,7 @@ var generators = []func(r *rand.Rand, q, x, y string) modelRequest{
 func declareExchange(r *rand.Rand, q, x, _ string) modelRequest {
 	const body = `{"type":"fanout","durable":true}`
 	return needing("declare", pick(r, viaAMQP(amqpMethods(&wire.ExchangeDeclare{Exchange: []byte(x), Type: []byte("fanout"), Durable: true})),
+		viaAMQP10(amqp10Manage("PUT /exchanges/"+x, nil, "type", "fanout")),
 		viaHTTP("PUT /api/exchanges/%2F/"+x, body), viaHTTP("PUT /v1/exchanges/"+x, body), viaHTTP("POST /new-exchange", "type=fanout&name=%s", x),
 		viaSNS("CreateTopic", access.OpCreate, x, q)), need{access.OpCreate, access.Exchange, x})
 }
@@ -119,12 +124,14 @@ func declareAlternate(r *rand.Rand, _, x, y string) modelRequest {
 	const body = `{"type":"fanout","durable":true,"arguments":%s}`
 	table, arguments := argumentsOf("alternate-exchange", y)
 	return needing("declare", pick(r, viaAMQP(amqpMethods(&wire.ExchangeDeclare{Exchange: []byte(x), Type: []byte("fanout"), Durable: true, Arguments: table})),
+		viaAMQP10(amqp10Manage("PUT /exchanges/"+x, table, "type", "fanout")),
 		viaHTTP("PUT /api/exchanges/%2F/"+x, body, arguments), viaHTTP("PUT /v1/exchanges/"+x, body, arguments)),
 		need{access.OpCreate, access.Exchange, x}, need{access.OpRead, access.Exchange, x}, need{access.OpWrite, access.Exchange, y})
 }
 
 func deleteExchange(r *rand.Rand, q, x, _ string) modelRequest {
 	return needing("delete", pick(r, viaAMQP(amqpMethods(&wire.ExchangeDelete{Exchange: []byte(x)})), viaHTTP("DELETE /api/exchanges/%2F/"+x, ""),
+		viaAMQP10(amqp10Manage("DELETE /exchanges/"+x, nil)),
 		viaHTTP("DELETE /v1/exchanges/"+x, ""), viaHTTP("POST /delete-exchange", "name=%s", x), viaSNS("DeleteTopic", access.OpDelete, x, q)),
 		need{access.OpDelete, access.Exchange, x})
 }
@@ -138,6 +145,7 @@ func declareQueue(r *rand.Rand, q, x, _ string) modelRequest {
 	}
 	table, arguments := argumentsOf(pairs...)
 	s := pick(r, viaAMQP(amqpMethods(&wire.QueueDeclare{Queue: []byte(q), Durable: true, Arguments: table})),
+		viaAMQP10(amqp10Manage("PUT /queues/"+q, table)),
 		viaHTTP("PUT /api/queues/%2F/"+q, body, arguments), viaHTTP("PUT /v1/queues/"+q, body, arguments))
 	return modelRequest{sent: s, what: fmt.Sprintf("declare %s %s", q, arguments), exchanges: []string{x}, allowed: func(m *model, user string) bool {
 		return m.may(user, need{access.OpCreate, access.Topic, q}) && m.mayRoute(user, access.Topic, q, x, keys...)
@@ -146,12 +154,14 @@ func declareQueue(r *rand.Rand, q, x, _ string) modelRequest {
 
 func deleteQueue(r *rand.Rand, q, _, _ string) modelRequest {
 	return needing("delete", pick(r, viaAMQP(amqpMethods(&wire.QueueDelete{Queue: []byte(q)})), viaHTTP("DELETE /api/queues/%2F/"+q, ""),
+		viaAMQP10(amqp10Manage("DELETE /queues/"+q, nil)),
 		viaHTTP("DELETE /v1/queues/"+q, ""), viaHTTP("POST /delete-queue", "name=%s", q), viaAWS("sqs", "DeleteQueue", `{"QueueUrl":%q}`, q)),
 		need{access.OpDelete, access.Topic, q})
 }
 
 func bindQueue(r *rand.Rand, q, x, _ string) modelRequest {
 	return needing("bind", pick(r, viaAMQP(amqpMethods(&wire.QueueBind{Queue: []byte(q), Exchange: []byte(x)})),
+		viaAMQP10(amqp10Manage("POST /bindings", nil, "source", x, "destination_queue", q)),
 		viaHTTP("POST /api/bindings/%2F/e/"+x+"/q/"+q, "{}"), viaHTTP("POST /v1/bindings", `{"source":%q,"destination":%q}`, x, q),
 		viaHTTP("POST /bind", "name=%s&queue=%s", x, q), viaSNS("Subscribe", access.OpRead, x, q)),
 		need{access.OpRead, access.Exchange, x}, need{access.OpWrite, access.Topic, q})
@@ -159,6 +169,7 @@ func bindQueue(r *rand.Rand, q, x, _ string) modelRequest {
 
 func bindExchange(r *rand.Rand, _, x, y string) modelRequest {
 	return needing("bind", pick(r, viaAMQP(amqpMethods(&wire.ExchangeBind{Source: []byte(x), Destination: []byte(y)})),
+		viaAMQP10(amqp10Manage("POST /bindings", nil, "source", x, "destination_exchange", y)),
 		viaHTTP("POST /api/bindings/%2F/e/"+x+"/e/"+y, "{}"), viaHTTP("POST /v1/bindings", `{"source":%q,"destination":%q,"destinationType":"exchange"}`, x, y),
 		viaHTTP("POST /bind", "name=%s&queue=%s&kind=exchange", x, y)),
 		need{access.OpRead, access.Exchange, x}, need{access.OpWrite, access.Exchange, y})
@@ -168,12 +179,14 @@ const apiMessage = `{"properties":{"headers":{"CC":[%q]}},"routing_key":%q,"payl
 
 func publishToExchange(r *rand.Rand, q, x, _ string) modelRequest {
 	return needing("publish", pick(r, viaAMQP(amqpPublish(x, q)), viaHTTP("POST /api/exchanges/%2F/"+x+"/publish", apiMessage, q, q),
+		viaAMQP10(amqp10Publish("/exchanges/"+x+"/"+q, nil)),
 		viaSNS("Publish", access.OpWrite, x, q)), need{access.OpWrite, access.Exchange, x})
 }
 
 func publishToQueues(r *rand.Rand, q, _, _ string) modelRequest {
 	other := pick(r, q, pick(r, modelQueues...))
-	s := pick(r, viaAMQP(amqpPublish("", q, pick(r, "CC", "BCC"), other)), viaHTTP("POST /api/exchanges/%2F/amq.default/publish", apiMessage, other, q))
+	s := pick(r, viaAMQP(amqpPublish("", q, pick(r, "CC", "BCC"), other)), viaAMQP10(amqp10Publish("", nil, amqp10CC(other), amqp10To("/queues/"+q))),
+		viaHTTP("POST /api/exchanges/%2F/amq.default/publish", apiMessage, other, q))
 	return modelRequest{sent: s, what: "publish to " + q + " and " + other, allowed: func(m *model, user string) bool { return m.mayPublish(user, "", q, other) }}
 }
 
@@ -185,6 +198,7 @@ func writeQueue(r *rand.Rand, q, _, _ string) modelRequest {
 
 func readQueue(r *rand.Rand, q, _, _ string) modelRequest {
 	return needing("read", pick(r, viaAMQP(amqpMethods(&wire.QueuePurge{Queue: []byte(q)})), viaHTTP("DELETE /api/queues/%2F/"+q+"/contents", ""),
+		viaAMQP10(amqp10Manage("DELETE /queues/"+q+"/messages", nil)),
 		viaHTTP("POST /purge", "name=%s", q), viaRedis("XRANGE "+q+" - +"), viaAWS("sqs", "ReceiveMessage", `{"QueueUrl":%q,"WaitTimeSeconds":0}`, q)),
 		need{access.OpRead, access.Topic, q})
 }

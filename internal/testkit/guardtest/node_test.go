@@ -146,7 +146,7 @@ func (n *node) auditLog() string {
 // log in.
 func (n *node) connect(p *protocol, user string) *net.TCPConn {
 	n.t.Helper()
-	c, err := net.Dial("tcp", n.Address(p.name, false))
+	c, err := net.Dial("tcp", n.Address(cmp.Or(p.listener, p.name), false))
 	if err != nil {
 		n.t.Fatal(err)
 	}

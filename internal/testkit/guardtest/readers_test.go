@@ -38,6 +38,7 @@ var waitingOperations = map[*protocol]func(n *node) []string{
 		}
 		return names
 	},
+	&amqp10Protocol: func(*node) []string { return []string{"attach"} }, // only links deliver
 	&redisProtocol: func(n *node) (names []string) {
 		for _, name := range n.promised("redis") {
 			if strings.Contains(n.ask(&redisProtocol, n.connect(&redisProtocol, ""), redisCommand("COMMAND INFO "+name)), "+blocking\r\n") {
@@ -75,11 +76,12 @@ var (
 	sqsService     = sqs.New(sqs.Options{})
 	kinesisService = kinesis.New(kinesis.Options{})
 
-	logs       = []func(string) named{namedTopic, namedStream}
-	queues     = []func(string) named{namedQueue}
-	amqpClosed = regexp.MustCompile(`ACCESS_REFUSED|CONNECTION_FORCED`)
-	noPerm     = regexp.MustCompile(`^-NOPERM `)
-	awsDenied  = regexp.MustCompile(`AccessDenied`)
+	logs         = []func(string) named{namedTopic, namedStream}
+	queues       = []func(string) named{namedQueue}
+	amqpClosed   = regexp.MustCompile(`ACCESS_REFUSED|CONNECTION_FORCED`)
+	amqp10Closed = regexp.MustCompile(`amqp:unauthorized-access|amqp:connection:forced`)
+	noPerm       = regexp.MustCompile(`^-NOPERM `)
+	awsDenied    = regexp.MustCompile(`AccessDenied`)
 )
 
 var readers = []*reader{
@@ -88,6 +90,8 @@ var readers = []*reader{
 	{&kafkaProtocol, "ShareFetch", logs, waitInShareFetch, regexp.MustCompile(`ErrorCode:(29|30) `)}, // code 30 if the request began after the revocation
 	{&amqpProtocol, "basic.consume", []func(string) named{namedQueue, namedTopic, namedStream}, waitAsConsumer(false), amqpClosed},
 	{&amqpProtocol, "basic.consume, no-ack", queues, waitAsConsumer(true), amqpClosed},
+	{&amqp10Protocol, "attach", []func(string) named{namedQueue, namedTopic, namedStream}, waitOnLink(false), amqp10Closed},
+	{&amqp10Protocol, "attach, presettled", queues, waitOnLink(true), amqp10Closed},
 	{&redisProtocol, "XREAD", logs, waitBlocked("XREAD BLOCK 0 STREAMS %s 0"), noPerm},
 	{&redisProtocol, "XREADGROUP", logs, waitBlocked("XREADGROUP GROUP g c BLOCK 0 STREAMS %s >"), noPerm},
 	{&awsProtocol, "sqs:ReceiveMessage", queues, waitInLongPoll, awsDenied},

@@ -86,6 +86,10 @@ var removals = []removal{
 	amqpRemoval(0, func(q []byte) []wire.Method { // a queue that would be deleted with the connection
 		return []wire.Method{&wire.QueueDeclare{Queue: q, Exclusive: true, AutoDelete: true}}
 	}, "amqp queue.declare"),
+	amqp10Removal(aQueue|aStream, "DELETE /queues/*"),
+	amqp10Removal(aQueue, "DELETE /queues/*/messages"),
+	amqp10Removal(0, "PUT /queues/*"),
+	{[]string{"amqp10 attach, receiver", "amqp10 flow", "amqp10 disposition"}, aQueue, (*node).acceptOnLink},
 
 	redisRemoval(onePartitionLogs, "DEL $key"),
 	redisRemoval(onePartitionLogs, "UNLINK $key"),

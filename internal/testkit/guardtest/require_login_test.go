@@ -38,6 +38,7 @@ func localAdmissions(n *node) map[string]bool {
 	_, _ = c.Write(redisCommand("XLEN key"))
 	reply := make([]byte, 1)
 	_, _ = c.Read(reply)
+	admitted["AMQP 1.0"] = n.ask(&amqp10Protocol, n.connect(&amqp10Protocol, ""), amqp10Anonymous()) == amqp10Begun
 	admitted["Redis"] = reply[0] == ':'
 	for name, is := range logIns(n, "guest", "guest") {
 		admitted["guest in "+name] = is
@@ -51,9 +52,10 @@ func logIns(n *node, user, password string) map[string]bool {
 		return strings.Contains(logIn(n.connect(p, ""), user, password), success)
 	}
 	return map[string]bool{
-		"Kafka": accepts(&kafkaProtocol, kafkaLogIn, "ErrorCode:0 "),
-		"AMQP":  accepts(&amqpProtocol, amqpLogIn, "basic.qos-ok"),
-		"Redis": accepts(&redisProtocol, redisLogIn, "+OK"),
+		"Kafka":    accepts(&kafkaProtocol, kafkaLogIn, "ErrorCode:0 "),
+		"AMQP":     accepts(&amqpProtocol, amqpLogIn, "basic.qos-ok"),
+		"AMQP 1.0": accepts(&amqp10Protocol, amqp10LogIn, amqp10Begun),
+		"Redis":    accepts(&redisProtocol, redisLogIn, "+OK"),
 	}
 }
 

@@ -13,6 +13,8 @@ import (
 // protocol describes how the tests talk to one listener.
 type protocol struct {
 	name string
+	// listener is the name of the protocol's listener, if that differs from its name.
+	listener string
 	// auditedAs is the protocol's name in the audit log, if that differs from its name.
 	auditedAs string
 	// operations returns all served operations, with requests from the given user.
@@ -30,7 +32,7 @@ type protocol struct {
 	extraByteCost int
 }
 
-var protocols = []*protocol{&kafkaProtocol, &amqpProtocol, &redisProtocol, &awsProtocol, &httpProtocol, &registryProtocol, &sqlProtocol, &connectProtocol}
+var protocols = []*protocol{&kafkaProtocol, &amqpProtocol, &amqp10Protocol, &redisProtocol, &awsProtocol, &httpProtocol, &registryProtocol, &sqlProtocol, &connectProtocol}
 
 // operation is one row of a protocol's table.
 type operation struct {

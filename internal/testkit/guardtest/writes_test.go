@@ -92,6 +92,9 @@ var writeWays = []writeWay{
 		frames := append(amqpMethods(&wire.TxSelect{}), amqpMessages(target, r.Value)...)
 		return n.acknowledged(n.askAMQP(append(frames, amqpMethods(&wire.TxCommit{})...)), "basic.qos-ok")
 	}},
+	{"AMQP 1.0", []string{"amqp10 attach, sender", "amqp10 transfer"}, allObjects, false, false, func(n *node, target string, r record.Record) bool {
+		return n.acknowledged(n.askAMQP10(amqp10Publish("/queues/"+target, r.Value)), amqp10Accepted)
+	}},
 	{"Redis", []string{"redis XADD"}, onePartitionLogs, true, false, func(n *node, target string, r record.Record) bool {
 		return n.acknowledged(n.askRedis(xadd(target, r)), "$", "too large")
 	}},
