@@ -3,6 +3,7 @@ module github.com/polylog-mq/polylog/test
 go 1.26.0
 
 require (
+	github.com/Azure/go-amqp v1.7.0
 	github.com/aws/aws-sdk-go-v2/service/kinesis v1.59.1
 	github.com/chromedp/cdproto v0.161.6
 	github.com/chromedp/chromedp v0.24.8

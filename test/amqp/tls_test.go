@@ -51,6 +51,7 @@ func TestTLS(t *testing.T) {
 			}
 		}
 	})
+	t.Run("amqp 1.0 by certificate", func(t *testing.T) { external10(t, p, s, guest, nobody) })
 	t.Run("kafka", func(t *testing.T) {
 		cl, err := kgo.NewClient(kgo.SeedBrokers(s.Address("kafkas")), kgo.DialTLSConfig(p.Client()), kgo.ConsumeTopics("secret"),
 			kgo.AllowAutoTopicCreation())

@@ -69,6 +69,12 @@ func channelAt(t *testing.T, s *harness.Server) *amqp.Channel {
 
 func startQueues(t *testing.T, servers map[uint64]*harness.Server, shared bool) *queueLoad {
 	t.Helper()
+	return startQueuesWith(t, servers, shared, (*queueLoad).work)
+}
+
+// startQueuesWith runs the given client at each node.
+func startQueuesWith(t *testing.T, servers map[uint64]*harness.Server, shared bool, work func(*queueLoad, context.Context, uint64, string)) *queueLoad {
+	t.Helper()
 	ch := channelAt(t, servers[1])
 	for i := range 3 * queuesPerNode {
 		_, err := ch.QueueDeclare(queueName(i), true, false, false, false, amqp.Table{"x-single-active-consumer": (i+1)%queuesPerNode == 0})
@@ -76,7 +82,7 @@ func startQueues(t *testing.T, servers map[uint64]*harness.Server, shared bool) 
 	}
 	l := &queueLoad{t: t, shared: shared, noticed: map[uint64]*noticed{1: {}, 2: {}, 3: {}}}
 	for id, s := range servers {
-		go l.work(t.Context(), id, urlOf(s))
+		go work(l, t.Context(), id, urlOf(s))
 	}
 	l.progress(1, 2, 3)
 	return l
@@ -162,23 +168,28 @@ func (l *queueLoad) publish(ctx context.Context, ch *amqp.Channel, node uint64) 
 func (l *queueLoad) consume(deliveries <-chan amqp.Delivery, node uint64) {
 	var held *amqp.Delivery
 	for d := range deliveries {
-		n, err := strconv.Atoi(string(d.Body))
-		l.locked(func() {
-			if err != nil || n >= len(l.all) || d.RoutingKey != queueName(l.all[n].queue) {
-				l.t.Errorf("nobody published %q to %s", d.Body, d.RoutingKey)
-				return
-			}
-			if l.all[n].delivered++; d.Redelivered {
-				l.noticed[node].redeliveries++
-			} else {
-				l.all[n].unflagged++
-			}
-		})
+		l.record(node, d.RoutingKey, d.Body, d.Redelivered)
 		if held != nil {
 			_ = held.Ack(false) // if the channel has closed, the message comes again
 		}
 		held = &d
 	}
+}
+
+// record notes a delivery.
+func (l *queueLoad) record(node uint64, queue string, body []byte, redelivered bool) {
+	n, err := strconv.Atoi(string(body))
+	l.locked(func() {
+		if err != nil || n >= len(l.all) || queue != queueName(l.all[n].queue) {
+			l.t.Errorf("nobody published %q to %s", body, queue)
+			return
+		}
+		if l.all[n].delivered++; redelivered {
+			l.noticed[node].redeliveries++
+		} else {
+			l.all[n].unflagged++
+		}
+	})
 }
 
 // progress waits until each of the given nodes has had a new message to each queue confirmed.

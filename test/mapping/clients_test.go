@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	amqp10 "github.com/Azure/go-amqp"
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/kinesis"
 	kinesistypes "github.com/aws/aws-sdk-go-v2/service/kinesis/types"
@@ -28,6 +29,8 @@ type clients struct {
 	server  *harness.Server
 	kafka   *kgo.Client
 	amqp    *amqp.Channel
+	session *amqp10.Session
+	sender  *amqp10.Sender
 	redis   *redis.Client
 	sqs     *sqs.Client
 	kinesis *kinesis.Client
@@ -45,6 +48,7 @@ func connect(ctx context.Context, t *testing.T, s *harness.Server) *clients {
 	c.check(err)
 	c.check(c.amqp.Confirm(false))
 	c.check(c.amqp.Qos(100, 0, false))
+	c.connectAMQP10()
 	c.redis = redis.NewClient(&redis.Options{Addr: s.Address("redis"), ReadTimeout: -1})
 	t.Cleanup(func() { _ = c.redis.Close() })
 	c.sqs = sqs.New(sqs.Options{
@@ -109,6 +113,8 @@ func (c *clients) write(to string, m *message) {
 		if !confirm.Wait() {
 			c.t.Fatal("a publish was not confirmed")
 		}
+	case "amqp10":
+		err = c.writeAMQP10(to, m)
 	case "redis":
 		args := []any{"XADD", to, "*"}
 		for _, f := range m.headers {
@@ -158,6 +164,7 @@ func (c *clients) readKafka(from string, n int) (records []*kgo.Record) {
 
 // readAll reads a destination through each protocol that can, except Kafka.
 func (c *clients) readAll(from string, want []*message) {
+	c.readAMQP10(from, want)
 	if isQueue(from) {
 		c.readSQS(from, want)
 		return
@@ -177,7 +184,7 @@ func (c *clients) readAMQP(from string, want []*message) {
 		}
 		c.check(d.Ack(false))
 		delete(d.Headers, "x-stream-offset")
-		c.compare(m, "amqp", showAMQP(d.Body, d.ContentType, d.Headers), m.wantAMQP())
+		c.compare(m, "amqp", showAMQP(d.Body, d.ContentType, d.Headers), showAMQP(m.wantAMQP()))
 	}
 }
 

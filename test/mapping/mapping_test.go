@@ -28,7 +28,7 @@ var names = []string{
 	"key", "key", "value", "value", "payload", "body", "data", "content-type", "trace", "a.b", "Ünï", "with space", "",
 	"header.key", "header.key", "header.value", "header.header.key", "header.header.value", "header.body", "header.trace",
 	strings.Repeat("header.", 36) + "key", // 255 bytes before it is escaped
-	"redis.fields", "sqs.types", "sqs.types:named", "amqp.properties", "amqp.bcc", "polylog.origin", strings.Repeat("n", 256),
+	"redis.fields", "sqs.types", "sqs.types:named", "amqp.properties", "amqp.sections", "amqp.bcc", "polylog.origin", strings.Repeat("n", 256),
 }
 
 type generator struct{ *rand.Rand }
@@ -90,7 +90,7 @@ func (g generator) message(writer string) *message {
 		m.headers = g.headers(g.nullable, func(_ []header, h header) bool {
 			return !internal(h.Key) || !strings.HasSuffix(string(h.Value), "\xff")
 		})
-	case "amqp":
+	case "amqp", "amqp10":
 		m.body, m.headers = g.bytes(), g.headers(g.bytes, unique)
 	case "sqs":
 		m.body = g.such(func(b []byte) bool { return len(b) > 0 && sqsText(b) })
@@ -139,7 +139,7 @@ func TestEveryProtocolReadsEveryOther(t *testing.T) {
 	for _, to := range []struct {
 		name    string
 		writers []string
-	}{{"stream", []string{"kafka", "amqp", "redis", "kinesis"}}, {"queue", []string{"kafka", "amqp", "sqs"}}} {
+	}{{"stream", []string{"kafka", "amqp", "amqp10", "redis", "kinesis"}}, {"queue", []string{"kafka", "amqp", "amqp10", "sqs"}}} {
 		c.declare(to.name)
 		var written []*message
 		for range *messages {

@@ -31,8 +31,10 @@ type message struct {
 }
 
 func internal(name string) bool {
-	return slices.Contains([]string{"amqp.properties", "amqp.bcc", "sqs.types", "sqs.types:named", "redis.fields", "polylog.origin"}, name)
+	return slices.Contains([]string{"amqp.properties", "amqp.sections", "amqp.bcc", "sqs.types", "sqs.types:named", "redis.fields", "polylog.origin"}, name)
 }
+
+func isAMQP(writer string) bool { return writer == "amqp" || writer == "amqp10" }
 
 func named(name string) func(header) bool { return func(h header) bool { return h.Key == name } }
 
@@ -85,7 +87,7 @@ func showStored(writer string, key, value []byte, headers []header) string {
 		headers = slices.DeleteFunc(headers, named("sqs.sender"))
 	}
 	list := showHeaders(headers)
-	if writer == "amqp" || writer == "sqs" {
+	if isAMQP(writer) || writer == "sqs" {
 		slices.Sort(list)
 	}
 	var object map[string]string
@@ -99,8 +101,11 @@ func showStored(writer string, key, value []byte, headers []header) string {
 func (m *message) wantStored(destination string) string {
 	headers := m.headers
 	switch m.writer {
-	case "amqp":
+	case "amqp", "amqp10":
 		headers = []header{{Key: "amqp.exchange", Value: []byte{}}, {Key: "amqp.routing-key", Value: []byte(destination)}, {Key: "amqp.properties"}}
+		if m.writer == "amqp10" {
+			headers = append(headers, header{Key: "amqp.sections"})
+		}
 		for _, h := range m.headers {
 			if !internal(h.Key) {
 				headers = append(headers, h)
@@ -216,20 +221,11 @@ func showAMQP(body []byte, contentType string, table amqp.Table) string {
 	return fmt.Sprintf("%q %q %#v", body, contentType, map[string]any(table))
 }
 
-// wantAMQP returns what an AMQP client reads, in the form of showAMQP.
-func (m *message) wantAMQP() string {
+// wantAMQP returns what an AMQP 0-9-1 client reads, as the arguments of showAMQP.
+func (m *message) wantAMQP() ([]byte, string, amqp.Table) {
 	table, contentType, r := amqp.Table{}, "", m.stored
-	entry := func(b []byte) any {
-		switch {
-		case b == nil:
-			return nil
-		case utf8.Valid(b) && !slices.Contains(b, 0):
-			return string(b)
-		}
-		return b
-	}
 	headers, taken := r.Headers, []string{"key"}
-	if m.writer == "amqp" {
+	if isAMQP(m.writer) {
 		maps.Copy(table, tableOf(m.headers))
 		if hasReserved(m.headers, "key") {
 			taken = nil
@@ -237,7 +233,7 @@ func (m *message) wantAMQP() string {
 		headers = m.added
 	}
 	if r.Key != nil {
-		table["key"] = entry(r.Key)
+		table["key"] = textOrBinary(r.Key)
 	}
 	for _, h := range headers {
 		switch name := escaped(h.Key, taken...); {
@@ -245,10 +241,10 @@ func (m *message) wantAMQP() string {
 		case h.Key == "content-type" && len(h.Value) <= 255:
 			contentType = string(h.Value)
 		default:
-			table[name] = entry(h.Value)
+			table[name] = textOrBinary(h.Value)
 		}
 	}
-	return showAMQP(r.Value, contentType, table)
+	return r.Value, contentType, table
 }
 
 func tableOf(headers []header) amqp.Table {
