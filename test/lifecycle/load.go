@@ -67,6 +67,7 @@ func (w *world) startClients() {
 }
 
 func (w *world) startWorkers() {
+	w.workers.start(w.Context(), secondPacker, w.workAMQP10)
 	for queue, work := range workers {
 		w.workers.start(w.Context(), queue, func(ctx context.Context) error { return work(w, ctx, queue) })
 	}

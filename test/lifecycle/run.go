@@ -131,6 +131,7 @@ func (w *world) apply(e event) {
 	w.awaitProgress()
 	e.run(w)
 	w.awaitProgress()
+	w.awaitSecondPacker()
 	if began.Before(w.holdEnds) {
 		w.holdEnds = time.Now().Add(holdTime)
 	}

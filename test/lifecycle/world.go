@@ -45,6 +45,8 @@ type world struct {
 	accounts           judge.Accounts
 	judgeDir           string
 	producers, workers group
+	// amqp10Deliveries counts what secondPacker has handled.
+	amqp10Deliveries atomic.Int64
 	// paymentSchema is the version in which payments are written.
 	paymentSchema atomic.Pointer[paymentSchema]
 	// skipped is the time.Duration by which all correct clocks are ahead of the real one.
