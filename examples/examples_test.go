@@ -46,6 +46,14 @@ func TestFanout(t *testing.T) {
 	}
 }
 
+func TestTickets(t *testing.T) {
+	t.Parallel()
+	out := example(t, "tickets").run("go", "run", ".")
+	if sorted(out) != "closed: new address\nclosed: new password\nclosed: refund (approved by Ann)\n" {
+		t.Error(out)
+	}
+}
+
 func TestActivity(t *testing.T) {
 	t.Parallel()
 	if out := example(t, "activity").node("activity.js"); sorted(out) != sorted("/shoes 3\n/ 2\n/hats 1\n") {

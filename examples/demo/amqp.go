@@ -50,34 +50,25 @@ func till(vhost, store string) func(context.Context, *server) error {
 
 // cashier rejects payments in an unknown currency, which makes them dead letters.
 func cashier(ctx context.Context, s *server) error {
-	return consume(ctx, s, "/", "payments", "cashier", func(d amqp.Delivery) error {
-		var o order
-		if json.Unmarshal(d.Body, &o) == nil && o.Currency == "EUR" {
-			return d.Ack(false)
-		}
-		return d.Reject(false)
-	})
-}
-
-// bookkeeper acknowledges the invoices that the shovel has moved to its vhost.
-func bookkeeper(ctx context.Context, s *server) error {
-	return consume(ctx, s, "accounting", "ledger", "bookkeeper", func(d amqp.Delivery) error { return d.Ack(false) })
-}
-
-func consume(ctx context.Context, s *server, vhost, queue, name string, settle func(amqp.Delivery) error) error {
-	channel, err := amqpChannel(ctx, s, vhost, name)
+	channel, err := amqpChannel(ctx, s, "/", "cashier")
 	if err != nil {
 		return err
 	}
 	if err := channel.Qos(10, 0, false); err != nil {
 		return fmt.Errorf("set the prefetch count: %w", err)
 	}
-	deliveries, err := channel.Consume(queue, name, false, false, false, false, nil)
+	deliveries, err := channel.Consume("payments", "cashier", false, false, false, false, nil)
 	if err != nil {
 		return fmt.Errorf("consume: %w", err)
 	}
 	for d := range deliveries {
-		if err := settle(d); err != nil {
+		var o order
+		if json.Unmarshal(d.Body, &o) == nil && o.Currency == "EUR" {
+			err = d.Ack(false)
+		} else {
+			err = d.Reject(false)
+		}
+		if err != nil {
 			return fmt.Errorf("settle: %w", err)
 		}
 	}

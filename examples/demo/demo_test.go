@@ -29,7 +29,7 @@ var facts = []struct{ what, path, pattern string }{
 	{"the results of a window", "/v1/topics/revenue", `end:[1-9]`},
 	{"an AMQP consumer", "/v1/queues/payments", `acknowledged:[1-9].*consumers:1,`},
 	{"AMQP dead letters", "/v1/queues/payments.failed", `ready:[1-9]`},
-	{"shovelled messages", "/v1/queues/ledger?tenant=accounting", `settled:[1-9]`},
+	{"shovelled messages that an AMQP 1.0 consumer has accepted", "/v1/queues/ledger?tenant=accounting", `settled:[1-9]`},
 	{"a federation link", "/v1/management/federation-links", `status:running`},
 	{"SNS messages that an SQS consumer has deleted", "/v1/queues/emails", `acknowledged:[1-9]`},
 	{"SQS dead letters", "/v1/queues/emails-failed", `ready:[1-9]`},
