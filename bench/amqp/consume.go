@@ -22,30 +22,45 @@ type Consume struct {
 	// Messages is the number of messages after which the load ends. If it is 0, the load ends
 	// when ctx is done.
 	Messages int64
+	// AMQP10 uses AMQP 1.0, with Prefetch as the link credit. A message must fit one frame.
+	AMQP10 bool
+}
+
+// consuming is a connection of a Consume load, in either protocol.
+type consuming interface {
+	open(l Consume, id int) error
+	polled() poll.Conn
+	turn() (n int, err error)
 }
 
 // Run runs the load, and returns the number of messages received and the elapsed time.
 func (l Consume) Run(ctx context.Context) (load.Result, error) {
-	consumers, conns := make([]consumer, l.Connections), make([]poll.Conn, 0, l.Connections)
+	consumers, conns := make([]consuming, l.Connections), make([]poll.Conn, 0, l.Connections)
 	for i := range consumers {
+		if consumers[i] = new(consumer); l.AMQP10 {
+			consumers[i] = new(receiver)
+		}
 		if err := consumers[i].open(l, i); err != nil {
 			closeAll(conns)
 			return load.Result{}, fmt.Errorf("consumer %d: %w", i, err)
 		}
-		conns = append(conns, consumers[i].socket)
+		conns = append(conns, consumers[i].polled())
 	}
 	var total int64
 	began := time.Now()
 	err := poll.Drive(conns, func(i int) (bool, error) {
 		n, err := consumers[i].turn()
 		total += int64(n)
-		return n == consumers[i].most, err
+		return n == l.perTurn(), err
 	}, func() bool { return ctx.Err() != nil || l.Messages > 0 && total >= l.Messages })
 	if err != nil {
 		return load.Result{}, fmt.Errorf("consume: %w", err)
 	}
 	return load.Result{Requests: total, Records: total, Bytes: total * int64(l.Size), Seconds: time.Since(began).Seconds()}, nil
 }
+
+// perTurn returns how many deliveries a connection reads before it acknowledges them.
+func (l Consume) perTurn() int { return max(1, min(l.Prefetch/4, burst/l.Size)) }
 
 // consumer is one connection of a Consume load.
 type consumer struct {
@@ -72,7 +87,7 @@ func (c *consumer) open(l Consume, id int) error {
 func (c *consumer) prepare(nc *conn, l Consume, id int) error {
 	consume := args{}.u16(0).short(queueName(l.Prefix, id%l.Queues)).short("").u8(0).u32(0)
 	c.out = appendMethod(nil, 1, basicConsume, consume)
-	c.most = max(1, min(l.Prefetch/4, burst/l.Size))
+	c.most = l.perTurn()
 	_, err := nc.call(1, basicQos, args{}.u32(0).u16(uint16(l.Prefetch)).u8(0), basicQosOk)
 	return err
 }

@@ -1,4 +1,4 @@
-// Package amqp generates AMQP 0-9-1 load with as little client work as possible, so that a run
+// Package amqp generates AMQP 0-9-1 and 1.0 load with as little client work as possible, so that a run
 // measures the server. Messages are encoded once and written in bursts. Only the frame headers
 // and delivery tags of incoming data are parsed.
 //

@@ -65,7 +65,7 @@ func (f Flow) run(parent context.Context, prefix string, onCount, onEnd func()) 
 		p, c := &publishers[i], &consumers[i]
 		p.confirmed = &confirmed{begin: begin, end: end, latency: load.NewHistogram()}
 		all.Go(func() {
-			err := p.send()
+			err := p.send(p.done + p.window)
 			for err == nil {
 				err = p.turn()
 			}

@@ -26,19 +26,31 @@ type Publish struct {
 	InFlight    int // unconfirmed messages per connection, 1 and up
 	Warmup      time.Duration
 	Duration    time.Duration
+	// AMQP10 gives each connection an AMQP 1.0 link to one queue. A message must fit one frame.
+	AMQP10 bool
+}
+
+// publishing is a connection of a Publish load, in either protocol.
+type publishing interface {
+	open(l Publish, id int, total *confirmed) error
+	polled() poll.Conn
+	turn() error
 }
 
 // Run runs the load. onCount and onEnd run at the start and the end of the measured time.
 // Latency is the time from sending to the confirm.
 func (p Publish) Run(ctx context.Context, onCount, onEnd func()) (load.Result, error) {
 	c := &confirmed{latency: load.NewHistogram()}
-	publishers, conns := make([]publisher, p.Connections), make([]poll.Conn, 0, p.Connections)
+	publishers, conns := make([]publishing, p.Connections), make([]poll.Conn, 0, p.Connections)
 	for i := range publishers {
+		if publishers[i] = new(publisher); p.AMQP10 {
+			publishers[i] = new(sender)
+		}
 		if err := publishers[i].open(p, i, c); err != nil {
 			closeAll(conns)
 			return load.Result{}, fmt.Errorf("publisher %d: %w", i, err)
 		}
-		conns = append(conns, publishers[i].socket)
+		conns = append(conns, publishers[i].polled())
 	}
 	c.begin = time.Now().Add(p.Warmup)
 	c.end = c.begin.Add(p.Duration)
@@ -101,10 +113,21 @@ func (p *publisher) open(l Publish, id int, total *confirmed) error {
 
 // prepare encodes the messages and turns confirms on.
 func (p *publisher) prepare(c *conn, l Publish, id int) error {
-	p.window, p.times = uint64(l.InFlight), make([]int64, 1<<bits.Len(uint(l.InFlight)))
+	p.setWindow(l.InFlight)
 	p.messages, p.length = l.messages(id)
 	_, err := c.call(1, confirmSelect, args{}.u8(0), confirmSelectOk)
 	return err
+}
+
+func (p *publisher) setWindow(n int) {
+	p.window, p.times = uint64(n), make([]int64, 1<<bits.Len(uint(n)))
+}
+
+// body returns the random body of a connection's messages.
+func (p Publish) body(id int) []byte {
+	body := make([]byte, p.Size)
+	_, _ = rand.NewChaCha8([32]byte{byte(id)}).Read(body) // it never fails
+	return body
 }
 
 // burst is the approximate number of bytes per write.
@@ -112,10 +135,7 @@ const burst = 256 << 10
 
 // messages encodes one message per queue, and repeats them to fill a burst.
 func (p Publish) messages(id int) (all []byte, length uint64) {
-	body := make([]byte, p.Size)
-	rng := rand.NewChaCha8([32]byte{byte(id)})
-	_, _ = rng.Read(body) // it never fails
-	n := p.Queues
+	body, n := p.body(id), p.Queues
 	if p.Exchange != "" {
 		n = 1
 	}
@@ -140,7 +160,7 @@ func (p *publisher) turn() error {
 			return err
 		}
 		if m == nil {
-			return p.send()
+			return p.send(p.done + p.window)
 		}
 		switch binary.BigEndian.Uint32(m) {
 		case basicNack:
@@ -153,10 +173,11 @@ func (p *publisher) turn() error {
 	}
 }
 
-func (p *publisher) send() error {
+// send writes the messages below the number end, as far as the connection accepts them.
+func (p *publisher) send(end uint64) error {
 	for {
 		at := p.written % uint64(len(p.messages))
-		n := min((p.done+p.window)*p.length-p.written, uint64(len(p.messages))-at)
+		n := min(end*p.length-p.written, uint64(len(p.messages))-at)
 		if n == 0 {
 			return nil
 		}
@@ -180,16 +201,20 @@ func (p *publisher) time(n uint64) *int64 { return &p.times[n&uint64(len(p.times
 // confirm records the confirm of the message with the given tag; tags start at 1. If the
 // argument multiple is true, the confirm covers all earlier messages too.
 func (p *publisher) confirm(tag uint64, multiple bool) error {
-	if tag <= p.done || tag > p.sent || !multiple && *p.time(tag - 1) == 0 {
-		return fmt.Errorf("unexpected confirm of message %d: %d of %d messages are confirmed", tag, p.done, p.sent)
-	}
-	from := tag - 1
 	if multiple {
-		from = p.done
+		return p.confirmRange(p.done, tag)
+	}
+	return p.confirmRange(tag-1, tag)
+}
+
+// confirmRange records the confirms of the messages [from, end), counted from 0.
+func (p *publisher) confirmRange(from, end uint64) error {
+	if end <= p.done || end > p.sent || *p.time(from) == 0 {
+		return fmt.Errorf("unexpected confirm of message %d: %d of %d messages are confirmed", end, p.done, p.sent)
 	}
 	now := time.Now()
 	counts := now.After(p.begin) && now.Before(p.end)
-	for ; from < tag; from++ {
+	for ; from < end; from++ {
 		sent := p.time(from)
 		if counts && *sent > 0 {
 			load.Record(p.latency, time.Duration(now.UnixNano()-*sent))

@@ -34,6 +34,8 @@ func newWire(c *conn) (wire, error) {
 	return wire{ReadWriter: s, socket: s, in: make([]byte, wireBuffer)}, err
 }
 
+func (w *wire) polled() poll.Conn { return w.socket }
+
 // blockingWire uses a connection as it is. Each turn waits for at least one byte.
 func blockingWire(c *conn) wire { return wire{ReadWriter: c.Conn, in: make([]byte, wireBuffer)} }
 

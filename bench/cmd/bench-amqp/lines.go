@@ -48,7 +48,7 @@ func lines(o options) []line {
 				name: fmt.Sprintf("publish, 2 connections, %d B", size), queues: 1, limit: report.DiskWrite,
 				load: publish(amqp.Publish{Queues: 1, Connections: 2, InFlight: window, Size: size}),
 			},
-			line{name: fmt.Sprintf("consume, 2 connections, %d B", size), queues: 1, limit: report.Loopback, load: consume(size)},
+			line{name: fmt.Sprintf("consume, 2 connections, %d B", size), queues: 1, limit: report.Loopback, load: consume(size, false)},
 			line{name: fmt.Sprintf("publish and consume, 2 and 2, %d B", size), queues: 1, limit: report.DiskWrite, load: both(size)},
 		)
 	}
@@ -71,6 +71,21 @@ func lines(o options) []line {
 	)
 }
 
+// lines10 returns the lines of AMQP 1.0. Each has the load of the 0-9-1 line with the same name.
+func lines10() []line {
+	return []line{
+		{
+			name: "publish, 2 connections, 1000 B", queues: 1, limit: report.DiskWrite,
+			load: publish(amqp.Publish{Queues: 1, Connections: 2, InFlight: window, Size: 1000, AMQP10: true}),
+		},
+		{
+			name: "publish, one at a time, 100 B", queues: 1, limit: report.SyncLatency,
+			load: publish(amqp.Publish{Queues: 1, Connections: 1, InFlight: 1, Size: 100, AMQP10: true}),
+		},
+		{name: "consume, 2 connections, 1000 B", queues: 1, limit: report.Loopback, load: consume(1000, true)},
+	}
+}
+
 func publish(p amqp.Publish) workload {
 	return func(ctx context.Context, t runner.Target, prefix string, count, end func()) (load.Result, error) {
 		p.Addr, p.Prefix, p.Warmup, p.Duration = t.Server.AMQP, prefix, t.Warmup, t.Duration
@@ -79,10 +94,10 @@ func publish(p amqp.Publish) workload {
 }
 
 // consume fills the queue for the duration of a round, and then measures draining it.
-func consume(size int) workload {
+func consume(size int, amqp10 bool) workload {
 	return func(ctx context.Context, t runner.Target, prefix string, count, end func()) (load.Result, error) {
 		fill := amqp.Publish{
-			Addr: t.Server.AMQP, Prefix: prefix, Queues: 1, Connections: 2, InFlight: window, Size: size, Duration: t.Duration,
+			Addr: t.Server.AMQP, Prefix: prefix, Queues: 1, Connections: 2, InFlight: window, Size: size, Duration: t.Duration, AMQP10: amqp10,
 		}
 		filled, err := fill.Run(ctx, func() {}, func() {})
 		if err != nil {
@@ -90,7 +105,7 @@ func consume(size int) workload {
 		}
 		count()
 		defer end()
-		c := amqp.Consume{Addr: t.Server.AMQP, Prefix: prefix, Queues: 1, Connections: 2, Prefetch: window, Size: size, Messages: filled.Records}
+		c := amqp.Consume{Addr: t.Server.AMQP, Prefix: prefix, Queues: 1, Connections: 2, Prefetch: window, Size: size, Messages: filled.Records, AMQP10: amqp10}
 		return c.Run(ctx)
 	}
 }

@@ -3,6 +3,7 @@ package main
 
 import (
 	"flag"
+	"fmt"
 	"time"
 
 	"github.com/polylog-mq/polylog/bench/amqp"
@@ -36,6 +37,7 @@ func main() {
 	skipRabbit := flag.Bool("skip-rabbitmq", false, "leave RabbitMQ out")
 	bareAddr := flag.String("bare", "", "internal: run as the bare server on this address, with files in -scratch")
 	rabbit := o.NeutralString("rabbitmq-server", "rabbitmq-server", "path of rabbitmq-server, or its name on PATH")
+	protocol := o.NeutralString("protocol", "0-9-1", "version of AMQP: 0-9-1, or 1.0, which has its own report and needs RabbitMQ 4")
 	o.SetFirstWarmup(10 * time.Second) // Erlang compiles its code when it loads it
 	o.Parse()
 	if *bareAddr != "" {
@@ -49,10 +51,19 @@ func main() {
 		Name: "amqp", Title: "Polylog and RabbitMQ, side by side", About: "Messages are persistent and confirmed.",
 		Peers: []runner.Peer{{Columns: []string{bare}, Start: peer.StartBare}}, Bare: bare,
 	}
-	if !*skipRabbit {
-		c.Peers = append(c.Peers, runner.Peer{Columns: []string{classic, quorum}, Start: func(dir string) (*peer.Server, error) { return peer.StartRabbitMQ(*rabbit, dir) }})
+	all, columns := lines(o), []string{classic, quorum}
+	switch *protocol {
+	case "0-9-1":
+	case "1.0":
+		c = &runner.Comparison{Name: "amqp10", Title: "Polylog and RabbitMQ over AMQP 1.0", About: "Messages are durable and unsettled, and consumers accept each one."}
+		all, columns = lines10(), []string{quorum}
+	default:
+		runner.ExitOn(fmt.Errorf("unknown -protocol %q; use 0-9-1 or 1.0", *protocol))
 	}
-	for _, l := range lines(o) {
+	if !*skipRabbit {
+		c.Peers = append(c.Peers, runner.Peer{Columns: columns, Start: func(dir string) (*peer.Server, error) { return peer.StartRabbitMQ(*rabbit, dir) }})
+	}
+	for _, l := range all {
 		c.Lines = append(c.Lines, l.row())
 	}
 	o.Main(c)
