@@ -8,9 +8,12 @@ import (
 )
 
 // The versions of RabbitMQ's clients that we drive.
-const amqplibPackage = "amqplib@2.3.1"
+const (
+	amqplibPackage = "amqplib@2.3.1"
+	pikaPackage    = "pika==1.4.4"
+)
 
-var rabbitPythonPackages = []string{"pika==1.4.4", "celery==5.7.0"}
+var rabbitPythonPackages = []string{pikaPackage, "celery==5.7.0"}
 
 //go:embed clients/rabbit.py
 var rabbitPython string

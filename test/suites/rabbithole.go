@@ -75,19 +75,28 @@ func furnish(s *server) error {
 		{"users/policymaker", `{"password":"policymaker","tags":"policymaker"}`},
 		{"permissions/%2F/policymaker", everything},
 	} {
-		r, err := http.NewRequest(http.MethodPut, "http://"+s.http+"/api/"+put[0], strings.NewReader(put[1]))
-		if err != nil {
-			return fmt.Errorf("furnish the server: %w", err)
+		if err := s.manage(http.MethodPut, put[0], put[1]); err != nil {
+			return err
 		}
-		r.SetBasicAuth("guest", "guest")
-		answer, err := http.DefaultClient.Do(r)
-		if err != nil {
-			return fmt.Errorf("furnish the server: %w", err)
-		}
-		_ = answer.Body.Close()
-		if answer.StatusCode/100 != 2 {
-			return fmt.Errorf("furnish the server: PUT %s: %s", put[0], answer.Status)
-		}
+	}
+	return nil
+}
+
+// manage sends a request to RabbitMQ's management API as guest. The path is relative to /api/.
+func (s *server) manage(method, path, body string) error {
+	r, err := http.NewRequest(method, "http://"+s.http+"/api/"+path, strings.NewReader(body))
+	if err != nil {
+		return fmt.Errorf("prepare the server: %w", err)
+	}
+	r.SetBasicAuth("guest", "guest")
+	r.Header.Set("Content-Type", "application/json")
+	answer, err := http.DefaultClient.Do(r)
+	if err != nil {
+		return fmt.Errorf("prepare the server: %w", err)
+	}
+	_ = answer.Body.Close()
+	if answer.StatusCode/100 != 2 {
+		return fmt.Errorf("prepare the server: %s %s: %s", method, path, answer.Status)
 	}
 	return nil
 }

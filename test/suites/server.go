@@ -33,6 +33,7 @@ type server struct {
 	ended chan error
 
 	kafkaTLS string
+	amqpTLS  string
 	others   []*server // the rest of its cluster
 }
 
@@ -78,7 +79,7 @@ func (e *env) start(flags ...string) (*server, error) {
 	select {
 	case bound := <-ready:
 		s.kafka, s.amqp, s.http, s.aws = bound["kafka"], bound["amqp"], bound["http"], bound["aws"]
-		s.kafkaTLS = bound["kafkas"]
+		s.kafkaTLS, s.amqpTLS = bound["kafkas"], bound["amqps"]
 		s.redis, s.sql = bound["redis"], bound["sql"]
 		if s.proxy != nil {
 			go e.recorder.between(e.suite, s.proxy, s.kafka)
