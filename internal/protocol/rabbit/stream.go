@@ -148,8 +148,8 @@ type stream struct {
 	waiter *shard.Waiter
 	start  startLookup // set while corrupt data prevents finding the start offset
 	// s.filters holds the wanted values of the header x-stream-filter-value; an empty list
-	// accepts all messages. If s.unfiltered is set, messages without that header are accepted
-	// too.
+	// accepts all messages. If s.unfiltered is set, messages without that header, or with an
+	// empty one, are accepted too.
 	filters    []string
 	unfiltered bool
 	reserved   int  // this consumer's part of streamer.memory, in bytes
@@ -206,10 +206,7 @@ func (s *stream) wants(r *record.Record) bool {
 		return true
 	}
 	value, ok := r.Headers.Get(headerFilter)
-	if !ok {
-		return s.unfiltered
-	}
-	return slices.Contains(s.filters, string(value))
+	return len(value) == 0 && s.unfiltered || ok && slices.Contains(s.filters, string(value))
 }
 
 // appendStreamed appends the records that were read, as far as the credit and the consumer's turn
