@@ -29,6 +29,8 @@ type ConnectionInfo struct {
 	Protocol, Listener string
 	// Mechanism is how the client has logged in.
 	Mechanism string
+	// ContainerID is the name that an AMQP 1.0 client has given itself.
+	ContainerID string
 	// TLS is nil for a plaintext connection.
 	TLS *TLSInfo
 	// Properties are what the client has said about itself.

@@ -37,6 +37,7 @@ type connectionInfo struct {
 	Since      int64          `json:"connected_at"` // ms
 	Properties map[string]any `json:"client_properties"`
 	Given      any            `json:"user_provided_name,omitempty"`
+	Container  string         `json:"container_id,omitempty"`
 	Received   int64          `json:"recv_oct"`
 	ReceivedBy detail         `json:"recv_oct_details"`
 	Reads      int64          `json:"recv_cnt"`
@@ -84,7 +85,7 @@ func (a *api) describeConnection(q *request, c *rabbit.ConnectionInfo) connectio
 	info := connectionInfo{
 		Name: c.Name, Node: c.Node, Vhost: c.Vhost, User: c.User, Who: c.User, Protocol: c.Protocol, Mechanism: c.Mechanism,
 		Kind: "network", State: "running", Channels: len(c.Channels), ChannelMax: c.ChannelMax, FrameMax: c.FrameMax, Timeout: c.Heartbeat,
-		Since: c.Since.UnixMilli(), Properties: definitions.ObjectOf(c.Properties),
+		Since: c.Since.UnixMilli(), Properties: definitions.ObjectOf(c.Properties), Container: c.ContainerID,
 	}
 	info.secure(c.TLS)
 	past := a.rates.ofPeer(c.Name, trafficNumbers(c))
