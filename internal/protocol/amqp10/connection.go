@@ -39,6 +39,7 @@ type connection struct {
 	maxFrame   uint32
 	heartbeat  time.Duration
 	properties field.Table
+	container  string
 
 	sessions map[uint16]*session
 	// numbered is the highest number that a link has had, and freeNumbers are those without a link.
@@ -58,6 +59,7 @@ func (*connection) Traits() rabbit.Traits {
 // Describe implements rabbit.Protocol.
 func (c *connection) Describe(info *rabbit.ConnectionInfo) {
 	info.Properties, info.FrameMax, info.ChannelMax = c.properties, c.maxFrame, maxLinks
+	info.ContainerID = c.container
 	info.Heartbeat = uint16(min(c.heartbeat/time.Second, math.MaxUint16))
 }
 
@@ -162,7 +164,7 @@ func (c *connection) close(operation string, err error) {
 	if c.Phase() == rabbit.Closing {
 		return
 	}
-	if c.awaits == opening { // close must follow open (§2.4.6)
+	if c.awaits == opening && !c.trustsAnyOpen() { // close must follow open (§2.4.6)
 		c.sendOpen(wire.Symbol("amqp:connection-establishment-failed"), wire.Bool(true))
 	}
 	e := c.report(operation, err)
@@ -172,16 +174,20 @@ func (c *connection) close(operation string, err error) {
 
 // Disconnect implements rabbit.Protocol.
 func (c *connection) Disconnect(reason string) {
-	c.send(0, &wire.Close{Error: refuse(connectionForced, "%s", reason)})
+	c.send(0, &wire.Close{Error: refuse(connectionForced, "Connection forced: %s", reason)})
 }
 
 // Blocked implements rabbit.Protocol: publishers lose their credit, or get it back.
 func (c *connection) Blocked(reason string) {
 	c.blocked.Store(reason != "")
+	c.eachPublisher((*publisher).sendCredit)
+}
+
+func (c *connection) eachPublisher(f func(*publisher)) {
 	for _, s := range c.sessions {
 		for _, l := range s.links {
 			if p, ok := l.endpoint.(*publisher); ok && !l.ch.Released() {
-				p.sendCredit()
+				f(p)
 			}
 		}
 	}

@@ -102,6 +102,8 @@ func (c *connection) open(f wire.Frame) error {
 	if err := m.Parse(f); err != nil {
 		return err
 	}
+	c.properties, _ = convert.Table(m.Properties) // they only describe the client
+	c.container = m.ContainerID
 	if c.maxFrame = min(m.MaxFrameSize.Or(maxFrame), maxFrame); c.maxFrame < wire.MinMaxFrameSize {
 		return refuse(invalidField, "max-frame-size %d is below the minimum of %d", c.maxFrame, wire.MinMaxFrameSize)
 	}
@@ -115,7 +117,6 @@ func (c *connection) open(f wire.Frame) error {
 	if err := c.Require(member.AMQP10); err != nil {
 		return fmt.Errorf("AMQP 1.0 is not available yet: %w", err)
 	}
-	c.properties, _ = convert.Table(m.Properties) // they only describe the client
 	if _, ok := c.properties.Get("connection_name"); !ok {
 		c.properties = c.properties.AppendString("connection_name", m.ContainerID)
 	}
@@ -126,6 +127,17 @@ func (c *connection) open(f wire.Frame) error {
 	c.sendOpen()
 	c.Heartbeats(interval, wire.AppendHeartbeat(nil), idleTimeout)
 	return nil
+}
+
+// trustsAnyOpen reports whether the client is RabbitMQ's for Java. It takes even the open of a
+// refusal for a success, and then reconnects forever instead of reporting the error.
+func (c *connection) trustsAnyOpen() bool {
+	property := func(name string) string {
+		v, _ := c.properties.Get(name)
+		text, _ := v.Str()
+		return string(text)
+	}
+	return property("product") == "RabbitMQ" && property("platform") == "Java"
 }
 
 // sendOpen answers open. more are further keys and values of its properties.

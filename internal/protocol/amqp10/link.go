@@ -75,6 +75,7 @@ func (s *session) attach(f wire.Frame) error {
 	if endsConnection(err) {
 		return err
 	}
+	m.Source, m.Target = nil, nil // Azure's go-amqp takes an answer with either for a success
 	l.answer(&m, &wire.Attach{})
 	l.detach("attach", err)
 	return nil

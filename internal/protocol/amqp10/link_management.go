@@ -112,7 +112,7 @@ func (r *requests) respond(payload []byte) error {
 	}
 	var properties [convert.PropertyFields]wire.Value
 	sections.Properties.Fields(properties[:])
-	status, body, err := manage(r.ch, string(properties[convert.Subject].Bytes()), string(properties[convert.To].Bytes()), sections.Body)
+	status, body, err := r.manage(string(properties[convert.Subject].Bytes()), string(properties[convert.To].Bytes()), sections.Body)
 	if err != nil || r.conn.Phase() != rabbit.Running {
 		return err
 	}

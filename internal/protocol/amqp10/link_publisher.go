@@ -84,6 +84,17 @@ func (p *publisher) resolve(text string) (err error) {
 	return nil
 }
 
+// reauthorize detaches the link if the client has lost the right to publish to its target.
+func (p *publisher) reauthorize() {
+	if p.anonymous {
+		return
+	}
+	p.ch.Route(p.to.exchange, p.to.key, false)
+	if err := p.ch.CheckRoute(); err != nil && errorOf(err).Condition == unauthorizedAccess {
+		p.fail(err)
+	}
+}
+
 func (p *publisher) flow(m wire.Flow) {
 	if m.Echo {
 		p.sendCredit()
@@ -103,9 +114,7 @@ func (p *publisher) transfer(m *wire.Transfer) error {
 	case err != nil && endsConnection(err):
 		return err
 	case err != nil:
-		p.mu.Lock()
-		p.failLocked(err)
-		p.mu.Unlock()
+		p.fail(err)
 	case m.Aborted || complete && p.conn.blocked.Load():
 		p.sendCredit() // some clients take a credit below what they have sent for unlimited, so repeat it
 	}
@@ -181,7 +190,7 @@ func (p *publisher) AppendConfirm(b []byte, c rabbit.Confirm) []byte {
 		state = wire.State{Kind: wire.DescRejected, Error: errorOf(c.Reason)}
 	case rabbit.Unroutable:
 		if state.Kind = wire.DescReleased; p.queue != "" {
-			failure = refuse(resourceDeleted, "queue '%s' was deleted", p.queue)
+			failure = p.queueDeleted()
 		}
 	default:
 	}
@@ -204,6 +213,16 @@ func (p *publisher) AppendConfirm(b []byte, c rabbit.Confirm) []byte {
 		b = p.appendCreditLocked(b)
 	}
 	return b
+}
+
+func (p *publisher) queueDeleted() error {
+	return refuse(resourceDeleted, "queue '%s' was deleted", p.queue)
+}
+
+func (p *publisher) fail(err error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.failLocked(err)
 }
 
 // failLocked records the link's first failure, and detaches if no message is pending.

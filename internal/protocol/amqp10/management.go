@@ -22,6 +22,7 @@ import (
 // same method in AMQP 0-9-1.
 type request struct {
 	*rabbit.Channel
+	conn  *connection
 	name  string     // the * of its path, decoded
 	query url.Values // also the parameters of a binding's location
 	body  wire.Value
@@ -47,8 +48,9 @@ var operations = map[string]struct {
 }
 
 // manage runs a management request. It returns an error only if no response can report it.
-func manage(ch *rabbit.Channel, method, target string, body wire.Value) (status int, answer wire.Value, err error) {
-	r := &request{Channel: ch, body: body}
+func (l *link) manage(method, target string, body wire.Value) (status int, answer wire.Value, err error) {
+	ch := l.ch
+	r := &request{Channel: ch, conn: l.conn, body: body}
 	path, err := r.parseTarget(target)
 	if op, ok := operations[method+" "+path]; ok {
 		err = ch.Request(op.changes, func() (err error) { status, answer, err = op.run(r); return err })
@@ -184,8 +186,17 @@ func (r *request) encodeQueue(d *queues.QueueDefinition, p *shard.Partition, rea
 	)
 }
 
+// deleteQueue also detaches the connection's publishers to the queue. Others notice at their next message.
 func deleteQueue(r *request) (int, wire.Value, error) {
-	return removed(r.DeleteQueue(r.name, false, false))
+	n, err := r.DeleteQueue(r.name, false, false)
+	if err == nil {
+		r.conn.eachPublisher(func(p *publisher) {
+			if p.queue == r.name {
+				p.fail(p.queueDeleted())
+			}
+		})
+	}
+	return removed(n, err)
 }
 
 func purgeQueue(r *request) (int, wire.Value, error) { return removed(r.PurgeQueue(r.name)) }
@@ -211,4 +222,8 @@ func deleteExchange(r *request) (int, wire.Value, error) {
 }
 
 // putToken accepts and ignores a new secret, like connection.update-secret: passwords do not expire.
-func putToken(*request) (int, wire.Value, error) { return noContent(nil) }
+// As in RabbitMQ, it checks the rights of idle publishers again.
+func putToken(r *request) (int, wire.Value, error) {
+	r.conn.eachPublisher((*publisher).reauthorize)
+	return noContent(nil)
+}
