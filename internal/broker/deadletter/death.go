@@ -25,7 +25,7 @@ const (
 	HeaderProperties  = record.HeaderAMQPProperties
 	HeaderBlindCopies = record.HeaderAMQPBlindCopies
 	// HeaderAnnotations holds the annotations that a consumer gave the record in an earlier queue.
-	HeaderAnnotations = "amqp.annotations"
+	HeaderAnnotations = record.HeaderAMQPAnnotations
 )
 
 // Death records that a record was dead-lettered from a queue for a reason, once or more, like
@@ -124,7 +124,7 @@ func WithAnnotations(r *record.Record, annotations []byte) *record.Record {
 	out := *r
 	out.Headers = record.Headers{}
 	for name, value := range r.Headers.All() {
-		if string(name) != HeaderAnnotations {
+		if string(name) != HeaderAnnotations || !record.HiddenHeader(name, value) { // a client's own header stays
 			out.Headers.Add(string(name), value)
 		}
 	}

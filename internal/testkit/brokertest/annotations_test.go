@@ -73,10 +73,8 @@ func annotationsOf(d *queues.Delivery) (s string) {
 	if len(d.Annotations) > 0 {
 		s = fmt.Sprintf("{%s}", d.Annotations)
 	}
-	for name, value := range d.Record.Headers.All() {
-		if string(name) == deadletter.HeaderAnnotations {
-			return s + fmt.Sprintf("<%s>", value)
-		}
+	if value, ok := d.Record.Headers.Get(deadletter.HeaderAnnotations); ok {
+		s += fmt.Sprintf("<%s>", value)
 	}
 	return s
 }

@@ -177,7 +177,8 @@ func (p *parser) primary() expression {
 	case "UTC":
 		p.expect("(")
 		p.expect(")")
-		return func(s *Set) value { return signed(cmp.Or(s.Clock, clock.System()).Now().UnixMilli()) }
+		system := clock.System()
+		return func(s *Set) value { return signed(cmp.Or(s.Clock, system).Now().UnixMilli()) }
 	}
 	if v := literal(token); v.kind != kindNull {
 		return constant(v)
