@@ -10,6 +10,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/sql/plan"
 	"github.com/polylog-mq/polylog/internal/sql/syntax"
 	"github.com/polylog-mq/polylog/internal/state/access"
+	jobstate "github.com/polylog-mq/polylog/internal/state/job"
 )
 
 // Captures is what captured tables and FLUSH name need of a node's connectors (ADR 93). Unlike Connectors, it checks no
@@ -19,6 +20,7 @@ type Captures interface {
 	DescribeTable(ctx context.Context, tenant, connector, table string) (*feed.Table, error)
 	HomeOf(tenant, connector string) record.ShardID
 	CheckFeed(tenant string, d *feed.Declaration) error
+	FeedStatus(ctx context.Context, tenant string, d *feed.Declaration) feed.Status
 	FlushSource(ctx context.Context, tenant, connector string) error
 	FlushSinks(ctx context.Context, tenant, topic string) error
 	HasChangeEvents(ctx context.Context, tenant, topic string) bool
@@ -71,6 +73,52 @@ func (e *Engine) checkCapture(q *storedQuery) error {
 		return fmt.Errorf("its table does not follow %s, because %w", q.spec.Feed.Table, err)
 	}
 	return nil
+}
+
+// awaitedSource explains the wait of a query's joins for captured tables. obstacle is why the wait does not end by itself,
+// or "". hold is set if a source has yet to complete a flush. The texts name only the queries that sees accepts.
+func (e *Engine) awaitedSource(ctx context.Context, d *definitions, p *plan.Plan, sources []record.TopicID, sees func(*storedQuery) bool) (obstacle string, hold *Hold) {
+	if p == nil || e.opts.Captures == nil {
+		return "", nil
+	}
+	for _, j := range e.opts.Tasks.AwaitedCaptures(p, sources) {
+		q := d.query(j.Name)
+		if q == nil || q.spec.Feed == nil { // it was just dropped
+			continue
+		}
+		status := e.opts.Captures.FeedStatus(ctx, q.Tenant, q.spec.Feed)
+		if q.State != jobstate.Running {
+			status.Obstacle = fmt.Sprintf("the query %s has the state %s: RESUME or TERMINATE it", q.Name, stateOf(q.Job))
+		}
+		because := func(cause string) string {
+			if !sees(q) {
+				return "a join waits for a captured table of another user"
+			}
+			return fmt.Sprintf("a join waits for the captured table %s, because %s", syntax.FormatName(q.spec.Plan.Sink.Relation), cause)
+		}
+		if status.Obstacle != "" {
+			return because(status.Obstacle), nil
+		}
+		if status.Flushed < status.Asked {
+			hold = &Hold{Watermark: int64(status.Flushed), Reason: because(fmt.Sprintf("the connector %q is behind, or takes a snapshot", q.spec.Feed.Connector))}
+		}
+	}
+	return "", hold
+}
+
+// sourceObstacle returns the obstacle of awaitedSource for a query, or else for a query whose results reach it.
+func (c *caller) sourceObstacle(ctx context.Context, p *plan.Plan) string {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer c.engine.opts.Clock.AfterFunc(statusTimeout, cancel).Stop()
+	d := c.engine.definitions(c.tenant)
+	obstacle, _ := c.engine.awaitedSource(ctx, d, p, c.sourceTopics(p), c.seesQuery)
+	for _, q := range d.queriesAbove(p) {
+		if obstacle == "" {
+			obstacle, _ = c.engine.awaitedSource(ctx, d, q.spec.Plan, q.spec.Sources, c.seesQuery)
+		}
+	}
+	return obstacle
 }
 
 // capturedDeclaration is declaration for a captured table. With its columns, an import needs no database.

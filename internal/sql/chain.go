@@ -104,6 +104,9 @@ func (c *caller) chainWarnings(ctx context.Context, d *definitions, p *plan.Plan
 	if w := c.heldWarning(ctx, p); w != "" {
 		warnings = append(warnings, "The query runs, but "+w+".")
 	}
+	if w := c.sourceObstacle(ctx, p); w != "" {
+		warnings = append(warnings, "The query runs, but "+w+".")
+	}
 	return slices.Compact(slices.Concat(warnings, c.delayWarnings(d, p), c.lagWarnings(ctx, d, p)))
 }
 

@@ -138,6 +138,9 @@ func (x *execution) awaitFlush(ctx context.Context, q *storedQuery, outcome <-ch
 			return context.Cause(ctx)
 		case <-again:
 		}
+		if obstacle := x.sourceObstacle(ctx, q.spec.Plan); obstacle != "" {
+			return errors.New(obstacle)
+		}
 	}
 }
 

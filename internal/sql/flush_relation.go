@@ -98,6 +98,9 @@ func (x *execution) checkRunning(ctx context.Context, q *storedQuery) error {
 func (x *execution) flushSources(ctx context.Context, queries []*storedQuery) (current bool, _ error) {
 	e := x.engine
 	captured := slices.DeleteFunc(slices.Clone(queries), func(q *storedQuery) bool { return q.spec.Feed == nil || e.opts.Captures == nil })
+	if _, err := x.flushInWaves(ctx, captured, nil); err != nil { // this makes their sources compare the catalog
+		return false, err
+	}
 	var flushed []string
 	for _, q := range captured {
 		if connector := q.spec.Feed.Connector; !slices.Contains(flushed, connector) {

@@ -136,7 +136,12 @@ collect:
 			break collect
 		}
 	}
-	for i, d := range all { // no other warning may hide this one, because RESUME ends it too
+	for i, d := range all {
+		if q := stored[i]; d.State == Running && d.Status != nil && d.Status.InFlight > 0 {
+			obstacle, hold := e.awaitedSource(ctx, e.definitions(q.Tenant), q.spec.Plan, q.spec.Sources, sees)
+			d.Warning, d.Hold = cmp.Or(d.Warning, obstacle), cmp.Or(d.Hold, hold)
+		}
+		// No other warning may hide this one, because RESUME ends it too.
 		if lost := stored[i].losses.latestWarning(); lost != "" {
 			d.Warning, d.Lost = strings.TrimPrefix(d.Warning+"; "+lost, "; "), true
 		}

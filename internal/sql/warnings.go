@@ -90,7 +90,7 @@ func (c *caller) pastRowWarnings(p *plan.Plan) (warnings []string) {
 		return t != nil && s.Earliest && hasRecords(t)
 	}
 	for _, stage := range p.Stages {
-		if stage.Join == nil || stage.Join.Kind != plan.StreamTable || p.Settings.TableFirst ||
+		if !p.LooksUpPast(stage) ||
 			!slices.ContainsFunc(p.SourcesOf(stage.Inputs[0]), func(s *plan.Source) bool { return !s.Table && readsExisting(s) }) {
 			continue
 		}

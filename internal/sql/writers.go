@@ -34,12 +34,13 @@ func mention(q *storedQuery, sees func(*storedQuery) bool) string {
 	return "a query of another user"
 }
 
-// Hold says that a query has read rows whose results are overdue, and that a query above it delays its own. That is
-// normal during a backfill, and a fault only if it lasts with the same Watermark.
+// Hold says that a query has read rows whose results are overdue, and that a query above it delays its own, or
+// that a join waits for a connector. That is normal during a backfill, and a fault only if it lasts with the same Watermark.
 type Hold struct {
-	// Watermark is the query's, in ms since 1970. It is negative if there is none yet.
+	// Watermark is the query's, in ms since 1970. It is negative if there is none yet. For a connector it is the
+	// number of its latest flush.
 	Watermark int64
-	// Reason names the queries above, and says what to do.
+	// Reason names the queries above or the connector.
 	Reason string
 }
 

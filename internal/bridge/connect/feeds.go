@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -130,6 +131,8 @@ type feeds struct {
 	readers []feedReader
 	open    []plugin.Feed
 	targets map[uint64]*target
+	// flushes has each reader's number of requests to flush, as of the last call of ReaderFlushed.
+	flushes map[job.ID]uint64
 }
 
 func (r sourceRun) Feeds() []plugin.Feed {
@@ -157,4 +160,15 @@ func (r sourceRun) Feeds() []plugin.Feed {
 
 func (r sourceRun) AppendToFeed(reader uint64, time int64, value []byte) {
 	r.open.list = append(r.open.list, change{target: r.feeds.targets[reader], number: time, value: r.open.keep(value)})
+}
+
+func (r sourceRun) ReaderFlushed() bool {
+	before := r.feeds.flushes
+	r.feeds.flushes = map[job.ID]uint64{}
+	for _, reader := range r.feeds.readers {
+		if p := r.task.service.broker.Jobs.Published(reader.Tasks[0].Home, jobstate.Key{Job: reader.ID}); p != nil {
+			r.feeds.flushes[reader.ID] = p.FlushAsked
+		}
+	}
+	return !maps.Equal(before, r.feeds.flushes)
 }

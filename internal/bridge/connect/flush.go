@@ -1,16 +1,19 @@
 package connect
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/bridge/connect/feed"
 	"github.com/polylog-mq/polylog/internal/bridge/connect/rest"
 )
 
 // A connector is flushed like any job, so the request reaches its tasks from every node, and outlasts their restarts.
 
-// FlushSource returns once the feeds of a source have all that its database had at the call.
+// FlushSource returns once the feeds of a source have all that its database had at the call. The source compares
+// the catalog only if the caller has first flushed the reader of a feed.
 func (s *Service) FlushSource(ctx context.Context, tenant, connector string) error {
 	c, err := s.capturer(tenant, connector)
 	if err != nil {
@@ -64,6 +67,26 @@ func (s *Service) flush(ctx context.Context, c *Connector) error {
 	}
 }
 
+// FeedStatus returns what the source of a feed does about requests to flush.
+func (s *Service) FeedStatus(ctx context.Context, tenant string, d *feed.Declaration) feed.Status {
+	c, err := s.Get(tenant, d.Connector)
+	if err := cmp.Or(s.CheckFeed(tenant, d), err); err != nil {
+		return feed.Status{Obstacle: err.Error()}
+	}
+	if c.State() != rest.Running {
+		return feed.Status{Obstacle: fmt.Sprintf("the connector %q has the state %s", c.Name(), c.State())}
+	}
+	p, err := s.progressOf(ctx, c)
+	if err != nil || p.tasks[0].Err != nil { // the table's query is in the same shard, and reports that
+		return feed.Status{}
+	}
+	status := feed.Status{Asked: p.tasks[0].FlushAsked, Flushed: p.tasks[0].Flushed}
+	if p.positions[0].problem != "" {
+		status.Obstacle = fmt.Sprintf("the connector %q cannot follow its database: see 'polylog connector describe'", c.Name())
+	}
+	return status
+}
+
 // problemOf returns a problem that a task of a connector reports, or "".
 func (s *Service) problemOf(ctx context.Context, c *Connector) string {
 	p, err := s.progressOf(ctx, c)
@@ -91,11 +114,13 @@ func (t *task) serveFlush() {
 		return
 	}
 	t.mu.Lock()
-	isNew := t.shared.flushAsked != t.env.FlushNumber()
+	isNew, onFlush := t.shared.flushAsked != t.env.FlushNumber(), t.shared.onFlush
 	t.shared.flushAsked = t.env.FlushNumber()
 	t.mu.Unlock()
 	if isNew {
-		t.notify()
+		if t.notify(); onFlush != nil {
+			onFlush()
+		}
 	}
 	for t.spec.Sink && t.env.FlushAsked() && t.hasWritten() {
 		t.env.FlushedUpTo(t.flush.number)
@@ -124,6 +149,12 @@ func (r *run) FlushAsked() uint64 {
 	r.task.mu.Lock()
 	defer r.task.mu.Unlock()
 	return r.task.shared.flushAsked
+}
+
+func (r sourceRun) OnFlush(notify func()) {
+	r.task.mu.Lock()
+	defer r.task.mu.Unlock()
+	r.task.shared.onFlush = notify
 }
 
 func (r sourceRun) Flushed(number uint64) { r.hand(change{kind: completeFlush, number: int64(number)}) }

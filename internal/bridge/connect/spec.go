@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/polylog-mq/polylog/internal/bridge/connect/feed"
 	"github.com/polylog-mq/polylog/internal/bridge/connect/plugin"
 	"github.com/polylog-mq/polylog/internal/bridge/connect/rest"
 	"github.com/polylog-mq/polylog/internal/bridge/job"
@@ -18,7 +19,7 @@ import (
 )
 
 // KindName is the kind of the jobs that are connectors.
-const KindName = "connector"
+const KindName = feed.SourceKind
 
 // spec is the spec of a connector's job (docs/format/connectors.md).
 type spec struct {

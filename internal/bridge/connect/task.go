@@ -164,6 +164,8 @@ type shared struct {
 	deleted []record.TopicID
 	// flushAsked is the number of the latest request to flush that has waited for this task, or 0.
 	flushAsked uint64
+	// onFlush is the argument of OnFlush, or nil.
+	onFlush func()
 }
 
 // durable is a task's state as of a commit.

@@ -15,7 +15,7 @@ import (
 type lookupJoin struct {
 	*joiner
 	table *store.Space
-	// versions stays empty with plan.Settings.TableFirst, which asks for the current rows.
+	// versions stays empty with plan.Settings.TableFirst or plan.Join.Current, which ask for the current rows.
 	versions *rowVersions
 	// past is nil without plan.Join.Corrections, and otherwise has the versions.
 	past *timelines
@@ -182,7 +182,7 @@ func (o *lookupJoin) lookUp(b *batch, row int) {
 			return
 		}
 	}
-	if decodeRow(o.sides[rightSide], stored) > b.time[row] {
+	if decodeRow(o.sides[rightSide], stored) > b.time[row] && !o.Current {
 		o.c.count(JoinUsedNewer)
 	}
 	if o.Compared > 0 && stored != nil && !o.comparedAreEqual() {
@@ -209,6 +209,9 @@ func (o *lookupJoin) comparedAreEqual() bool {
 // the key, it returns the oldest row that is known, unless that row was only read ahead.
 func (o *lookupJoin) rowAt(key []byte, time int64) []byte {
 	current := o.match(o.table, key)
+	if o.Current {
+		return current
+	}
 	doubted := o.mayLackRow(key, current, time) && !o.hasNullKey()
 	if doubted {
 		o.c.incidents[BeforeCompaction]++
@@ -290,7 +293,7 @@ func (o *lookupJoin) change(b *batch, row int) {
 		if !o.correct(b, row) {
 			return
 		}
-	} else if !o.c.plan.Settings.TableFirst {
+	} else if o.c.plan.LooksUpPast(o.c.stage) {
 		change.row = storedRow(o.table, change.key)
 		o.versions.add(change, b.kind[row] != rowPut)
 	}

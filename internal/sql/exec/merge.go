@@ -52,7 +52,7 @@ func newMerge(c *taskContext, all []*inbox) *merge {
 	m.barrier = barrier{arrived: make([]record.Offset, len(all)), progress: noTime}
 	m.requested.arrived = make([]record.Offset, len(all))
 	if j := c.stage.Join; j != nil && j.Kind == plan.StreamTable {
-		m.tableSide, m.loading = 1, c.plan.Settings.TableFirst
+		m.tableSide, m.loading = 1, c.plan.Settings.TableFirst && !j.Current
 	} else if latestOf(c.stage) != nil {
 		m.tableSide, m.loading = 0, c.plan.Settings.TableFirst
 	}
@@ -83,11 +83,11 @@ func merges(p *plan.Plan, stage int) bool {
 	return sendsTable(s) && s.Window() == nil && !p.Settings.TableFirst && feedsLookups(p, stage)
 }
 
-// feedsLookups reports whether a stage's rows reach a stream-table join.
+// feedsLookups reports whether a stage's rows reach a stream-table join that goes by their timestamps.
 func feedsLookups(p *plan.Plan, stage int) bool {
 	for i, s := range p.Stages {
 		if slices.Contains(s.Inputs, stage) {
-			if stage = i; s.Join != nil && s.Join.Kind == plan.StreamTable {
+			if stage = i; s.Join != nil && s.Join.Kind == plan.StreamTable && !s.Join.Current {
 				return true
 			}
 		}

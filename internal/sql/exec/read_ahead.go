@@ -18,7 +18,7 @@ import (
 // behind: see Env.HasRoom.
 func ReadsAhead(p *plan.Plan, stage, input int) bool {
 	s := p.Stages[stage]
-	return s.Join != nil && s.Join.Kind == plan.StreamTable && !p.Settings.TableFirst && input == s.Inputs[rightSide]
+	return s.Join != nil && s.Join.Kind == plan.StreamTable && (s.Join.Current || !p.Settings.TableFirst) && input == s.Inputs[rightSide]
 }
 
 // readAhead is the part of a merge that reads a table ahead of a stream.
@@ -52,7 +52,7 @@ func (a *readAhead) chooseAhead(next *inbox, needsBarrier bool) (*inbox, bool) {
 	for _, in := range a.tables {
 		switch {
 		case !in.hasRow():
-		case a.covers(in):
+		case a.covers(in) || a.join.Current: // such a join keeps no replaced rows
 			return in, false
 		case waiting || a.draining: // a new barrier for each row of a busy table would starve the stream
 			a.covering = a.nextBarrier()
@@ -99,7 +99,7 @@ func (a *readAhead) follow() (changed bool) {
 
 // rest is follow for a task that has run out of rows. It asks for the barrier that no row may ask for.
 func (a *readAhead) rest() (changed bool) {
-	if a.barriers < a.covering && a.join.passed != a.join.position() && !slices.ContainsFunc(a.ordered, (*inbox).hasRow) {
+	if !a.join.Current && a.barriers < a.covering && a.join.passed != a.join.position() && !slices.ContainsFunc(a.ordered, (*inbox).hasRow) {
 		a.renew()
 	}
 	return a.follow()

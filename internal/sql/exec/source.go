@@ -96,6 +96,9 @@ func (s *source) publish() (wakeAt int64) {
 	if fault.On(fault.MarkOvertakesRows) {
 		offset = s.cursor.HighWatermark()
 	}
+	if s.feed != nil && s.feed.rows.Sweeping() { // the last record has tombstones to come
+		offset--
+	}
 	c.mark.offsets = append(c.mark.offsets[:0], SourceOffset{Task: c.config.ID, Offset: offset})
 	c.mark.idle = false
 	if s.loadEnd < 0 && c.plan.Settings.TableFirst && !c.bounded() {

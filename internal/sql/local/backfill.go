@@ -16,7 +16,7 @@ type finishedWriters struct {
 func (w *finishedWriters) Feed(id exec.TaskID) exec.Rounds { return finishedFeed{w, id} }
 
 // RequestEnds implements Chain.
-func (*finishedWriters) RequestEnds() func() ([]exec.SourceOffset, bool) { return nil }
+func (*finishedWriters) RequestEnds(int) func() ([]exec.SourceOffset, bool) { return nil }
 
 // finishedFeed implements exec.Rounds.
 type finishedFeed struct {

@@ -11,9 +11,9 @@ import (
 type Chain interface {
 	// Feed returns the rounds for one source task.
 	Feed(id exec.TaskID) exec.Rounds
-	// RequestEnds starts a barrier that includes the writers, and returns exec.Env.Ends for it. It returns nil
+	// RequestEnds starts a stage's barrier that includes the writers, and returns exec.Env.Ends for it. It returns nil
 	// if no source has writers.
-	RequestEnds() func() ([]exec.SourceOffset, bool)
+	RequestEnds(stage int) func() ([]exec.SourceOffset, bool)
 }
 
 // upstream implements exec.Upstream.

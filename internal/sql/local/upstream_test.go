@@ -32,7 +32,7 @@ func (w *fakeWriters) Request() uint64 {
 	return w.round.Number
 }
 
-func (w *fakeWriters) RequestEnds() func() ([]exec.SourceOffset, bool) {
+func (w *fakeWriters) RequestEnds(int) func() ([]exec.SourceOffset, bool) {
 	return func() ([]exec.SourceOffset, bool) {
 		ends, _ := w.query.flow.ends()
 		return ends, !w.paused

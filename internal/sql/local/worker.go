@@ -238,7 +238,7 @@ func (w *worker) blocked() bool {
 // RequestEnds implements exec.Env. Without writers there is nothing to do, since Ends asks the topics.
 func (w *worker) RequestEnds() {
 	if f := w.flow; f.Chain != nil && !f.bounded() {
-		w.barrier = f.Chain.RequestEnds()
+		w.barrier = f.Chain.RequestEnds(w.config.ID.Stage)
 	}
 }
 

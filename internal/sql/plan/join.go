@@ -100,7 +100,12 @@ func (b *builder) join(j *syntax.Join) error {
 	op := &joinOp{rightFirst: len(p.columns), earlier: b.lastJoin}
 	b.lastJoin, p.joins = op, true
 	outer := p.needsPast
-	p.needsPast = outer || !b.table && !p.tableFirst()
+	if op.Current = !b.table && p.mode != History && readsOnly(&syntax.Query{From: j.Source}, p.capturedTables()); op.Current {
+		if err := p.useLatest(j, "a join of a stream with a captured table"); err != nil {
+			return err
+		}
+	}
+	p.needsPast = outer || !b.table && !p.tableFirst() && !op.Current
 	right, err := p.from(j.Source)
 	if p.needsPast = outer; err != nil {
 		return err
@@ -188,7 +193,7 @@ func (b *builder) chooseJoin(j *syntax.Join, op *joinOp, right *input, on equali
 	case !b.table && op.RightOuter:
 		return syntax.Errorf(j, "only the stream triggers a join with a table, so it cannot be RIGHT or FULL: write JOIN or LEFT JOIN")
 	case !b.table:
-		if op.Kind = StreamTable; !b.p.tableFirst() {
+		if op.Kind = StreamTable; !b.p.tableFirst() && !op.Current {
 			op.order = b.p.passSuperseded(right.op)
 			if op.Superseded = op.order != nil; !op.Superseded && correctable(right.op) {
 				op.Corrections, op.order = true, b.p.passCorrections(right.op)

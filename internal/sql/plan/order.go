@@ -27,10 +27,15 @@ func (p *Plan) WritesPastRows() bool {
 	return p.Sink != nil && p.Sink.Table && p.Sink.KeyFormat.Window == "" && p.Settings.EveryChange
 }
 
+// LooksUpPast reports whether a stage joins a stream with the rows that a table had at the times of the stream's records.
+func (p *Plan) LooksUpPast(s *Stage) bool {
+	return s.Join != nil && s.Join.Kind == StreamTable && !s.Join.Current && !p.Settings.TableFirst
+}
+
 // LookedUpSources returns the sources of the tables whose past rows the query joins with a stream.
 func (p *Plan) LookedUpSources() (sources []*Source) {
 	for _, stage := range p.Stages {
-		if stage.Join != nil && stage.Join.Kind == StreamTable && !p.Settings.TableFirst {
+		if p.LooksUpPast(stage) {
 			sources = append(sources, p.SourcesOf(stage.Inputs[1])...)
 		}
 	}

@@ -231,6 +231,9 @@ type Join struct {
 	// TableTable and ForeignKey emit corrections too, with their end in the left side's column. On the left
 	// side of ForeignKey, that column follows the row's version.
 	Corrections bool `json:"corrections,omitempty"`
+	// Current means that the table of StreamTable comes only from captured tables. A row of the stream waits until they
+	// have what their databases had at its arrival, and is joined with the current row, whatever the timestamps are.
+	Current bool `json:"current,omitempty"`
 	// Compared is the number of last columns of both sides of StreamTable that must be equal too, and not NULL.
 	Compared int `json:"compared,omitempty"`
 	// LeftKeys is that of ForeignKey and Symmetric, and RightKeys that of Symmetric.
@@ -253,7 +256,7 @@ type Join struct {
 // the left row itself is deleted, and Resolve restores them.
 type Resolve struct {
 	Keys int `json:"keys"`
-	// JoinKeys, unless it is 0, means that the join is Symmetric, and that so many columns with its key take the place of
+	// JoinKeys is the number of columns in the key of a Symmetric join, or else 0. Those columns take the place of
 	// the version. The step then keeps a result for each of their values until a delete with the same values. The key's
 	// row is the result that was added last, and is emitted when it changes.
 	JoinKeys int `json:"joinKeys,omitempty"`

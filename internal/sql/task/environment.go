@@ -80,7 +80,7 @@ func (e *environment) connect(c *exec.Config) error {
 	} else if stage.Capture != nil {
 		return e.connectFeed(c)
 	}
-	if stage.Join != nil && stage.Join.Kind == plan.StreamTable {
+	if stage.Join != nil && stage.Join.Kind == plan.StreamTable && !stage.Join.Current {
 		c.Merged = e.mergedPast
 	}
 	next := slices.IndexFunc(p.Stages, func(s *plan.Stage) bool { return slices.Contains(s.Inputs, e.id.Stage) })
@@ -205,7 +205,7 @@ func (e *environment) HasRoom() bool { return !e.job.Full() && (e.state == nil |
 // does not wait for an open transaction.
 func (e *environment) RequestEnds() {
 	number, tasks := e.ends.number+1, e.job.Job.Tasks
-	e.ends = endsRequest{number: number, barrier: e.chain.newBarrier()}
+	e.ends = endsRequest{number: number, barrier: e.chain.newBarrier(e.id.Stage)}
 	if e.ends.barrier != nil {
 		return
 	}

@@ -71,17 +71,21 @@ func (m *mergedPast) cover(p exec.Period) exec.Period {
 	return m.period
 }
 
+// tableTopics returns the topics from which a stage's join with a table gets that table. sources is as in Spec.
+func tableTopics(p *plan.Plan, sources []record.TopicID, join int) (topics []record.TopicID) {
+	read := p.SourcesOf(p.Stages[join].Inputs[1])
+	for i, stage := range p.Stages {
+		if slices.Contains(read, stage.Source) {
+			topics = append(topics, sources[i])
+		}
+	}
+	return topics
+}
+
 // mergedPast implements exec.Config.Merged. The join's barrier has read the marks of its table's writers, and of
 // those above them, at this node.
 func (e *environment) mergedPast() (all exec.Period) {
-	p := e.spec.Plan
-	sources := p.SourcesOf(p.Stages[e.id.Stage].Inputs[1])
-	var topics []record.TopicID
-	for i, stage := range p.Stages {
-		if slices.Contains(sources, stage.Source) {
-			topics = append(topics, e.spec.Sources[i])
-		}
-	}
+	topics := tableTopics(e.spec.Plan, e.spec.Sources, e.id.Stage)
 	for x, i := e.kind.writers(), 0; i < len(topics); i++ {
 		for _, w := range x.bySink[topics[i]] {
 			if w.spec.Plan.Sink.Table && !slices.Contains(topics[:i], topics[i]) {

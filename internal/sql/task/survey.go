@@ -105,22 +105,28 @@ func (v *survey) outdated() bool {
 
 // poll repeats a request, with growing pauses, until accept takes the answer or the survey is outdated.
 func (v *survey) poll(request job.Request, done func(error), accept func(job.Answer) bool) {
+	v.kind.poll(request, done, accept, func(waited time.Duration) bool {
+		// A writer's own barrier may have met a stopped query that ours has passed.
+		return v.outdated() || waited > heldPatience && slices.ContainsFunc(v.kind.writers().above([]record.TopicID{v.topic}), v.kind.isStopped)
+	})
+}
+
+// poll repeats a request, with growing pauses, until accept takes the answer. It fails with errOutdated once outdated,
+// which receives the sum of the pauses, returns true.
+func (k *Kind) poll(request job.Request, done func(error), accept func(job.Answer) bool, outdated func(waited time.Duration) bool) {
 	var waited time.Duration
 	var ask func()
 	ask = func() {
-		v.kind.opts.Asker.Ask(request, func(a job.Answer, err error) {
+		k.opts.Asker.Ask(request, func(a job.Answer, err error) {
 			switch {
 			case err == nil && accept(a):
 				done(nil)
-			case v.outdated():
-				done(errOutdated)
-			case waited > heldPatience && slices.ContainsFunc(v.kind.writers().above([]record.TopicID{v.topic}), v.kind.isStopped):
-				// A writer's own barrier may have met a stopped query that ours has passed.
+			case outdated(waited):
 				done(errOutdated)
 			default:
 				delay := min(firstPollDelay+waited/2, longestPollDelay)
 				waited += delay
-				v.kind.opts.Clock.AfterFunc(delay, ask)
+				k.opts.Clock.AfterFunc(delay, ask)
 			}
 		})
 	}

@@ -24,6 +24,7 @@ type Chain struct {
 	derived []bool
 	wake    func()
 	feeds   []*sourceRounds
+	closed  atomic.Bool
 }
 
 // NewChain returns the chain of a query. sources has the topic of each stage, or 0. wake is called on any
@@ -32,8 +33,9 @@ func (k *Kind) NewChain(tenant string, p *plan.Plan, sources []record.TopicID, w
 	return &Chain{kind: k, tenant: tenant, plan: p, sources: sources, wake: wake}
 }
 
-// Close ends the rounds.
+// Close ends the rounds, and the waits for captured tables.
 func (c *Chain) Close() {
+	c.closed.Store(true)
 	for _, f := range c.feeds {
 		f.sampler.remove(f)
 	}
@@ -97,6 +99,8 @@ func (f *sourceRounds) Latest() *exec.Round {
 // barrier is a request for the ends of a query's sources that includes their writers.
 type barrier struct {
 	chain *Chain
+	// stage is that of the task that asks.
+	stage int
 	// outcome is nil while an attempt is under way.
 	outcome atomic.Pointer[barrierOutcome]
 	// held means that the last attempt met a stopped writer.
@@ -109,9 +113,9 @@ type barrierOutcome struct {
 	at   time.Duration
 }
 
-// RequestEnds starts a barrier, and returns exec.Env.Ends for it. It returns nil if no source has writers.
-func (c *Chain) RequestEnds() func() ([]exec.SourceOffset, bool) {
-	if b := c.newBarrier(); b != nil {
+// RequestEnds starts a barrier for a stage, and returns exec.Env.Ends for it. It returns nil if no source has writers.
+func (c *Chain) RequestEnds(stage int) func() ([]exec.SourceOffset, bool) {
+	if b := c.newBarrier(stage); b != nil {
 		return b.ends
 	}
 	return nil
@@ -121,10 +125,10 @@ func (c *Chain) awaits(stage int) bool {
 	return c.follows(stage) || c.kind.hasWriters(c.sources[stage])
 }
 
-func (c *Chain) newBarrier() *barrier {
+func (c *Chain) newBarrier(asking int) *barrier {
 	for stage := range c.sources {
 		if c.awaits(stage) {
-			b := &barrier{chain: c}
+			b := &barrier{chain: c, stage: asking}
 			b.attempt()
 			return b
 		}
@@ -135,7 +139,7 @@ func (c *Chain) newBarrier() *barrier {
 func (b *barrier) attempt() {
 	c, k := b.chain, b.chain.kind
 	b.outcome.Store(nil)
-	k.sourceEnds(k.opts.Asker.Ask, c.sources, c.awaits, func(ends [][]record.Offset, err error) {
+	finish := func(ends [][]record.Offset, err error) {
 		o := &barrierOutcome{err: err, at: k.opts.Clock.Mono()}
 		for stage := range ends {
 			for index, end := range ends[stage] {
@@ -144,6 +148,17 @@ func (b *barrier) attempt() {
 		}
 		b.outcome.Store(o)
 		c.wake()
+	}
+	awaited := make([]bool, len(c.sources)) // c.awaits may only be called on this goroutine
+	for stage := range awaited {
+		awaited[stage] = c.awaits(stage)
+	}
+	c.awaitCaptures(b.stage, func(err error) {
+		if err != nil {
+			finish(nil, err)
+			return
+		}
+		k.sourceEnds(k.opts.Asker.Ask, c.sources, func(stage int) bool { return awaited[stage] }, finish)
 	})
 }
 

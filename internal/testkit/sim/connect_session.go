@@ -387,3 +387,6 @@ func (s *sourceSession) Confirm(upTo pgcdc.LSN, askReply bool) error {
 
 // Stop implements pgcdc.Stream. The server has no timelines, so the source has no reason to look ahead in the stream.
 func (*sourceSession) Stop() { panic("the source stops a stream within its session") }
+
+// Interrupter does nothing, because no simulated source is flushed.
+func (*sourceSession) Interrupter() func() { return func() {} }

@@ -26,6 +26,17 @@ type Declaration struct {
 	Home record.ShardID `json:"home"`
 }
 
+// SourceKind is the kind of the job that Declaration.Connector names.
+const SourceKind = "connector"
+
+// Status says whether a feed's source completes its flushes.
+type Status struct {
+	// Obstacle is why it cannot, or "". Any reader of the table may see it, so it has none of the connector's errors.
+	Obstacle string
+	// Asked and Flushed are the numbers of the latest request, and of the latest that is complete.
+	Asked, Flushed uint64
+}
+
 // Table describes the rows of a feed.
 type Table struct {
 	Columns []Column `json:"columns"`

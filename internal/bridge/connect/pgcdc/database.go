@@ -86,6 +86,9 @@ type Stream interface {
 	// Receive returns the next message, which is valid until the next call, or nil if there is none
 	// within the given time. With no time it returns only what has already been read from the network.
 	Receive(wait time.Duration) (*pgoutput.Message, error)
+	// Interrupter follows Start. Its result ends the wait of the current or the next Receive. Any goroutine may call
+	// it, also after Stop.
+	Interrupter() func()
 	// Confirm lets the database free its log before an LSN, which may be 0, and shows that the reader is alive.
 	Confirm(upTo LSN, askReply bool) error
 	// Stop ends the stream, so that another can start. The server frees the slot a moment later.

@@ -27,7 +27,7 @@ import (
 const (
 	// maxFedRowBytes bounds a row in a feed, as text.
 	maxFedRowBytes = 16 << 20
-	// feedPatience is how long a stream with feeds waits for a message before it looks for a request to flush.
+	// feedPatience is how long a stream with feeds waits for a message before it looks for changed feeds.
 	feedPatience = 100 * time.Millisecond
 )
 
@@ -271,10 +271,15 @@ type flush struct {
 	number uint64
 	// end is after the commits from before the request, and 0 once the request is complete.
 	end LSN
+	// compares means that the request needs a look at the catalog, even without a doubt.
+	compares bool
 }
 
 // patience returns how long the stream waits for a message.
 func (s *stream) patience() time.Duration {
+	if s.isFlushDue() {
+		return 0
+	}
 	if len(s.declared) > 0 {
 		return feedPatience
 	}
@@ -290,12 +295,24 @@ func (s *stream) tendFeeds(ctx context.Context) (err error) {
 			s.at.feeds[i].snapshotEnd, s.at.feeds[i].shown = 0, Shown{}
 		}
 	}
-	if asked := s.task.FlushAsked(); asked > s.flush.number && s.flush.end == 0 {
-		s.flush.number = asked
-		s.flush.end, err = s.db.End(ctx)
+	if s.isFlushDue() {
+		isFirst := s.flush.number == 0 // the last session may have ended within a flush
+		s.flush.number = s.task.FlushAsked()
+		s.flush.compares = s.task.ReaderFlushed() || isFirst
+		if s.flush.end, err = s.db.End(ctx); err != nil {
+			return err
+		}
 	}
-	return err
+	if s.mayEndFlush() && !s.flush.compares && !s.tablesDue {
+		s.advance()
+		s.task.Flushed(s.flush.number)
+		s.flush.end = 0
+	}
+	return nil
 }
+
+// isFlushDue reports whether the stream can take up a new request to flush.
+func (s *stream) isFlushDue() bool { return s.flush.end == 0 && s.task.FlushAsked() > s.flush.number }
 
 // mayEndFlush reports whether a flush waits only for a look at the catalog that finds no doubt.
 func (s *stream) mayEndFlush() bool {

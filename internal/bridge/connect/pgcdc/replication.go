@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
@@ -103,6 +104,8 @@ const (
 type reader struct {
 	conn net.Conn
 	stop func() bool
+	// interrupted is nil without an Interrupter.
+	interrupted *atomic.Bool
 	// buf[start:] has been read from the network, and not yet been returned.
 	buf     []byte
 	start   int
@@ -155,6 +158,16 @@ func (r *reader) Receive(wait time.Duration) (*pgoutput.Message, error) {
 	}
 }
 
+// Interrupter implements Stream.
+func (r *reader) Interrupter() func() {
+	conn, interrupted := r.conn, new(atomic.Bool)
+	r.interrupted = interrupted
+	return func() {
+		interrupted.Store(true)              // for a read that is about to set its own deadline
+		_ = conn.SetReadDeadline(time.Now()) // it fails only after Stop
+	}
+}
+
 // next returns a message of the wire protocol, or the kind 0 if none is complete within the given time.
 func (r *reader) next(wait time.Duration) (kind byte, body []byte, err error) {
 	for {
@@ -195,6 +208,9 @@ func (r *reader) fill(size int, wait time.Duration) error {
 	r.start = 0
 	if err := r.conn.SetReadDeadline(time.Now().Add(wait)); err != nil {
 		return err
+	}
+	if r.interrupted != nil && r.interrupted.Swap(false) {
+		return os.ErrDeadlineExceeded
 	}
 	n, err := r.conn.Read(r.buf[len(r.buf):cap(r.buf)])
 	if r.buf = r.buf[:len(r.buf)+n]; n > 0 {

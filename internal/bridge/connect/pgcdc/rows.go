@@ -84,8 +84,18 @@ func (s *session) Shown(ctx context.Context) (Shown, error) {
 	return shown, nil
 }
 
-// End implements Catalog.
-func (s *session) End(ctx context.Context) (LSN, error) { return reachableEnd(ctx, s.sql) }
+// End implements Catalog. Joins call it often, so it writes nothing if the whole log is flushed.
+func (s *session) End(ctx context.Context) (LSN, error) {
+	ends, err := s.sql.Command(ctx, "SELECT pg_current_wal_insert_lsn(), pg_current_wal_flush_lsn()", 2)
+	if err != nil {
+		return 0, err
+	}
+	end := pgoutput.ParseLSN(ends[0])
+	if end > pgoutput.ParseLSN(ends[1]) {
+		_, err = reachableEnd(ctx, s.sql)
+	}
+	return end, err
+}
 
 // reachableEnd returns an LSN after all commits so far, which the stream reaches without further writes. The connection
 // must be outside a transaction.

@@ -59,6 +59,7 @@ func (r *run) stream(ctx context.Context) error {
 	}
 	now := r.task.Mono()
 	s := &stream{run: r, relations: map[uint32]*table{}, sentColumns: map[uint32][]pgoutput.Column{}, confirmed: now, idled: now, heard: now}
+	r.task.OnFlush(r.db.Interrupter())
 	r.task.Report(nil)
 	s.showLag()
 	for {

@@ -30,6 +30,11 @@ type FeedTask interface {
 	AppendToFeed(reader uint64, time int64, value []byte)
 	// FlushAsked returns the number of the latest request to flush, or 0. The numbers rise.
 	FlushAsked() uint64
+	// OnFlush sets a function that is called, on any goroutine, after FlushAsked has risen. It must not block.
+	OnFlush(notify func())
+	// ReaderFlushed reports whether the reader of a feed has been asked to flush since the last call. The source's next
+	// flush must then also find the changes that its log does not show. Other flushes come from joins, and must be cheap.
+	ReaderFlushed() bool
 	// Flushed completes the requests up to a number. It must follow an Advance, before which the feeds have got all that
 	// the database had when FlushAsked returned that number.
 	Flushed(number uint64)
