@@ -307,7 +307,7 @@ func (c *change) relationChange(jobCommand job.Command) (_ *relation.Change, err
 			return nil, err
 		}
 		if put.Definition, err = json.Marshal(&declared); declared.Table {
-			put.Kind = relation.Table
+			put.Kind, put.Captured = relation.Table, declared.Captured != nil
 		}
 		if declared.Table && c.mayKeepTombstones(declared.Topic) {
 			put.Topic = declared.Topic

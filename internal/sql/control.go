@@ -170,7 +170,7 @@ func (x *execution) changeOwner(client shard.Client, tree *syntax.AlterQuery) (A
 				return nil, errorf(Invalid, tree, "the user %s cannot run the query: %v", syntax.QuoteString(tree.Owner), err)
 			}
 			if sink := d.relation(q.spec.Plan.Sink.Relation); !q.spec.Insert && sink != nil {
-				change.Put = []relation.Relation{{Name: sink.Name, Kind: sink.Kind, Owner: tree.Owner, Topic: sink.Topic, Definition: sink.Definition}}
+				change.Put = []relation.Relation{{Name: sink.Name, Kind: sink.Kind, Owner: tree.Owner, Topic: sink.Topic, Captured: sink.Captured, Definition: sink.Definition}}
 			}
 		}
 		command := &job.SetOwner{ID: q.ID, Owner: metadata.OwnerOf(owner.who)}

@@ -9,16 +9,14 @@ import (
 // tenantTopic names a topic. The default tenant is "".
 type tenantTopic struct{ tenant, name string }
 
-// capturedTopics returns the topics of the captured tables (ADR 93). The job of such a table is the only kind that
-// writes a table without reading a stream or a table.
+// capturedTopics returns the topics of the captured tables that still have their jobs (ADR 93).
 func capturedTopics(jobs *job.Snapshot, relations *relation.Snapshot) map[tenantTopic]bool {
 	topics := map[tenantTopic]bool{}
 	for _, j := range jobs.All() {
-		if len(j.Reads) > 0 || len(j.Writes) != 1 {
-			continue
-		}
-		if r := relations.Get(j.Tenant, relation.Key{Name: j.Writes[0]}); r != nil && r.Topic != "" {
-			topics[tenantTopic{j.Tenant, r.Topic}] = true
+		for _, name := range j.Writes {
+			if r := relations.Get(j.Tenant, relation.Key{Name: name}); r != nil && r.Captured {
+				topics[tenantTopic{j.Tenant, r.Topic}] = true
+			}
 		}
 	}
 	return topics

@@ -58,15 +58,26 @@ func DecodeChange(b []byte) (c *Change, jobCommand []byte, err error) {
 	return c, jobCommand, nil
 }
 
+// capturedTable is logged in place of the kind Table for a relation with Captured.
+const capturedTable = 0x80 | Table
+
 // appendTo appends all fields but Revision.
 func (r *Relation) appendTo(dst []byte) []byte {
-	dst = codec.AppendBytes(append(codec.AppendBytes(dst, r.Name), byte(r.Kind)), r.Owner)
+	kind := r.Kind
+	if r.Captured {
+		kind = capturedTable
+	}
+	dst = codec.AppendBytes(append(codec.AppendBytes(dst, r.Name), byte(kind)), r.Owner)
 	return codec.AppendBytes(codec.AppendBytes(codec.AppendBool(dst, r.OwnerDeleted), r.Topic), r.Definition)
 }
 
 func readRelation(r *codec.Reader) Relation {
-	return Relation{
+	read := Relation{
 		Name: r.String(math.MaxInt32), Kind: Kind(r.Byte()), Owner: r.String(math.MaxInt32), OwnerDeleted: r.Bool(),
 		Topic: r.String(math.MaxInt32), Definition: bytes.Clone(r.Bytes(math.MaxInt32)),
 	}
+	if read.Kind == capturedTable {
+		read.Kind, read.Captured = Table, true
+	}
+	return read
 }

@@ -65,6 +65,8 @@ type Relation struct {
 	OwnerDeleted bool
 	// Topic names a table's topic, which need not exist, if the table may keep its tombstones from compaction.
 	Topic string
+	// Captured marks a captured table (ADR 93): while a job writes it, Topic refuses other writers. It needs feature level 4.
+	Captured bool
 	// Definition is not interpreted.
 	Definition []byte
 	// Revision is the tenant's revision at the relation's last Change, which assigns it. No two
@@ -141,6 +143,9 @@ func (s *Snapshot) Dump() string {
 			fmt.Fprintf(&b, "%s %q tenant=%q revision=%d owner=%q definition=%dB", r.Kind, r.Name, tenant, r.Revision, r.Owner, len(r.Definition))
 			if r.OwnerDeleted {
 				b.WriteString(" owner-deleted")
+			}
+			if r.Captured {
+				b.WriteString(" captured")
 			}
 			b.WriteByte('\n')
 		}

@@ -261,8 +261,7 @@ func TestTombstonesStayWhileATableNeedsThem(t *testing.T) {
 		n.want(p, "with its delete horizon", "1:a")
 		var writer job.Command
 		if c.written {
-			change(&relation.Change{Put: []relation.Relation{{Name: "S", Kind: relation.Stream, Topic: "s"}}}, nil)
-			writer = &job.Create{Job: job.Job{Kind: "sql", Name: "Q", Reads: []string{"S"}, Writes: []string{"T"}, Tasks: []job.Task{{Home: p.Shard()}}}}
+			writer = &job.Create{Job: job.Job{Kind: "sql", Name: "Q", Writes: []string{"T"}, Tasks: []job.Task{{Home: p.Shard()}}}}
 		}
 		change(&relation.Change{Put: []relation.Relation{c.declared}}, writer)
 		if c.partitions > 1 {
