@@ -53,6 +53,8 @@ type Result struct {
 	Bytes    int64   `json:"bytes"` // bytes of record values
 	Seconds  float64 `json:"seconds"`
 	Latency  Latency `json:"latency"`
+	// PeakResident, in bytes, is set by a load that reports the server's highest memory instead of that at the end.
+	PeakResident int64 `json:"-"`
 	// Nodes is set by a load that measures each node of a cluster.
 	Nodes []NodeCost `json:"nodes,omitempty"`
 }

@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"bufio"
 	"errors"
 	"fmt"
 	"net"
@@ -103,6 +104,25 @@ func (p *Postgres) SQL(statements string) (string, error) {
 		return "", fmt.Errorf("psql: %w\n%s", err, out)
 	}
 	return strings.TrimSpace(string(out)), nil
+}
+
+// Session connects to the database. commit runs one statement without output, and waits for it. end must precede Stop.
+func (p *Postgres) Session() (commit func(statement string) error, end func() error, _ error) {
+	cmd := exec.Command(filepath.Join(p.bin, "psql"), "-XAtq", "-v", "ON_ERROR_STOP=1", "postgresql://postgres@"+p.Addr+"/postgres")
+	cmd.Stderr = os.Stderr
+	in, inErr := cmd.StdinPipe()
+	out, outErr := cmd.StdoutPipe()
+	if err := errors.Join(inErr, outErr, cmd.Start()); err != nil {
+		return nil, nil, fmt.Errorf("psql: %w", err)
+	}
+	lines := bufio.NewReader(out)
+	return func(statement string) error {
+		_, err := fmt.Fprintf(in, "%s;\n\\echo done\n", statement)
+		if err == nil {
+			_, err = lines.ReadString('\n')
+		}
+		return err
+	}, func() error { return errors.Join(in.Close(), cmd.Wait()) }, nil
 }
 
 // Await repeats a query until it returns true, for at most two minutes.

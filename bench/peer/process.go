@@ -222,6 +222,12 @@ func (s *Server) Usage() (Usage, error) {
 	return all, err
 }
 
+// PeakResident returns the most bytes that the server's process has had in memory.
+func (s *Server) PeakResident() (int64, error) {
+	kib, err := procField(fmt.Sprintf("/proc/%d/status", s.cmd.Process.Pid), "VmHWM:")
+	return kib << 10, err
+}
+
 // children returns the processes that a process has started, none if it is gone.
 func children(pid int) (pids []int) {
 	files, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", pid)) // the pattern is valid

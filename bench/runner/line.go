@@ -226,7 +226,7 @@ func measure(ctx context.Context, work Load, t Target) (report.Sample, error) {
 	}
 	s.CPUSeconds, s.ClientSeconds = (after.CPU - before.CPU).Seconds(), own.Seconds()
 	s.CompileSeconds = max(t.Server.CompileTime()-compiled, 0).Seconds()
-	s.Resident, s.BytesWritten = after.Resident, after.Written-before.Written
+	s.Resident, s.BytesWritten = cmp.Or(s.PeakResident, after.Resident), after.Written-before.Written
 	s.Allocations, s.AllocatedBytes = after.allocations-before.allocations, after.allocatedBytes-before.allocatedBytes
 	return s, errors.Join(errBefore, errAfter)
 }

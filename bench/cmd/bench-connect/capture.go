@@ -19,7 +19,13 @@ import (
 
 // capture is a database, and a connector that reads it.
 type capture struct {
-	db *peer.Postgres
+	db     *peer.Postgres
+	target runner.Target
+	// hasTable means that the connector fills a captured table, which the rounds wait for.
+	hasTable     bool
+	snapshotMode string
+	// closeClients precedes the end of the database.
+	closeClients func() error
 	// broker is the Kafka address of the topic, and api the URL of Connect's connectors.
 	broker, api string
 	// name is the connector's name and its topic's prefix, or "" without a connector.
@@ -32,7 +38,8 @@ type capture struct {
 var started atomic.Int64
 
 func newCapture(t runner.Target) (c *capture, err error) {
-	c = &capture{broker: t.Server.Addr, api: "http://" + t.Server.HTTP + "/v1/connect/connectors/"}
+	c = &capture{target: t, snapshotMode: "initial", broker: t.Server.Addr, api: "http://" + t.Server.HTTP + "/v1/connect/connectors/"}
+	c.closeClients = func() error { return nil }
 	if t.Column == debezium {
 		c.broker, c.api = t.Server.Others[0].Addr, "http://"+t.Server.Addr+"/connectors/"
 	}
@@ -47,7 +54,7 @@ func newCapture(t runner.Target) (c *capture, err error) {
 
 func (c *capture) topic() string { return c.name + ".public.orders" }
 
-// start creates a topic and a connector.
+// start creates a topic, a connector, and its captured table if it has one.
 func (c *capture) start(ctx context.Context) error {
 	c.name, c.records = fmt.Sprint("bench", started.Add(1)), 0
 	if err := load.CreateTopic(c.broker, c.topic(), 1, nil); err != nil {
@@ -55,12 +62,16 @@ func (c *capture) start(ctx context.Context) error {
 	}
 	const converter = "org.apache.kafka.connect.json.JsonConverter"
 	host, port, _ := net.SplitHostPort(c.db.Addr) // the address is valid
-	return call(ctx, http.MethodPut, c.api+c.name+"/config", map[string]string{
+	err := call(ctx, http.MethodPut, c.api+c.name+"/config", map[string]string{
 		"connector.class": "io.debezium.connector.postgresql.PostgresConnector", "plugin.name": "pgoutput", "topic.prefix": c.name,
-		"database.hostname": host, "database.port": port, "database.user": "postgres", "database.dbname": "postgres",
+		"database.hostname": host, "database.port": port, "database.user": "postgres", "database.dbname": "postgres", "snapshot.mode": c.snapshotMode,
 		"key.converter": converter, "key.converter.schemas.enable": "false", "value.converter": converter, "value.converter.schemas.enable": "false",
 		"max.batch.size": "8192", "max.queue.size": "32768", "poll.interval.ms": "10", "extended.headers.enabled": "false",
 	})
+	if err != nil || !c.hasTable {
+		return err
+	}
+	return c.execute(ctx, fmt.Sprintf(declareOrders, c.name))
 }
 
 // stream is start, and waits until the snapshot is over.
@@ -77,6 +88,11 @@ func (c *capture) stop(ctx context.Context) error {
 		return nil
 	}
 	defer func() { c.name = "" }()
+	if c.hasTable {
+		if err := c.execute(ctx, dropAll); err != nil {
+			return err
+		}
+	}
 	if err := call(ctx, http.MethodDelete, c.api+c.name+"?forget=true", nil); err != nil {
 		return err
 	}
@@ -91,10 +107,17 @@ func (c *capture) stop(ctx context.Context) error {
 func (c *capture) await(ctx context.Context, records int64) error {
 	ctx, cancel := context.WithTimeout(ctx, roundLimit)
 	defer cancel()
-	return load.AwaitEnd(ctx, c.broker, c.topic(), records)
+	topic := c.topic()
+	if c.snapshotMode == noSnapshot {
+		topic = "ORDERS"
+	}
+	if err := load.AwaitEnd(ctx, c.broker, topic, records); err != nil || !c.hasTable {
+		return err
+	}
+	return c.execute(ctx, "FLUSH;") // the table merges changes, so its records cannot be counted
 }
 
-// call sends a request to Connect's REST API. A worker that is starting answers 404 or 503 at first.
+// call sends a request to a REST API. A worker of Connect that is starting answers 404 or 503 at first.
 func call(ctx context.Context, method, url string, config map[string]string) error {
 	body, err := json.Marshal(config)
 	if err != nil {

@@ -1,4 +1,4 @@
-// Command bench-connect compares the built-in PostgreSQL source with Debezium on Kafka Connect.
+// Command bench-connect compares the built-in PostgreSQL source with Debezium on Kafka Connect, and measures captured SQL tables.
 package main
 
 import (
@@ -32,7 +32,7 @@ const (
 
 	// snapshotFactor makes a snapshot, which is faster than the stream, last about as long as the other rounds.
 	snapshotFactor = 5
-	roundLimit     = 5 * time.Minute
+	roundLimit     = 20 * time.Minute
 	// warmup is the minimum for each side on each line. Together with the rounds, six of them take about eight minutes.
 	warmup = 40 * time.Second
 )
@@ -40,17 +40,31 @@ const (
 func main() {
 	o := runner.Flags()
 	rows := flag.Int("rows", 100_000, "rows that a round inserts and then updates; a snapshot has five times as many")
+	group := o.NeutralString("group", "source", "the report to measure: source (with Debezium), captured or memory")
 	o.SetFirstWarmup(warmup)
 	o.Parse()
-	o.Main(&runner.Comparison{
-		Name: "connect", Title: "Change data capture from PostgreSQL, on Polylog and Debezium", About: fmt.Sprintf(about, *rows, 2**rows, snapshotFactor**rows),
+	switch *group {
+	case "source":
+		o.Main(sources(o, *rows))
+	case "captured":
+		o.Main(capturedTables(o, *rows))
+	case "memory":
+		o.Main(snapshotMemory())
+	default:
+		runner.ExitOn(fmt.Errorf("there is no group %q; see -help", *group))
+	}
+}
+
+func sources(o *runner.Options, rows int) *runner.Comparison {
+	return &runner.Comparison{
+		Name: "connect", Title: "Change data capture from PostgreSQL, on Polylog and Debezium", About: fmt.Sprintf(about, rows, 2*rows, snapshotFactor*rows),
 		Peers: []runner.Peer{{Columns: []string{debezium}, Start: func(dir string) (*peer.Server, error) { return peer.StartDebezium(o.Cache, o.Program(), dir) }}},
 		Lines: []runner.Line{
-			{Name: "one large transaction", Setup: setUp(*rows, (*capture).largeTransaction)},
-			{Name: "small transactions", Setup: setUp(*rows, (*capture).smallTransactions), NewCode: true},
-			{Name: "initial snapshot", Setup: setUp(snapshotFactor**rows, (*capture).snapshot), NewCode: true},
+			{Name: "one large transaction", Setup: setUp(rows, (*capture).largeTransaction)},
+			{Name: "small transactions", Setup: setUp(rows, (*capture).smallTransactions), NewCode: true},
+			{Name: "initial snapshot", Setup: setUp(snapshotFactor*rows, (*capture).snapshot), NewCode: true},
 		},
-	})
+	}
 }
 
 // workload prepares a database, and returns the load of a round.
@@ -63,7 +77,7 @@ func setUp(rows int, prepare workload) func(context.Context, runner.Target) (run
 		if err != nil {
 			return nil, nil, err
 		}
-		cleanup := func() error { return errors.Join(c.stop(context.WithoutCancel(ctx)), c.db.Stop()) }
+		cleanup := func() error { return errors.Join(c.closeClients(), c.stop(context.WithoutCancel(ctx)), c.db.Stop()) }
 		work, err := prepare(c, ctx, rows)
 		if err != nil {
 			return nil, nil, errors.Join(err, cleanup())
@@ -74,7 +88,10 @@ func setUp(rows int, prepare workload) func(context.Context, runner.Target) (run
 
 func (c *capture) largeTransaction(ctx context.Context, rows int) (runner.Load, error) {
 	return func(ctx context.Context, _ runner.Target, count, end func()) (load.Result, error) {
-		if _, err := c.db.SQL(fmt.Sprintf("TRUNCATE orders; "+fill+"; UPDATE orders SET paid = true", rows)); err != nil {
+		if err := c.truncate(ctx); err != nil {
+			return load.Result{}, err
+		}
+		if _, err := c.db.SQL(fmt.Sprintf(fill+"; UPDATE orders SET paid = true", rows)); err != nil {
 			return load.Result{}, err
 		}
 		return c.measure(ctx, 2*rows, "", count, end)
@@ -83,7 +100,7 @@ func (c *capture) largeTransaction(ctx context.Context, rows int) (runner.Load, 
 
 func (c *capture) smallTransactions(ctx context.Context, rows int) (runner.Load, error) {
 	return func(ctx context.Context, _ runner.Target, count, end func()) (load.Result, error) {
-		if _, err := c.db.SQL("TRUNCATE orders"); err != nil {
+		if err := c.truncate(ctx); err != nil {
 			return load.Result{}, err
 		}
 		return c.measure(ctx, 2*rows, fmt.Sprintf(small, rows), count, end)
