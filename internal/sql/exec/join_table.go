@@ -195,9 +195,9 @@ func (o *lookupJoin) lookUp(b *batch, row int) {
 }
 
 // comparedAreEqual reports whether the result satisfies the equalities of plan.Join.Compared.
-func (o *lookupJoin) comparedAreEqual() bool {
-	left, right, columns := o.sides[leftSide], o.sides[rightSide], o.c.stage.Columns
-	for i := 1; i <= o.Compared; i++ {
+func (j *joiner) comparedAreEqual() bool {
+	left, right, columns := j.sides[leftSide], j.sides[rightSide], j.c.stage.Columns
+	for i := 1; i <= j.Compared; i++ {
 		if l, r := left[len(left)-i], right[len(right)-i]; l.Null || !function.Equal(columns[len(columns)-i].Type, l, r) {
 			return false
 		}
@@ -381,13 +381,18 @@ func (o *tableJoin) emitChange(side int, b *batch, row int, before, other []byte
 		if o.Corrections {
 			o.result[o.Keys] = types.Value{Int: until}
 		}
+		if o.Compared > 0 && !o.comparedAreEqual() {
+			o.pad(rightSide)
+		}
 		o.c.emit(kind, time, b.headers[row], o.result)
 	}
 	isPut, hadResult := b.kind[row] == rowPut, o.hasResult(side, len(before) > 0, len(other) > 0)
 	if hadResult && o.Previous {
 		decodeRow(o.sides[side], before)
 		emit(rowPrevious)
-		o.setRow(side, b, row)
+		if o.setRow(side, b, row); o.Compared > 0 { // emit may have padded it
+			decodeRow(o.sides[1-side], other)
+		}
 	}
 	if !isPut {
 		o.pad(side)

@@ -90,6 +90,7 @@ func (p *planner) clientQuery(q *syntax.Query) error {
 // complete creates the result's plan, whose last stage is that of l.
 func (p *planner) complete(l *pipe) *Plan {
 	p.result.Plan = &Plan{Version: standardVersion, Mode: p.mode, Stages: append(slices.Clip(p.stages), l.stage), Settings: p.props.Settings}
+	p.result.Plan.ChecksPadding = p.checksPadding
 	return p.result.Plan
 }
 

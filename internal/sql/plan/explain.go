@@ -97,7 +97,7 @@ func explainInput(stage *Stage) string {
 		text := fmt.Sprintf("%s %s join of stages %s", kind[[2]bool{j.LeftOuter, j.RightOuter}], j.Kind, from)
 		return text + when(j.Kind == StreamStream && j.Before != unbounded,
 			fmt.Sprintf(", from %s before to %s after, grace %s", duration(j.Before), duration(j.After), duration(j.Grace))) +
-			when(j.IdleTimeout > 0, ", idle timeout "+duration(j.IdleTimeout))
+			when(j.IdleTimeout > 0, ", idle timeout "+duration(j.IdleTimeout)) + when(j.Current, ", with the current row, after waiting for the connector")
 	}
 	if c := stage.Capture; c != nil {
 		return fmt.Sprintf("follow %s through connector %s: %s", syntax.QuoteString(c.Table), syntax.FormatName(c.Connector), names(stage.Columns))

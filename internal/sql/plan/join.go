@@ -142,8 +142,12 @@ func (b *builder) join(j *syntax.Join) error {
 	b.joinKeys(op, right, on, onKey)
 	op.leftCompared, _ = b.joinColumns(op.left, nil, compared.left)
 	op.rightCompared, _ = b.joinColumns(op.right, nil, compared.right)
-	if b.op = op; op.Kind != ForeignKey {
-		b.keyAfterJoin(op, on, onKey)
+	if b.op = op; op.Kind == ForeignKey {
+		return nil
+	}
+	before := b.keys
+	if b.keyAfterJoin(op, on, onKey); onKey && !b.strictKeys {
+		b.matchPaddedWithNothing(op, before[0], on.left[0])
 	}
 	return nil
 }

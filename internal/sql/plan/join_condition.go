@@ -96,7 +96,7 @@ func (b *builder) useLatestJoin(at syntax.Node, what string) error {
 }
 
 // isKey reports whether a join may take a key column in place of an expression. ksqlDB does that even with a column that
-// an outer join has left NULL, so that its row finds a partner. A query that is not ksqlDB's does not.
+// an outer join has left NULL: see matchPaddedWithNothing. A query that is not ksqlDB's does not.
 func (b *builder) isKey(k key, n *expr.Node) bool {
 	if b.strictKeys && k.padded {
 		return n.Op == expr.OpColumn && n.Index == k.id

@@ -45,6 +45,8 @@ type Plan struct {
 	Sink     *Sink    `json:"sink,omitempty"`
 	Client   *Client  `json:"client,omitempty"`
 	Settings Settings `json:"settings"`
+	// ChecksPadding means that matchPaddedWithNothing has changed a join. A query that continues this one must agree.
+	ChecksPadding bool `json:"checksPadding,omitempty"`
 }
 
 // Settings are the properties that a running query honours.

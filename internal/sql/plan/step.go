@@ -234,7 +234,8 @@ type Join struct {
 	// Current means that the table of StreamTable comes only from captured tables. A row of the stream waits until they
 	// have what their databases had at its arrival, and is joined with the current row, whatever the timestamps are.
 	Current bool `json:"current,omitempty"`
-	// Compared is the number of last columns of both sides of StreamTable that must be equal too, and not NULL.
+	// Compared is the number of last columns of both sides that must be equal too, and not NULL. Only StreamTable and a
+	// left TableTable have any.
 	Compared int `json:"compared,omitempty"`
 	// LeftKeys is that of ForeignKey and Symmetric, and RightKeys that of Symmetric.
 	LeftKeys  int `json:"leftKeys,omitempty"`
