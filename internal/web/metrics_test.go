@@ -171,6 +171,7 @@ func labelsWithoutSeries(t *testing.T, family string) []string {
 		{"certificate_expiry_.*", "protocol"},
 		{"health_.*", "code harm object scope severity stream vhost"},
 		{"shard_.*", "shard"},
+		{"sql_query_connector", "connector query vhost"},
 		{"topic_queue_.*", "partition topic vhost"},
 		{"kinesis_iterator_age_seconds", "stream vhost"},
 		{"group_archived_records", "group"},

@@ -55,13 +55,17 @@ func writeEachQuery(s *scrape) {
 		newTable(s, rows, func(c queryCount) labels { return queryLabels(c.TenantQuery, key, c.label) }).
 			ints(k, name, help, func(c queryCount) int64 { return c.count })
 	}
-	var states, dropped []queryCount
+	var states, captures, dropped []queryCount
 	for _, q := range queries {
+		if q.Plan != nil && q.Plan.Stages[0].Capture != nil {
+			captures = append(captures, queryCount{q, q.Plan.Stages[0].Capture.Connector, 1})
+		}
 		for _, state := range queryStates {
 			states = append(states, queryCount{q, stateLabel(state), int64(truth(q.State == state))})
 		}
 	}
 	counts(gauge, "polylog_sql_query_state", "1 for a persistent query's state: running, paused or error.", "state", states)
+	counts(gauge, "polylog_sql_query_connector", "1 for the connector that feeds the query of a captured table.", "connector", captures)
 
 	// Without one of its tasks, a counter would seem to have been reset.
 	queries = slices.DeleteFunc(queries, func(q sql.TenantQuery) bool { return q.Status == nil || q.Status.Unknown > 0 })
