@@ -156,3 +156,22 @@ func TestJSONSchemaThatTheRegistryLacks(t *testing.T) {
 		t.Errorf("an unknown schema gives %s", got)
 	}
 }
+
+// BenchmarkEnvelopeCheck decodes two columns of a plain record, with and without the check for Connect's envelope. A first
+// member that begins like "schema" makes the check longer.
+func BenchmarkEnvelopeCheck(b *testing.B) {
+	columns := []types.Field{{Name: "AUCTION", Type: types.BigIntType}, {Name: "PRICE", Type: types.BigIntType}}
+	for _, first := range []string{"bidder", "seller"} {
+		bid := []byte(`{"` + first + `":2001,"auction":1007,"price":73134520,"channel":"channel-7568","time":1700000000000}`)
+		for name, connect := range map[string]bool{"without": false, "checked": true} {
+			b.Run(first+"/"+name, func(b *testing.B) {
+				_, d, _ := codecs(Spec{Name: JSON, Connect: connect}, columns)
+				for arena := new(types.Arena); b.Loop(); arena.Reset() {
+					if _, _, err := d.DecodeValues(bid, nil, arena); err != nil {
+						b.Fatal(err)
+					}
+				}
+			})
+		}
+	}
+}
