@@ -126,6 +126,15 @@ func (c *lossCache) latestWarning() string {
 	return c.warning
 }
 
+// hasOwnLosses reports whether the latest warning has a cause besides those of Query.IncompleteTable.
+func (q *storedQuery) hasOwnLosses(d *definitions) bool {
+	q.losses.mu.Lock()
+	defer q.losses.mu.Unlock()
+	own := q.losses.seen
+	own.Merged, own.Placeholders = 0, 0
+	return q.lossWarning(d, own) != ""
+}
+
 // lateRows returns Query.LateRows, as of the latest status.
 func (q *storedQuery) lateRows() int64 {
 	q.losses.mu.Lock()

@@ -148,6 +148,8 @@ type Query struct {
 	Warning string
 	// Lost is set if the Warning is about results that are missing or wrong.
 	Lost bool
+	// IncompleteTable is set if the Warning is only about what a table's topic lacks: merged changes, or large values.
+	IncompleteTable bool
 	// LateRows counts the rows that were late for a window, a join or a joined table's past since a user last accepted
 	// the results, even if they are too few or too slightly late for a Warning. It and Hold come with a
 	// persistent query's Status.

@@ -143,6 +143,7 @@ collect:
 		}
 		// No other warning may hide this one, because RESUME ends it too.
 		if lost := stored[i].losses.latestWarning(); lost != "" {
+			d.IncompleteTable = d.Warning == "" && !stored[i].hasOwnLosses(e.definitions(stored[i].Tenant))
 			d.Warning, d.Lost = strings.TrimPrefix(d.Warning+"; "+lost, "; "), true
 		}
 	}

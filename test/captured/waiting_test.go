@@ -114,9 +114,11 @@ func stoppedSource(w *world) {
 		w.awaitJoined("seen", want...)
 	}
 
-	// Without its query the table is no longer captured, and the join takes the rows that it has.
+	// A second table over the topic is not captured, nor is a table without its query.
 	w.setState("shop", rest.Paused)
-	w.run("INSERT INTO views VALUES (1)")
+	w.run("CREATE TABLE plain (id INT PRIMARY KEY, n INT) WITH (KAFKA_TOPIC='NOTES', FORMAT='JSON')")
+	w.run(fmt.Sprintf("CREATE STREAM prompt AS "+selectSeen+"; INSERT INTO views VALUES (1)", "plain"))
+	w.awaitJoined("prompt", "1|1")
 	w.awaitReason("PAUSED")
 	w.run("TERMINATE " + query)
 	w.awaitJoined("seen", append(want, "1|1")...)

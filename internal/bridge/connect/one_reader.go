@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/polylog-mq/polylog/internal/bridge/connect/plugin"
 	"github.com/polylog-mq/polylog/internal/bridge/job"
@@ -28,10 +29,16 @@ func (s *sinkRun) ClearedBelow(input int) (offset int64) {
 	return offset
 }
 
+// staleCopy begins each problem that a sink has passed to Warn.
+const staleCopy = "its copy may be stale: "
+
+// IsStaleCopy reports whether a problem in a status comes from plugin.CopyingTask.Warn.
+func IsStaleCopy(problem string) bool { return strings.HasPrefix(problem, staleCopy) }
+
 func (s *sinkRun) Warn(problem error) {
-	text := s.describe(problem)
+	text := s.describe(fmt.Errorf("%s%w", staleCopy, problem))
 	s.task.service.opts.Logger.Warn("a connector's target may differ from its topics", "connector", s.task.job.Name, "error", text)
-	s.task.update(func(sh *shared) { sh.omission = text })
+	s.task.update(func(sh *shared) { sh.omission = cmp.Or(sh.omission, text) })
 }
 
 func (s *sinkRun) ReadAll(ctx context.Context) error {

@@ -235,6 +235,8 @@ type SinkPosition struct {
 	// Batching is as in plugin.Batcher, or 0. ReadAll is set if the task had read all of its input at its latest commit.
 	Batching time.Duration
 	ReadAll  bool
+	// StaleCopy is the task's problem for which IsStaleCopy holds, or "".
+	StaleCopy string
 }
 
 // SinkPositions returns a sink's position in each partition of its topics. A source has none.
@@ -252,7 +254,11 @@ func (s *Service) SinkPositions(ctx context.Context, c *Connector) (all []SinkPo
 	}
 	for _, in := range s.inputsOf(p.Tenant(), p.spec) {
 		task := slices.IndexFunc(p.job.Tasks, in.isReadBy)
-		all = append(all, SinkPosition{in.Partition, p.offsetIn(in), batching, task >= 0 && p.positions[task].waiting == 0})
+		at := SinkPosition{Partition: in.Partition, Next: p.offsetIn(in), Batching: batching, ReadAll: task >= 0 && p.positions[task].waiting == 0}
+		if task >= 0 && p.positions[task].revision == p.job.Revision && IsStaleCopy(p.positions[task].loss) {
+			at.StaleCopy = p.positions[task].loss
+		}
+		all = append(all, at)
 	}
 	return all, nil
 }

@@ -286,6 +286,9 @@ func (t *task) takeChanges(now time.Time) {
 		t.env.Hold(0)
 	}
 	if s.omission != "" {
+		if IsStaleCopy(t.position.loss) { // it must not hide a loss
+			t.position.loss = ""
+		}
 		t.position.loss, s.omission = cmp.Or(t.position.loss, s.omission), ""
 		t.env.Hold(0)
 	}

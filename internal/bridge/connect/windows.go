@@ -10,8 +10,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
-// A SQL query with windows appends a window's bounds to each key, in binary. No converter reads that, so a sink converts
-// the key proper, and adds the bounds as fields. A sink that asks for the key's bytes gets them whole.
+// A SQL query with windows appends a window's bounds to each key, in binary. No format has that, so a sink converts
+// the key proper, and adds the bounds as fields. A sink that can write the whole key as bytes or text gets it whole.
 
 // keyWindows is the part of a sink's pipeline that knows such topics.
 type keyWindows struct {
@@ -28,11 +28,17 @@ type namedSchema struct {
 	column string
 }
 
+// takesWholeKeys reports whether the sink works without knowing of windows. Its readers may depend on such keys.
+func (s *sinkRun) takesWholeKeys() bool {
+	key := s.pipeline.key.Converter
+	return convert.KeepsBytes(key) || convert.ReadsText(key) && !s.class.RefusesBinaryText
+}
+
 // findWindows brings the pipeline's windows up to date.
 func (s *sinkRun) findWindows() {
 	w, find, tenant := &s.pipeline.windows, s.task.service.opts.KeyWindows, s.task.job.Tenant
 	relations := s.task.service.broker.Metadata.Jobs().Relations
-	if find == nil || relations.Revision(tenant) == w.revision || convert.KeepsBytes(s.pipeline.key.Converter) {
+	if find == nil || relations.Revision(tenant) == w.revision || s.takesWholeKeys() {
 		return
 	}
 	if w.revision = relations.Revision(tenant); w.byTopic == nil {

@@ -39,12 +39,13 @@ func (c *round) query(q sql.TenantQuery) {
 	o, in := jobObject(health.Query, q.Tenant, q.ID)
 	name := q.ID + in
 	switch {
+	case q.IncompleteTable: // see queryReaders
 	case q.Warning != "" && q.Lost:
 		c.addLoss(health.ResultsWrong, o, q.LateRows, "%s: %s", name, q.Warning).Ongoing = true
 	case q.Warning != "":
 		c.add(health.ResultsAtRisk, o, "%s: %s", name, q.Warning)
 	}
-	if q.LateRows > 0 && !q.Lost {
+	if q.LateRows > 0 && (!q.Lost || q.IncompleteTable) {
 		c.add(health.RowsLate, o, "late rows of %s: %d", name, q.LateRows).Amount = q.LateRows
 	}
 	if q.Hold != nil && q.State == sql.Running {
@@ -69,8 +70,8 @@ func (c *round) query(q sql.TenantQuery) {
 	}
 }
 
-// queryReaders adds the queries' undecodable records, and the backlogs that their states do not explain already. It
-// reports whether any query was selected.
+// queryReaders adds the queries' undecodable records and incomplete tables, and the backlogs that their states do not
+// explain already. It reports whether any query was selected.
 func (c *round) queryReaders() (found bool) {
 	for _, q := range c.queries() {
 		if !c.selects(q.ID) {
@@ -81,6 +82,10 @@ func (c *round) queryReaders() (found bool) {
 			l := c.addLoss(health.ResultsWrong, o, q.Undecodable, "%s: results are missing, because %d of its records could not be decoded or had a bad timestamp",
 				q.ID+in, q.Undecodable)
 			l.Cause, l.Ongoing, l.Check = health.Undecodable, true, "flows"
+		}
+		if q.IncompleteTable {
+			l := c.addLoss(health.ResultsWrong, o, 0, "%s: %s", q.ID+in, q.Warning)
+			l.Cause, l.Ongoing, l.Check = health.IncompleteTable, true, "flows"
 		}
 		if found = true; q.State == sql.Failed || q.Status == nil || q.Status.Unknown > 0 || q.Status.Suspended != "" {
 			continue
@@ -127,7 +132,10 @@ func (c *round) sinkReaders(ctx context.Context) (found bool, _ error) {
 		if err := cmp.Or(err, c.broker.RenewBounds(ctx, parts, shard.Recent)); err != nil {
 			return found, err
 		}
-		o, _ := jobObject(health.Connector, x.Tenant(), x.Name())
+		o, in := jobObject(health.Connector, x.Tenant(), x.Name())
+		if i := slices.IndexFunc(positions, func(p connect.SinkPosition) bool { return p.StaleCopy != "" }); i >= 0 {
+			c.add(health.CopyStale, o, "%q%s: %s", x.Name(), in, positions[i].StaleCopy)
+		}
 		for _, p := range positions {
 			c.jobReader(o, p, x.State() != rest.Running)
 		}
@@ -170,12 +178,12 @@ func observeConnectors(ctx context.Context, c *round) (string, error) {
 	connectors, states := service.All(), map[string]int{}
 	for i, st := range service.Statuses(ctx, connectors) {
 		state := strings.ToLower(st.Connector.State)
-		if st.Connector.State == rest.Running && !st.Healthy {
+		if st.Connector.State == rest.Running && !st.Healthy && len(st.Problems) == 0 {
 			states["starting"]++
 		} else {
 			states[state]++
 		}
-		if len(st.Problems) == 0 {
+		if st.Problems = slices.DeleteFunc(st.Problems, connect.IsStaleCopy); len(st.Problems) == 0 { // sinkReaders adds those
 			continue
 		}
 		o, in := jobObject(health.Connector, connectors[i].Tenant(), st.Name)

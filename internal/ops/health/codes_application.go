@@ -14,6 +14,7 @@ const (
 	MirrorBehind            Code = "MIRROR_BEHIND"
 	MirrorIncomplete        Code = "MIRROR_INCOMPLETE"
 	ConnectorFailed         Code = "CONNECTOR_FAILED"
+	CopyStale               Code = "COPY_STALE"
 	ConnectorAtRisk         Code = "CONNECTOR_AT_RISK"
 	MessagesLost            Code = "MESSAGES_LOST"
 	LinkStopped             Code = "LINK_STOPPED"
@@ -71,7 +72,7 @@ var applicationCodes = []Entry{
 	},
 	{
 		ResultsWrong, on(Query), "queries", Warning, loss,
-		"A query has missing or wrong results that nobody has accepted, as from late rows or, in the check `flows`, undecodable ones.",
+		"A query has missing or wrong results that nobody has accepted, as from late rows or, in the check `flows`, undecodable ones, a table's merged changes or the placeholder of a large value.",
 		"Look at the counters in SHOW QUERIES EXTENDED. Correct the input or the query, and accept the results with RESUME.",
 	},
 	{
@@ -223,6 +224,11 @@ var applicationCodes = []Entry{
 		DeadLetterTargetMissing, on(Queue, Topic), "dead-letters", Warning, stopped,
 		"A queue's dead-letter queue or exchange does not exist.",
 		"Create it, or correct the queue's dead-letter target.",
+	},
+	{
+		CopyStale, on(Connector), "flows", Warning, risk,
+		"A sink's topic or SQL table was created again, so deleted rows may have stayed in its copy.",
+		"Stop the connector, empty the copy, reset the offsets, and resume it.",
 	},
 	{
 		ReaderBehind, on(Queue, Topic, Query, Connector), "flows", Warning, lagging,

@@ -110,8 +110,11 @@ const (
 	CatchingUp      Cause = "catching-up"
 )
 
-// Undecodable is the cause of ResultsWrong in the check flows.
-const Undecodable Cause = "undecodable"
+// The causes of ResultsWrong in the check flows.
+const (
+	Undecodable     Cause = "undecodable"
+	IncompleteTable Cause = "incomplete-table"
+)
 
 // The causes of MessagesLost.
 const (

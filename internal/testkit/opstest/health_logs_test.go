@@ -478,4 +478,9 @@ func dropRows(n *node) {
 	producer.send(0, "no JSON")
 	n.contains(n.warnsOf("lossy", "query RESULTS_WRONG undecodable"), "flows ", "1 of its records")
 	resume()
+
+	n.runSQL(`CREATE TABLE manuals (id STRING PRIMARY KEY, body STRING) WITH (KAFKA_TOPIC='manuals', VALUE_FORMAT='JSON', PARTITIONS=1);
+		CREATE TABLE lossy_copy AS SELECT * FROM manuals; INSERT INTO manuals VALUES ('a', '__debezium_unavailable_value')`)
+	n.contains(n.warnsOf("lossy", "query RESULTS_WRONG incomplete-table"), "flows ", "placeholder of a large value")
+	resume()
 }

@@ -168,3 +168,9 @@ func KeepsBytes(c Converter) bool {
 	_, is := c.(bytesConverter)
 	return is
 }
+
+// ReadsText reports whether a converter reads any bytes as a string.
+func ReadsText(c Converter) bool {
+	_, is := c.(stringConverter)
+	return is
+}

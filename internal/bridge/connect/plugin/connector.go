@@ -31,6 +31,8 @@ type Class struct {
 	Captures bool
 	// Flushes says that FLUSH name waits for a sink. It must advance without waiting for more records.
 	Flushes bool
+	// RefusesBinaryText says that a sink cannot write a string with zero bytes, such as a whole key with a window.
+	RefusesBinaryText bool
 	// OmitsHeaders says that a sink never writes the headers of records.
 	OmitsHeaders bool
 	// Receives says that New returns a Receiver. Its records pass no converter or transform, so the
