@@ -30,6 +30,9 @@ func TestJoinsWaitForTheSource(t *testing.T) {
 			w := newWorld(t, server, notesTable)
 			w.startSource()
 			w.run(declareViews + "CREATE TABLE notes WITH (PARTITIONS=2) FROM CONNECTOR shop TABLE 'public.notes'")
+			if s := w.broker.Metadata.TopicOf("", "NOTES").Settings; s.Delete || !s.Compact {
+				t.Error("retention would remove the rows that do not change")
+			}
 			run(w)
 		})
 	}

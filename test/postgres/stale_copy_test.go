@@ -17,7 +17,7 @@ func TestStaleCopyIsInTheCheckFlows(t *testing.T) {
 	w.awaitCopies("t")
 	w.must("PUT", "/source/pause", nil)
 	w.stopSink("sink", 0)
-	for _, command := range []string{"topic delete shop.public.t --yes", "topic create shop.public.t"} {
+	for _, command := range []string{"topic delete shop.public.t", "topic create shop.public.t"} {
 		if _, errs, code := w.server.CLI("", strings.Fields(command)...); code != 0 {
 			t.Fatalf("%s: %s", command, errs)
 		}
@@ -25,7 +25,7 @@ func TestStaleCopyIsInTheCheckFlows(t *testing.T) {
 	w.must("PUT", "/sink/resume", nil)
 	w.awaitStatus("sink", "was created again")
 	for check, warns := range map[string]bool{"connectors": false, "flows": true} {
-		if out, errs, code := w.server.CLI("", "health", "check", check); (code != 0) != warns || strings.Contains(out+errs, "may be stale") != warns {
+		if out, errs, code := w.server.CLI("", "check", check); (code != 0) != warns || strings.Contains(out+errs, "may be stale") != warns {
 			t.Errorf("the check %s exits with %d: %s%s", check, code, out, errs)
 		}
 	}

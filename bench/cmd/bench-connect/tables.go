@@ -22,7 +22,8 @@ const (
 
 	aboutTables = "Both columns are Polylog, with the workloads of the comparison with Debezium. In the column polylog the source also fills a captured " +
 		"table, and a round ends when that table has all changes. The latencies are those of one row at a time, until a Kafka consumer has its " +
-		"result: from before the INSERT for a grouped table, and for a join from sending an event, which directly follows the commit of its row."
+		"result: from before the INSERT for a grouped table, and for a join from sending an event, which directly follows the commit of its row. " +
+		"Every topic has one partition."
 	aboutMemory = "The node has the memory limits that it would choose in a container of 1 GB, and 200 MB of cache. The memory figure is the peak of the whole process, " +
 		"with its cache and mapped files, and the line fails above 1 GB. The source takes no snapshot for its own topic."
 
