@@ -57,13 +57,13 @@ var applicationCodes = []Entry{
 	},
 	{
 		QueryStuck, on(Query), "queries", Warning, stopped,
-		"A query has had lag, and has moved in no partition, for its limit.",
+		"A lagging query has moved in no partition for its limit.",
 		"Look at the tasks' errors in SHOW QUERIES EXTENDED.",
 	},
 	{
 		QueryHeldBack, on(Query), "queries", Warning, stopped,
-		"A query's results have waited for its limit for a query that feeds it.",
-		"Look at the feeding query in SHOW QUERIES EXTENDED.",
+		"A query has waited too long for another query or a connector.",
+		"Look at the feeding query in SHOW QUERIES EXTENDED, or at the connector.",
 	},
 	{
 		ResultsAtRisk, on(Query), "queries", Warning, lagging,
@@ -72,7 +72,7 @@ var applicationCodes = []Entry{
 	},
 	{
 		ResultsWrong, on(Query), "queries", Warning, loss,
-		"A query has missing or wrong results that nobody has accepted, as from late rows or, in the check `flows`, undecodable ones, a table's merged changes or the placeholder of a large value.",
+		"A query has missing or wrong results that nobody has accepted. Some causes belong to `flows`.",
 		"Look at the counters in SHOW QUERIES EXTENDED. Correct the input or the query, and accept the results with RESUME.",
 	},
 	{
@@ -97,7 +97,7 @@ var applicationCodes = []Entry{
 	},
 	{
 		ConnectorFailed, on(Connector), "connectors", Warning, stopped,
-		"A connector has failed, or one of its tasks retries an error.",
+		"A connector has failed, or a task retries an error.",
 		"Remove the cause that 'polylog connector describe' shows, and restart the connector.",
 	},
 	{
@@ -227,7 +227,7 @@ var applicationCodes = []Entry{
 	},
 	{
 		CopyStale, on(Connector), "flows", Warning, risk,
-		"A sink's topic or SQL table was created again, so deleted rows may have stayed in its copy.",
+		"A recreated topic's sink may keep deleted rows.",
 		"Stop the connector, empty the copy, reset the offsets, and resume it.",
 	},
 	{
