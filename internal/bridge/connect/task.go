@@ -164,6 +164,8 @@ type shared struct {
 	deleted []record.TopicID
 	// flushAsked is the number of the latest request to flush that has waited for this task, or 0.
 	flushAsked uint64
+	// onFlush is the argument of OnFlush, or nil.
+	onFlush func()
 }
 
 // durable is a task's state as of a commit.
@@ -284,6 +286,9 @@ func (t *task) takeChanges(now time.Time) {
 		t.env.Hold(0)
 	}
 	if s.omission != "" {
+		if IsStaleCopy(t.position.loss) { // it must not hide a loss
+			t.position.loss = ""
+		}
 		t.position.loss, s.omission = cmp.Or(t.position.loss, s.omission), ""
 		t.env.Hold(0)
 	}
