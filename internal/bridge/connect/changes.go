@@ -32,6 +32,8 @@ const (
 	confirmOwner
 	// completeFlush completes the requests to flush up to the change's number.
 	completeFlush
+	// confirmPositions says that a sink has checked its positions after the request to flush with the change's number.
+	confirmPositions
 )
 
 type change struct {

@@ -83,6 +83,8 @@ type sinkFlush struct {
 	// number is 0 if there is none. ends are the offsets at which the inputs then ended.
 	number uint64
 	ends   []int64
+	// confirmed is the latest request after which the sink has checked its positions.
+	confirmed uint64
 }
 
 // serveFlush passes a request to flush on to the connector's goroutine, and completes that of a sink.
@@ -99,7 +101,7 @@ func (t *task) serveFlush() {
 	}
 	for t.spec.Sink && t.env.FlushAsked() && t.hasWritten() {
 		t.env.FlushedUpTo(t.flush.number)
-		t.flush = sinkFlush{}
+		t.flush.number, t.flush.ends = 0, nil
 	}
 }
 
@@ -117,7 +119,7 @@ func (t *task) hasWritten() bool {
 			return false
 		}
 	}
-	return true
+	return t.flush.confirmed >= t.flush.number || len(t.inputs) == 0 // a task without partitions runs no sink
 }
 
 func (r *run) FlushAsked() uint64 {

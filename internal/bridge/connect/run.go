@@ -29,6 +29,8 @@ type run struct {
 	feeds   feeds
 	// hurried is the latest request to flush that has ended a pause.
 	hurried uint64
+	// confirmed is the latest one after which a sink has checked its positions.
+	confirmed uint64
 
 	// The remaining fields are set anew for each run of the connector.
 	*setup

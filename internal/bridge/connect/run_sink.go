@@ -94,7 +94,7 @@ func (s *sinkRun) Poll(ctx context.Context, limit int, wait time.Duration) ([]pl
 	s.task.env.Wake()
 	_, err := s.await(ctx, forever, func(s *shared) bool { return s.poll.tried })
 	if err == nil {
-		_, err = s.await(ctx, max(wait, 0), func(s *shared) bool { return s.poll.moved })
+		_, err = s.await(ctx, max(wait, 0), func(now *shared) bool { return now.poll.moved || now.flushAsked > s.confirmed })
 	}
 	s.withPoll(func(p *poll) { s.records, p.records, p.limit = p.records, nil, 0 })
 	if err != nil {
@@ -155,6 +155,19 @@ func (s *sinkRun) Advance(input int, offset int64) {
 		s.positions[input].advance(offset)
 		s.hand(change{kind: advanceInput, index: int32(input), number: offset, written: s.inFlight[input].remove(0, offset)})
 	}
+}
+
+func (s *sinkRun) ConfirmPositions(check func() error) error {
+	asked := s.FlushAsked()
+	if asked <= s.confirmed {
+		return nil
+	}
+	if err := check(); err != nil {
+		return err
+	}
+	s.confirmed = asked
+	s.hand(change{kind: confirmPositions, number: int64(asked)})
+	return nil
 }
 
 func (s *sinkRun) Store(input int, state []byte) {

@@ -76,6 +76,8 @@ func (t *task) move(c *change) {
 	case rejectInput:
 		p.inputs[c.index].reject(c.number, t.rejectedLimit())
 		t.counted[countRejected]++
+	case confirmPositions:
+		t.flush.confirmed = uint64(c.number)
 	case completeFlush:
 		t.env.FlushedUpTo(uint64(c.number))
 	default:

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/polylog-mq/polylog/internal/bridge/connect/plugin"
 )
@@ -74,6 +75,23 @@ func (w *writer) move(ctx context.Context, moves []Move, statements []*Statement
 		return plugin.Temporary(err)
 	}
 	return err
+}
+
+// poll is SinkTask.Poll. If a flush waits, it first moves each position to itself, which fails after a restore of the database.
+func (w *writer) poll(ctx context.Context, limit int, wait time.Duration) ([]plugin.SinkRecord, error) {
+	if task, ok := w.task.(plugin.FlushingTask); ok {
+		err := task.ConfirmPositions(func() error {
+			moves := make([]Move, len(w.stored))
+			for input, at := range w.stored {
+				moves[input] = Move{&w.partitions[input], at, at}
+			}
+			return w.move(ctx, moves, nil)
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	return w.task.Poll(ctx, limit, wait)
 }
 
 // positionsAfter returns the positions that follow changes, or with endsPoll all that Poll has read and

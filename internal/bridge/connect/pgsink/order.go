@@ -91,7 +91,7 @@ func (o *orderedWriter) read(ctx context.Context, wait time.Duration) error {
 	for input := range o.queues {
 		o.task.Pause(input, !o.queues[input].isExhausted())
 	}
-	records, err := o.task.Poll(ctx, max(o.batchSize/len(o.queues), leastRead), wait)
+	records, err := o.poll(ctx, max(o.batchSize/len(o.queues), leastRead), wait)
 	if err != nil {
 		return err
 	}

@@ -63,7 +63,7 @@ func (c *connector) RunSink(ctx context.Context, task plugin.SinkTask) error {
 // writeAll writes batches as they come, until the run ends or a change needs the source's order.
 func (w *writer) writeAll(ctx context.Context) error {
 	for {
-		records, err := w.task.Poll(ctx, w.batchSize, idleWait)
+		records, err := w.poll(ctx, w.batchSize, idleWait)
 		if err != nil {
 			return err
 		}
