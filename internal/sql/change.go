@@ -118,10 +118,10 @@ func (c *change) attempt(clientCtx context.Context) (_ *Command, err error) {
 		command.QueryID = j.Name
 		command.Message = strings.TrimSpace(fmt.Sprintf("%s The query %s writes to %s.", command.Message, j.Name, syntax.FormatName(p.Plan.Sink.Relation)))
 	}
-	if p.Rebuild != nil {
-		command.Message += " It rebuilds the table, and FLUSH waits for that."
-	} else if p.Refreshed != nil {
+	if p.Rebuild != nil && p.Relation.Captured != nil {
 		command.Message += " It takes a new snapshot."
+	} else if p.Rebuild != nil {
+		command.Message += " It rebuilds the table, and FLUSH waits for that."
 	}
 	if p.DeleteTopic {
 		err = c.deleteTopic(ctx, p.Drop, command)

@@ -77,9 +77,9 @@ func (x *execution) runningQueriesOf(ctx context.Context, name syntax.Name) (r *
 
 // checkRunning returns why a flush of a query would not make its results right, or nil.
 func (x *execution) checkRunning(ctx context.Context, q *storedQuery) error {
-	reason := ""
+	reason := x.engine.recoveryWarning(q)
 	switch problem := x.engine.checkCapture(q); {
-	case q.State == jobstate.Running && problem == nil:
+	case q.State == jobstate.Running && problem == nil && reason == "":
 		return nil
 	case !x.seesQuery(q):
 		reason = "it is paused or has a problem"
@@ -87,7 +87,7 @@ func (x *execution) checkRunning(ctx context.Context, q *storedQuery) error {
 		reason = "it is paused"
 	case q.State == jobstate.Failed:
 		reason = "it has failed: " + x.describeQueries(ctx, []*storedQuery{q}, false)[0].Failure
-	default:
+	case problem != nil:
 		reason = problem.Error()
 	}
 	return errorf(Invalid, nil, "%s was not flushed, because %s", mention(q, x.seesQuery), reason)

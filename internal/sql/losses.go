@@ -94,7 +94,7 @@ func hasGrace(q *syntax.Query) bool {
 // remedy ends a warning about a query's results.
 func (q *storedQuery) remedy() string {
 	redo := "create the query anew" + q.spec.Plan.DropHint()
-	if q.spec.Plan.CanRebuild() {
+	if q.spec.Plan.CanRebuild() || q.spec.Feed != nil {
 		redo = "run REFRESH " + syntax.FormatName(q.spec.Plan.Sink.Relation)
 	}
 	return redo + ", or accept its results with RESUME " + syntax.FormatName(q.Name) + " while it runs"

@@ -9,6 +9,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/bridge/connect/feed"
 	"github.com/polylog-mq/polylog/internal/lib/codec"
+	"github.com/polylog-mq/polylog/internal/lib/fault/envfault"
 	"github.com/polylog-mq/polylog/internal/lib/murmur"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/sql/format"
@@ -75,6 +76,7 @@ func (f *feedReader) restore(r *codec.Reader) {
 // CapturedRevision returns the Config.Revision of the last whole snapshot that the task of a captured table has read, given
 // its position, or 0.
 func CapturedRevision(position []byte) uint64 {
+	_, position = cutRebuild(position)
 	r := codec.NewReader(position)
 	r.Byte()
 	new(mark).read(&r)
@@ -118,7 +120,9 @@ func (f *feedReader) handle(r *record.Record) error {
 		return fmt.Errorf("%s cannot be captured, because %s; then RESUME the query", f.c.stage.Capture.Table, f.record.Reason)
 	case kind == feed.Begin:
 		f.begin = bytes.Clone(r.Value)
-		f.rows.Begin()
+		if f.rows.Begin(); envfault.On(envfault.EndGenerationEarly) {
+			f.rows.End()
+		}
 		return f.bind()
 	case kind == feed.Failure || f.columns == nil:
 		return nil
@@ -223,7 +227,9 @@ func (f *feedReader) appendValue(dst []byte, row []feed.Cell) (_ []byte, err err
 				return nil, fmt.Errorf("reading a stored row: %w", err)
 			}
 		}
-		values[i] = old[i]
+		if values[i] = old[i]; envfault.On(envfault.LoseLargeValue) {
+			values[i] = types.NullValue
+		}
 	}
 	dst, _, err = f.encoder.AppendValues(dst, values)
 	return dst, err

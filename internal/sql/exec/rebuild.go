@@ -77,6 +77,8 @@ func ReadRebuildPhase(position []byte) RebuildPhase {
 }
 
 // rebuild makes a task's partitions of the sink equal to its results. It leaves next to nothing in the state.
+//
+// The task of a captured table only awaits and loads the old rows, of all partitions. Its feed has the new generation.
 type rebuild struct {
 	rebuildProgress
 	c    *taskContext
@@ -104,10 +106,11 @@ func (t *Task) startRebuild(progress rebuildProgress) (err error) {
 	if !c.stage.Reconciles || progress.phase == Rebuilt {
 		return nil
 	}
-	r := &rebuild{
-		rebuildProgress: progress, c: c, sink: t.sink, barriers: t.inboxes.resumption.ends,
-		withheld: c.state.Space(withheldSpace), old: NewReconciler(c.state, oldRowsSpace),
-		keys: placement{encoder: t.sink.key, buffer: []byte{}},
+	r := &rebuild{rebuildProgress: progress, c: c, sink: t.sink, keys: placement{encoder: t.sink.key, buffer: []byte{}}}
+	if c.stage.Capture != nil {
+		r.phase, r.old = max(r.phase, AwaitingOldRows), t.source.feed.rows
+	} else {
+		r.barriers, r.withheld, r.old = t.inboxes.resumption.ends, c.state.Space(withheldSpace), NewReconciler(c.state, oldRowsSpace)
 	}
 	if s := c.plan.Sink; s.KeyFormat.Name != format.Kafka {
 		r.keys.decoder, err = format.NewDecoder(s.KeyFormat, s.KeyColumns, nil, c.config.Schemas)
@@ -195,11 +198,15 @@ func (r *rebuild) catchUp() (more bool) {
 
 // load reads one batch of the old rows.
 func (r *rebuild) load() error {
-	config := r.c.config
-	for r.partition < len(config.SinkOwners) && config.SinkOwners[r.partition] != config.ID.Index {
+	config, captured := r.c.config, r.c.stage.Capture != nil
+	for !captured && r.partition < len(config.SinkOwners) && config.SinkOwners[r.partition] != config.ID.Index {
 		r.partition++
 	}
-	if r.partition == len(config.SinkOwners) {
+	switch loaded := r.partition == len(config.SinkOwners); {
+	case loaded && captured:
+		r.enter(Rebuilt)
+		return nil
+	case loaded:
 		r.old.Begin()
 		r.enter(Reconciling)
 		return nil
@@ -215,7 +222,7 @@ func (r *rebuild) load() error {
 	switch {
 	case err != nil:
 		return err
-	case len(records) == 0 && r.input.Next() < r.input.HighWatermark(): // behind another producer's open transaction
+	case len(records) == 0 && r.input.Next() < r.input.HighWatermark(): // behind an open transaction, or this node lags
 		return ErrNotYet
 	case len(records) == 0:
 		config.OldRows.Close()

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 
+	"github.com/polylog-mq/polylog/internal/lib/fault/envfault"
 	"github.com/polylog-mq/polylog/internal/sql/store"
 )
 
@@ -111,7 +112,7 @@ func (r *Reconciler) Sweep(removed func(key, row []byte) (more bool)) {
 		if generation >= r.complete {
 			return true
 		}
-		more = removed(key, row)
+		more = envfault.On(envfault.SkipTombstones) || removed(key, row)
 		r.rows.Delete(key)
 		return more
 	})

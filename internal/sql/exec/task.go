@@ -237,7 +237,7 @@ func (t *Task) Step(now int64) (status Status, err error) {
 	status.WakeAt = min(status.WakeAt, t.publish(), t.rebuild.wakeAt())
 	status.Changed, status.Done, status.Owing = c.changed, c.mark.done, t.inboxes != nil && t.inboxes.busy || t.rebuild != nil
 	if c.stage.Capture != nil {
-		status.Owing = t.source.feed.rows.Sweeping()
+		status.Owing = status.Owing || t.source.feed.rows.Sweeping()
 	}
 	return status, nil
 }

@@ -233,6 +233,7 @@ func (p *planner) replaceCaptured(s *syntax.Create, old, r *Relation) error {
 	for _, q := range p.catalog.Queries() {
 		if q.fills(r.Name) {
 			p.result.Replaces = q.ID
+			p.result.Plan.Stages[0].Reconciles = q.Plan.Reconciles() // it may still be loading its topic
 		}
 	}
 	return p.findDependents(s, r)

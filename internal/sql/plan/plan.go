@@ -89,6 +89,7 @@ type Stage struct {
 	Exchange *Exchange     `json:"exchange,omitempty"`
 	// Reconciles makes the last stage withhold its results until it has caught up, and then write only those that differ
 	// from the rows in the sink, and tombstones for the other rows. All exchanges into the stage have SinkKey.
+	// With Capture, the stage takes the rows in the sink for its own before it reads its feed.
 	Reconciles bool `json:"reconciles,omitempty"`
 }
 

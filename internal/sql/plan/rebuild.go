@@ -230,8 +230,8 @@ func refresh(s *syntax.Refresh, catalog Catalog) (*Result, error) {
 		return nil, syntax.Errorf(s.Name, "no query computes the table %s, so there is nothing to refresh", name)
 	case i < 0:
 		return nil, syntax.Errorf(s.Name, "the query of %s was terminated: %s", name, r.RestartAdvice())
-	case r.Captured != nil: // any change of its job takes a snapshot
-		return &Result{Relation: r, Subjects: subjectsOf(r), Plan: queries[i].Plan, Replaces: queries[i].ID, Refreshed: &queries[i]}, nil
+	case r.Captured != nil:
+		return refreshCaptured(r, &queries[i]), nil
 	}
 	q := &queries[i]
 	tree, err := syntax.Parse(q.Statement)
@@ -251,6 +251,14 @@ func refresh(s *syntax.Refresh, catalog Catalog) (*Result, error) {
 	}
 	result.Refreshed = q
 	return result, nil
+}
+
+// refreshCaptured supersedes the query of a captured table. The new one compares its snapshot with the table's topic,
+// because after a shard's recovery the old query's state may differ from that.
+func refreshCaptured(r *Relation, q *Query) *Result {
+	plan, stage := *q.Plan, *q.Plan.Stages[0]
+	plan.Stages, stage.Reconciles = []*Stage{&stage}, true
+	return &Result{Relation: r, Subjects: subjectsOf(r), Plan: &plan, Rebuild: &Rebuild{}, Supersedes: q.ID, Refreshed: q}
 }
 
 // RestartAdvice says how a table whose query was terminated gets a query again.

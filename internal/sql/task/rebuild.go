@@ -12,10 +12,11 @@ import (
 	"github.com/polylog-mq/polylog/internal/sql/exec"
 	"github.com/polylog-mq/polylog/internal/sql/plan"
 	"github.com/polylog-mq/polylog/internal/sql/syntax"
+	jobstate "github.com/polylog-mq/polylog/internal/state/job"
 	"github.com/polylog-mq/polylog/internal/state/relation"
 )
 
-// oldRows implements exec.OldRows. A task reads only partitions of its home shard.
+// oldRows implements exec.OldRows. Only the task of a captured table reads partitions outside its home shard.
 type oldRows struct {
 	env *environment
 	// unconfirmed lists the shards in which a deleted job may still have output for the sink. It is nil at first.
@@ -24,6 +25,8 @@ type oldRows struct {
 	// askAt is the monotonic time of the next request, and waited the sum of the pauses so far.
 	askAt, waited time.Duration
 	opened        *job.Input
+	// ends has the bounds of a captured table's partitions as of some time after Final, or nil.
+	ends []job.Ends
 }
 
 // Final implements exec.OldRows. The home shard is asked once more at the end, so that this node has applied what the
@@ -57,14 +60,48 @@ func (o *oldRows) answered(a job.Answer, err error) {
 
 // Open implements exec.OldRows.
 func (o *oldRows) Open(partition int, from record.Offset) (_ exec.Input, err error) {
+	var end record.Offset
+	if o.ends != nil {
+		end = o.ends[partition].HighWatermark
+	} else if o.env.spec.Feed != nil {
+		o.askForEnds()
+		return nil, exec.ErrNotYet
+	}
 	if o.opened, err = o.env.job.Read(o.env.spec.Sink, partition); errors.Is(err, job.ErrNotYet) {
 		return nil, exec.ErrNotYet
 	} else if err != nil {
 		return nil, err
 	}
 	o.opened.SeekTo(max(from, o.opened.Start()))
-	return &input{Input: o.opened}, nil
+	return &oldInput{input{Input: o.opened}, end}, nil
 }
+
+// askForEnds requests o.ends, unless a request is under way or has just failed.
+func (o *oldRows) askForEnds() {
+	e := o.env
+	if o.asking || o.askAt > e.job.Mono() {
+		return
+	}
+	request := job.EndOffsets{Shard: e.spec.Feed.Home}
+	for partition := range e.spec.SinkOwners {
+		request.Partitions = append(request.Partitions, jobstate.Source{Topic: e.spec.Sink, Partition: int32(partition)})
+	}
+	o.asking = true
+	e.job.Ask(request, func(a job.Answer, err error) {
+		if o.asking, o.askAt = false, e.job.Mono()+askDelay; err == nil {
+			o.ends = a.Ends
+		}
+	})
+}
+
+// oldInput is a partition that is known to reach the offset end, although this node's view of another shard may lag.
+type oldInput struct {
+	input
+	end record.Offset
+}
+
+// HighWatermark implements exec.Input.
+func (in *oldInput) HighWatermark() record.Offset { return max(in.end, in.input.HighWatermark()) }
 
 // Close implements exec.OldRows. A flush waits until every input has reached its end.
 func (o *oldRows) Close() { o.opened.SeekTo(math.MaxInt64) }

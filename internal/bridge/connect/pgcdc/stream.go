@@ -10,6 +10,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/bridge/connect/pgoutput"
 	"github.com/polylog-mq/polylog/internal/bridge/connect/plugin"
 	"github.com/polylog-mq/polylog/internal/lib/fault"
+	"github.com/polylog-mq/polylog/internal/lib/fault/envfault"
 )
 
 const (
@@ -246,6 +247,10 @@ func (s *stream) tick(ctx context.Context) error {
 	}
 	if err := s.tendFeeds(ctx); err != nil {
 		return err
+	}
+	if envfault.On(envfault.FlushSkipsCatalog) && s.mayEndFlush() {
+		s.task.Flushed(s.flush.number)
+		s.flush.end = 0
 	}
 	// A session that ends within a large transaction has to receive all of it again.
 	if s.commit == 0 && (s.tablesDue || s.mayEndFlush() || s.recheckAt != 0 && s.at.lsn >= s.recheckAt) {
