@@ -155,6 +155,13 @@ debezium-sink: build ## random migrations through Debezium's JDBC sink and ours,
 migrations: build ## random changes and migrations through the PostgreSQL source and sink, SEEDS of them from SEED; needs PostgreSQL, and version 18 in POSTGRES_18_BIN
 	export CI=true; $(E2E) -timeout 60m -v ./postgres -run RandomMigrations -seed $(or $(SEED),1) -seeds $(or $(SEEDS),200)
 
+captured: build ## captured and computed tables equal PostgreSQL through kills, restores and failovers, SEEDS=50 from SEED; needs PostgreSQL
+	export CI=true; $(E2E) -timeout 90m -parallel 4 ./captured -run TestTablesEqualPostgreSQL -seed $(or $(SEED),1) -seeds $(or $(SEEDS),50)
+
+captured-planted: ## shows that `captured` catches skipped tombstones, a snapshot that ends early, a lost large value and an unchecked catalog
+	$(GO) build -tags envfault -ldflags '$(LDFLAGS)' -o bin/captured/polylog ./cmd/polylog
+	cd test && CI=true POLYLOG_BINARY=$(CURDIR)/bin/captured/polylog $(GO) test -count=1 -vet=off -tags envfault -timeout 60m -v ./captured -run TestPlantedBugs
+
 KAFKA_JARS ?= $(CURDIR)/bin/kafka-jars
 move-from-kafka: build $(KAFKA_JARS) ## the guide of that name against Apache Kafka, with Java clients: needs a JDK and Maven
 	$(E2E) -v ./mirror -run TestMoveFromKafka -kafka $(abspath $(KAFKA_JARS))

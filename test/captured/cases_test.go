@@ -361,20 +361,14 @@ func TestRestoredDatabase(t *testing.T) {
 	t.Parallel()
 	server := pgtest.Start(t, harness.Reserve(t))
 	w := newWorld(t, server, notesTable)
-	reconnect := func() {
-		conn, err := server.Connect(t.Context(), w.name)
-		w.check(err)
-		w.shop.Close()
-		w.shop = conn
-	}
 	w.startSource()
 	w.run(captureNotes + "; FLUSH notes")
 	server.CopyToStandby()
-	reconnect()
+	w.reconnect()
 	w.change("UPDATE notes SET id = id + 10")
 	w.mirrors("notes", "id, n, body")
 	server.FailOver()
-	reconnect()
+	w.reconnect()
 	w.refuses("FLUSH notes", plugin.AcceptCommand)
 	w.check(w.connectors.AcceptRollback(t.Context(), w.connector("shop")))
 	w.mirrors("notes", "id, n, body")

@@ -8,7 +8,6 @@ import (
 	"net"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -18,7 +17,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/bridge/connect/pgcdc"
 	"github.com/polylog-mq/polylog/internal/bridge/connect/pgsink"
 	"github.com/polylog-mq/polylog/internal/bridge/connect/plugin"
-	"github.com/polylog-mq/polylog/internal/bridge/connect/postgres"
 	"github.com/polylog-mq/polylog/internal/bridge/connect/rest"
 	"github.com/polylog-mq/polylog/internal/bridge/job"
 	"github.com/polylog-mq/polylog/internal/broker"
@@ -102,64 +100,26 @@ func (i *incarnation) stop() {
 	i.cleanups = nil
 }
 
-// world is a node, a database that it captures, and one for copies.
+// world is a node in the test's process, with its databases.
 type world struct {
-	*testing.T
+	*judge
 	*node
 	fs      vfs.FS
 	running *incarnation
-	server  *pgtest.Server
-	// name is that of the captured database and of its slot.
-	name         string
-	shop, copies *postgres.Conn
 }
-
-var databases atomic.Int32
 
 // newWorld runs statements in a new database. It has no connector yet.
 func newWorld(t *testing.T, server *pgtest.Server, schema string) *world {
-	w := &world{T: t, fs: vfs.NewMem(), running: &incarnation{TB: t}, server: server, name: fmt.Sprint("shop", databases.Add(1))}
-	w.shop = w.createDatabase(w.name)
-	w.change(schema)
-	t.Cleanup(func() {
-		w.running.stop()
-		const drop = "SELECT pg_terminate_backend(active_pid, 5000), pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_name = $1"
-		if _, err := w.shop.Query(context.WithoutCancel(t.Context()), drop, w.name); err != nil {
-			t.Log(err) // only a run of many seeds needs the slot back
-		}
-		w.shop.Close()
-	})
+	w := &world{judge: newJudge(t, server, schema), fs: vfs.NewMem(), running: &incarnation{TB: t}}
+	t.Cleanup(w.running.stop)
 	w.restart()
 	return w
-}
-
-func (w *world) createDatabase(name string) *postgres.Conn {
-	_, err := w.server.Query(w.Context(), "postgres", "CREATE DATABASE "+name)
-	w.check(err)
-	conn, err := w.server.Connect(w.Context(), name)
-	w.check(err)
-	return conn
 }
 
 // restart stops the node, and starts another on its log, without its copies of state.
 func (w *world) restart() {
 	w.running.stop()
 	w.node = startNode(w.running, brokertest.RunningOn(w.running, w.fs))
-}
-
-func (w *world) check(err error) {
-	w.Helper()
-	if err != nil {
-		w.Fatal(err)
-	}
-}
-
-// change runs statements in the captured database, as one transaction.
-func (w *world) change(statements string) {
-	w.Helper()
-	if err := w.shop.Run(w.Context(), statements); err != nil {
-		w.Fatalf("%s: %v", statements, err)
-	}
 }
 
 // connect creates or changes a connector. The settings have the form NAME=VALUE.
@@ -177,27 +137,13 @@ func (w *world) connect(name string, config rest.Config, settings []string) {
 // startSource creates or changes the connector shop.
 func (w *world) startSource(settings ...string) {
 	w.Helper()
-	w.connect("shop", rest.Config{
-		"connector.class": "io.debezium.connector.postgresql.PostgresConnector", "topic.prefix": "shop", "slot.name": w.name,
-		"database.hostname": "127.0.0.1", "database.port": fmt.Sprint(w.server.Port), "database.dbname": w.name,
-		"database.user": pgtest.User, "database.password": pgtest.Password,
-	}, settings)
+	w.connect("shop", w.sourceConfig(), settings)
 }
 
 // startSink creates the connector copier, which copies a SQL table with the key id to a new table of the same name.
 func (w *world) startSink(table, columns string) {
 	w.Helper()
-	w.copies = w.createDatabase(w.name + "_copies")
-	w.Cleanup(w.copies.Close)
-	w.check(w.copies.Run(w.Context(), "CREATE TABLE "+table+" "+columns))
-	w.connect("copier", rest.Config{
-		"connector.class": "io.debezium.connector.jdbc.JdbcSinkConnector", "topics": strings.ToUpper(table),
-		"connection.url":      fmt.Sprintf("jdbc:postgresql://127.0.0.1:%d/%s_copies", w.server.Port, w.name),
-		"connection.username": pgtest.User, "connection.password": pgtest.Password,
-		"insert.mode": "upsert", "primary.key.mode": "record_key", "primary.key.fields": "id", "delete.enabled": "true",
-		"key.converter": "org.apache.kafka.connect.json.JsonConverter", "key.converter.schemas.enable": "false",
-		"value.converter": "org.apache.kafka.connect.json.JsonConverter", "value.converter.schemas.enable": "false",
-	}, nil)
+	w.connect("copier", w.createCopy(table, columns), nil)
 }
 
 func (w *world) connector(name string) *connect.Connector {
@@ -239,15 +185,6 @@ func (w *world) refuses(script string, parts ...string) {
 	w.contains(script, fmt.Sprint(err), parts...)
 }
 
-func (w *world) contains(what, text string, parts ...string) {
-	w.Helper()
-	for _, part := range parts {
-		if !strings.Contains(text, part) {
-			w.Errorf("%s: got %q, which lacks %q", what, text, part)
-		}
-	}
-}
-
 // queryOf returns the query that writes a table.
 func (w *world) queryOf(table string) *sql.Query {
 	return w.run("DESCRIBE " + table).Answer.(*sql.Relation).Writers[0]
@@ -285,29 +222,6 @@ func (w *world) rows(query string) (lines []string) {
 	w.check(rows.Err())
 	slices.Sort(lines)
 	return lines
-}
-
-// answer is rows for a query of PostgreSQL.
-func (w *world) answer(db *postgres.Conn, query string) (lines []string) {
-	w.Helper()
-	rows, err := db.Query(w.Context(), "SELECT (SELECT string_agg(coalesce(value, 'null'), '|' ORDER BY n) "+
-		"FROM json_each_text(to_json(q)) WITH ORDINALITY AS c (name, value, n)) FROM ("+query+") q")
-	w.check(err)
-	for _, r := range rows {
-		lines = append(lines, r[0])
-	}
-	slices.Sort(lines)
-	return lines
-}
-
-func (w *world) equal(what string, got, want []string) {
-	w.Helper()
-	only := func(in, notIn []string) []string {
-		return slices.DeleteFunc(slices.Clone(in), func(line string) bool { return slices.Contains(notIn, line) })
-	}
-	if !slices.Equal(got, want) {
-		w.Fatalf("%s: got %d rows instead of %d\nwrong:   %.120q\nmissing: %.120q", what, len(got), len(want), only(got, want), only(want, got))
-	}
 }
 
 // mirrors flushes a table, and compares its rows with those of the table of the same name in PostgreSQL.
