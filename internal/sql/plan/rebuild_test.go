@@ -38,7 +38,7 @@ func TestTablesOverCapturedTablesAreRebuiltByDefault(t *testing.T) {
 		replace + "t WITH (REBUILD=false) AS SELECT id, n FROM twice":                                "replaces Q3",
 		replace + "t AS SELECT id, n FROM mixed":                                                     "add REBUILD=true",
 		replace + "ids WITH (REBUILD=true) AS SELECT id, credit FROM customers":                      "cannot change where the rows come from",
-		"REFRESH ids": "replaces CAPTURE",
+		"REFRESH ids": "supersedes CAPTURE",
 	} {
 		r, err := planned(text)
 		got := fmt.Sprint(err)
