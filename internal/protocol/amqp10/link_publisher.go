@@ -219,7 +219,12 @@ func (p *publisher) queueDeleted() error {
 	return refuse(resourceDeleted, "queue '%s' was deleted", p.queue)
 }
 
+// fail is failLocked for the reader. It audits a denial at once, because the client could end the
+// link before the detach does.
 func (p *publisher) fail(err error) {
+	if errorOf(err).Condition == unauthorizedAccess {
+		err = p.conn.report("transfer", err)
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.failLocked(err)
