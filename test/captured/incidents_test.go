@@ -69,15 +69,15 @@ func (s *shop) restorePolylog() {
 	s.request("POST /v1/backup/resume", nil, nil)
 	s.resumeSource("trips")
 	if s.reportsRollback("copier", "picked") {
-		s.copyAgain()
+		s.copyAgain("picked")
 	}
 }
 
 // copyAgain empties the sink's table, and lets the sink start over.
-func (s *shop) copyAgain() {
+func (s *site) copyAgain(table string) {
 	s.tell("copier", "stop")
 	s.request("DELETE "+connectorsPath+"copier/offsets", nil, nil)
-	s.check(s.copies.Run(s.Context(), "TRUNCATE picked"))
+	s.check(s.copies.Run(s.Context(), "TRUNCATE "+table))
 	s.tell("copier", "resume")
 }
 
@@ -102,25 +102,31 @@ func (s *shop) restorePostgreSQL() {
 	s.resumeSource("trips")
 }
 
-// failOver loses all nodes, and continues at a standby that lacks the last changes.
-func (s *shop) failOver() {
-	s.Log("fail over to a standby")
+// startStandby returns a standby that has the records of one table, and the jobs of the given number of tables.
+func (s *site) startStandby(table string, tables int) *site {
 	standby := newSite(s.judge)
 	standby.command("mirror create main --from " + s.asked.HTTP())
 	s.await(func() error {
 		var status struct{ Jobs []apitypes.MirrorJob }
 		standby.request("GET /v1/mirrors/main", nil, &status)
-		if connectors := 2; len(status.Jobs) < len(s.tables)+connectors {
+		if connectors := 2; len(status.Jobs) < tables+connectors {
 			return fmt.Errorf("the standby has only the jobs %+v", status.Jobs)
 		}
-		if err := standby.tryRequest("GET /v1/topics/TRIPS", nil, nil); err != nil {
+		if err := standby.tryRequest("GET /v1/topics/"+strings.ToUpper(table), nil, nil); err != nil {
 			return err
 		}
-		if got, want := standby.written("trips"), s.written("trips"); got != want {
-			return fmt.Errorf("the standby has %d of the %d records of trips", got, want)
+		if got, want := standby.written(table), s.written(table); got != want {
+			return fmt.Errorf("the standby has %d of the %d records of %s", got, want, table)
 		}
 		return nil
 	})
+	return standby
+}
+
+// failOver loses all nodes, and continues at a standby that lacks the last changes.
+func (s *shop) failOver() {
+	s.Log("fail over to a standby")
+	standby := s.startStandby("trips", len(s.tables))
 	s.writeSome(lostSteps)
 	s.destroy()
 	s.writeSome(lostSteps)
@@ -128,5 +134,5 @@ func (s *shop) failOver() {
 	s.command("mirror failover main")
 	s.command("mirror start-jobs main")
 	s.grow(s.nodes)
-	s.copyAgain() // start-jobs clears a table's topic without tombstones
+	s.copyAgain("picked") // start-jobs clears a table's topic without tombstones
 }

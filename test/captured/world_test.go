@@ -52,7 +52,7 @@ func startNode(tb testing.TB, b *broker.Broker) *node {
 	tasks := task.NewKind(task.Options{Broker: b, Clock: now, Logger: log, Memory: memory, Store: disk})
 	connectors := connect.New(connect.Options{
 		Broker: b, Clock: now, Scheduler: clock.Goroutines{}, Logger: log, Classes: []*plugin.Class{pgcdc.Class(nil), pgsink.Class(nil)},
-		Dial: new(net.Dialer).DialContext, SpoolDir: func() (string, error) { return "", nil }, KeyWindows: sql.KeyWindows,
+		Dial: new(net.Dialer).DialContext, SpoolDir: func() (string, error) { return "", nil }, SQLTopics: sql.SinkTopics,
 	})
 	jobs := job.Start(job.Options{Broker: b, Kinds: map[string]job.Kind{task.KindName: tasks, connect.KindName: connectors.Kind()}, Clock: now, Logger: log})
 	connectors.Start(jobs)

@@ -23,7 +23,7 @@ func (s *Service) FlushSource(ctx context.Context, tenant, connector string) err
 }
 
 // FlushSinks returns once the sinks that read a topic have written the records that their topics had at the call. It
-// leaves out the classes without Flushes.
+// leaves out the classes without Flushes, and fails if a copy of the topic is stale.
 func (s *Service) FlushSinks(ctx context.Context, tenant, topic string) error {
 	for _, c := range s.All() {
 		if class := s.Class(c.spec.Config[className]); c.Tenant() != tenant || c.State() == rest.Deleted || class == nil || !class.Flushes {
@@ -34,6 +34,27 @@ func (s *Service) FlushSinks(ctx context.Context, tenant, topic string) error {
 		}
 		if err := s.flush(ctx, c); err != nil {
 			return err
+		}
+		if err := s.checkCopy(ctx, c, topic); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkCopy fails if a sink has committed evidence that its copy of a topic is stale.
+func (s *Service) checkCopy(ctx context.Context, c *Connector, topic string) error {
+	p, err := s.wholeProgressOf(ctx, c)
+	if err != nil {
+		return fmt.Errorf("the connector %q was not flushed: %w", c.Name(), err)
+	}
+	check := s.Class(c.spec.Config[className]).CheckCopy
+	for _, in := range s.inputsOf(p.Tenant(), p.spec) {
+		if in.topic.Name != topic {
+			continue
+		}
+		if err := check(topic, p.positionIn(in).state); err != nil {
+			return fmt.Errorf("the connector %q has written all records, but %s%w", c.Name(), staleCopy, err)
 		}
 	}
 	return nil

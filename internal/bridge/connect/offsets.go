@@ -49,12 +49,14 @@ func (s *Service) wholeProgressOf(ctx context.Context, c *Connector) (*progress,
 }
 
 // offsetIn returns a sink's offset in a partition, or -1.
-func (p *progress) offsetIn(partition inputPartition) int64 {
+func (p *progress) offsetIn(partition inputPartition) int64 { return p.positionIn(partition).offset }
+
+func (p *progress) positionIn(partition inputPartition) inputPosition {
 	at := new(position)
 	if task := slices.IndexFunc(p.job.Tasks, partition.isReadBy); task >= 0 {
 		at = p.positions[task]
 	}
-	return at.find(keyOf(partition), p.spec).offset
+	return at.find(keyOf(partition), p.spec)
 }
 
 // The members of a sink's offset in the API.

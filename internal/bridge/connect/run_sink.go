@@ -26,6 +26,9 @@ type sinkRun struct {
 	inFlight   []inFlight
 	lastRead   []plugin.Fingerprint
 	legacyEnds []int64
+	// sqlTopics also has one for each. It is as of sqlRevision, a revision of the tenant's streams and tables.
+	sqlTopics   []plugin.SQLTopic
+	sqlRevision uint64
 	// format is the value of stream.format. entry is scratch space.
 	format string
 	entry  []byte
@@ -44,6 +47,8 @@ func (r *run) runSink(ctx context.Context, sink plugin.Sink) (err error) {
 		s.SeekTo(i, p.Offset)
 		s.Pause(i, false)
 	}
+	s.sqlTopics = make([]plugin.SQLTopic, len(s.partitions))
+	s.findSQLTopics()
 	if s.letters, err = r.deadLetterTopic(ctx); err != nil {
 		return err
 	}
@@ -116,7 +121,7 @@ func (s *sinkRun) Poll(ctx context.Context, limit int, wait time.Duration) ([]pl
 // decode returns the records that the connector receives, and whether others were rejected. It returns an
 // error only for the first record, so that the connector can write all records before a bad one.
 func (s *sinkRun) decode() (kept []plugin.SinkRecord, rejected bool, _ error) {
-	s.findWindows()
+	s.findSQLTopics()
 	kept = s.records[:0]
 	for i := range s.records {
 		r := &s.records[i]

@@ -15,10 +15,10 @@ import (
 	"github.com/polylog-mq/polylog/internal/bridge/job"
 	"github.com/polylog-mq/polylog/internal/bridge/secret"
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/lib/budget"
 	"github.com/polylog-mq/polylog/internal/lib/clock"
 	jobstate "github.com/polylog-mq/polylog/internal/state/job"
-	"github.com/polylog-mq/polylog/internal/state/relation"
 )
 
 // The errors of a Service, besides those of the broker.
@@ -45,8 +45,8 @@ type Options struct {
 	Classes    []*plugin.Class
 	Transforms []*plugin.TransformClass
 	Secrets    secret.Resolver
-	// KeyWindows, if set, describes by name the topics that SQL queries have created with some streams and tables.
-	KeyWindows func([]*relation.Relation) map[string]plugin.KeyWindow
+	// SQLTopics, if set, describes by name the topics of a tenant's streams and tables.
+	SQLTopics func(now *metadata.JobsAndRelations, tenant string) map[string]plugin.SQLTopic
 
 	// The remaining fields supply the plugin.Host. SpoolDir creates the folder when it is first needed.
 	Dial            plugin.Dial

@@ -1,7 +1,6 @@
 package connect
 
 import (
-	"maps"
 	"slices"
 
 	"github.com/polylog-mq/polylog/internal/bridge/connect/convert"
@@ -15,10 +14,7 @@ import (
 
 // keyWindows is the part of a sink's pipeline that knows such topics.
 type keyWindows struct {
-	// byTopic is as of the revision of the tenant's streams and tables. It keeps those that were dropped, since
-	// their records may still be unread.
-	byTopic  map[string]plugin.KeyWindow
-	revision uint64
+	byTopic map[string]plugin.KeyWindow
 	// schemas has the results of withBounds.
 	schemas map[namedSchema]*data.Schema
 }
@@ -32,23 +28,6 @@ type namedSchema struct {
 func (s *sinkRun) takesWholeKeys() bool {
 	key := s.pipeline.key.Converter
 	return convert.KeepsBytes(key) || convert.ReadsText(key) && !s.class.RefusesBinaryText
-}
-
-// findWindows brings the pipeline's windows up to date.
-func (s *sinkRun) findWindows() {
-	w, find, tenant := &s.pipeline.windows, s.task.service.opts.KeyWindows, s.task.job.Tenant
-	relations := s.task.service.broker.Metadata.Jobs().Relations
-	if find == nil || relations.Revision(tenant) == w.revision || s.takesWholeKeys() {
-		return
-	}
-	if w.revision = relations.Revision(tenant); w.byTopic == nil {
-		w.byTopic = map[string]plugin.KeyWindow{}
-	}
-	maps.Copy(w.byTopic, find(relations.All(tenant)))
-	maps.DeleteFunc(w.byTopic, func(topic string, window plugin.KeyWindow) bool {
-		return window.Cut == nil || !slices.ContainsFunc(s.partitions, func(p plugin.Partition) bool { return p.Topic == topic })
-	})
-	w.schemas = map[namedSchema]*data.Schema{}
 }
 
 // decodeWindowed converts a key that ends with a window. The result is a struct, or a map if the key has no schema.

@@ -227,7 +227,7 @@ var applicationCodes = []Entry{
 	},
 	{
 		CopyStale, on(Connector), "flows", Warning, risk,
-		"A recreated topic's sink may keep deleted rows.",
+		"A sink's copy may have wrong, deleted or missing rows.",
 		"Stop the connector, empty the copy, reset the offsets, and resume it.",
 	},
 	{

@@ -33,7 +33,9 @@ var (
 	positionSchemas = [...]*data.Schema{{Type: data.TypeString}, {Type: data.TypeInt32}, {Type: data.TypeInt64}}
 
 	errBareEnvelope = badRecord{errors.New("a change event has no schema, so its dates and decimals cannot be read: use a converter with schemas")}
-	errNoFields     = badRecord{errors.New("the value must be a struct or a JSON object with at least one field to write")}
+	errUnnamedKey   = badRecord{errors.New("the key is not a struct, so primary.key.fields must name its one column. If that differs between the topics, " +
+		"give each its own connector; a sink without that setting and without transforms takes the name from the SQL query that writes the topic")}
+	errNoFields = badRecord{errors.New("the value must be a struct or a JSON object with at least one field to write")}
 )
 
 // changeOf translates a record. A badRecord error concerns only this record.
@@ -114,12 +116,15 @@ func (w *writer) appendKey(fields []field, r *plugin.SinkRecord, row data.Datum)
 		from = row
 	}
 	switch kind := from.Value.Kind(); {
+	case kind == data.KindNull:
 	case kind != data.KindStruct && kind != data.KindMap:
-		if len(w.keyFields) != 1 && kind != data.KindNull {
-			return nil, badRecord{errors.New("the key is not a struct, so primary.key.fields must name its one column")}
-		} else if kind != data.KindNull {
-			fields = append(fields, field{w.keyFields[0], from, true})
+		name := w.task.SQLTopic(r.Input).KeyColumn
+		if len(w.keyFields) == 1 {
+			name = w.keyFields[0]
+		} else if name == "" || len(w.keyFields) > 1 || w.keyMode != "record_key" {
+			return nil, errUnnamedKey
 		}
+		fields = append(fields, field{name, from, true})
 	case r.Windowed && w.keyMode == "record_key":
 		fields = w.appendWindowedKey(fields, from)
 	case w.keyFields == nil:
@@ -217,7 +222,7 @@ func (w *writer) render(c *change, fields []field) (err error) {
 		case f.Value.IsNull():
 			c.present[column] = 1
 		default:
-			if w.text, err = w.appendText(w.text[:0], f.Datum, &l.table.Columns[column], c.captured && c.action != Delete); err != nil {
+			if w.text, err = w.appendText(w.text[:0], f.Datum, &l.table.Columns[column], c); err != nil {
 				return badRecord{fmt.Errorf("the field %q: %w", f.name, err)}
 			}
 			if c.values[column], c.present[column] = w.arena.Copy(w.text), 1; len(w.text) == 0 {

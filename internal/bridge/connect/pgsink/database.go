@@ -13,12 +13,14 @@ import (
 type Database interface {
 	// Check returns an error if the user cannot log in, or cannot keep offsets.
 	Check(ctx context.Context) error
-	// Offsets returns the stored positions of partitions. A partition without one gets its Offset. It waits
-	// for the transactions that are moving them.
+	// Offsets returns the stored positions of partitions. A partition without one gets its Offset, and is marked
+	// as stale if its State says that it was written. It waits for the transactions that are moving them.
 	Offsets(ctx context.Context, owner string, partitions []plugin.Partition) (Offsets, error)
 	// SetOffsets replaces stored offsets, and deletes those whose Offset is negative. It forgets the earlier topics
-	// of their names.
+	// of their names, and the marks of MarkStale.
 	SetOffsets(ctx context.Context, owner string, partitions []plugin.Partition) error
+	// MarkStale adds a topic to Offsets.Stale.
+	MarkStale(ctx context.Context, owner, topic string, cause Staleness) error
 	// Describe returns a table, or nil if it does not exist.
 	Describe(ctx context.Context, name Name) (*Table, error)
 	// Extend creates a table with a key if it does not exist, and adds the columns that it lacks.
@@ -101,6 +103,8 @@ type Offsets struct {
 	Rows [][]OffsetRow
 	// Replaced lists the partitions that are the first of a topic whose name the sink has read under another id.
 	Replaced []int
+	// Stale has the names of the topics whose copies are marked as stale.
+	Stale map[string]Staleness
 	// Warning is empty unless the table cannot keep fingerprints.
 	Warning string
 }

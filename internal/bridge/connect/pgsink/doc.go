@@ -7,6 +7,7 @@
 //
 // Each offset has the fingerprint of the record before it, so a run notices that Polylog has lost records which
 // the tables hold (offsets.go). A mirror's sink continues the row of the original, which then fences both sites.
+// A copy that no later record would repair is marked as stale (stale.go).
 //
 // A batch keeps the last change of each key, and becomes a few statements whose parameters are whole
 // columns. If the database refuses a batch because of its data, the batch is halved until the bad

@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -23,19 +25,36 @@ func isCaptured(row data.Datum) bool {
 }
 
 // appendText appends a value that is not null as its column reads it.
-func (c *connector) appendText(dst []byte, d data.Datum, column *Column, captured bool) ([]byte, error) {
-	if c.zone != time.UTC {
-		d = pgvalue.InZone(d, column.Type, c.zone)
+func (w *writer) appendText(dst []byte, d data.Datum, column *Column, c *change) ([]byte, error) {
+	if w.zone != time.UTC {
+		d = pgvalue.InZone(d, column.Type, w.zone)
 	}
-	if !captured {
+	rounds, exact := pgvalue.Rounds, w.task.SQLTopic(c.record.Input).Exact
+	if c.action == Delete || !c.captured && !exact {
 		return pgvalue.AppendText(dst, d, column.Type)
+	} else if exact {
+		rounds = roundsSQLValue
 	}
 	text, err := pgvalue.AppendText(dst, pgvalue.Widened(d, column.Type), column.Type)
-	if err == nil && !c.rounds && pgvalue.Rounds(d, text[len(dst):], column.Type) {
+	if err == nil && !w.rounds && rounds(d, text[len(dst):], column.Type) {
 		err = plugin.RepairableError{Err: fmt.Errorf("the column %q of the type %s would round the value: "+
 			"give it the type that it has at the source and restart the connector, or set %s=true", column.Name, column.Cast, roundingSetting)}
 	}
 	return text, err
+}
+
+// roundsSQLValue is pgvalue.Rounds for a value of a SQL table. SQL has no real, so a DOUBLE fits one that prints the
+// same. In JSON a number has no schema, and may have an exponent.
+func roundsSQLValue(d data.Datum, text []byte, column *pgvalue.Type) bool {
+	switch {
+	case column.Name == "float4":
+		f, err := strconv.ParseFloat(string(text), 64)
+		printed, _ := strconv.ParseFloat(strconv.FormatFloat(f, 'g', -1, 32), 64) // it is a number
+		return err == nil && !math.IsNaN(f) && printed != f && float64(float32(f)) != f
+	case strings.ContainsAny(d.Value.Digits(), "eE"):
+		text = strconv.AppendFloat(nil, d.Value.Float(), 'f', -1, 64)
+	}
+	return pgvalue.Rounds(d, text, column)
 }
 
 // checkCurrent returns ErrAltered if a table has changed since it was described. A record must not be blamed for

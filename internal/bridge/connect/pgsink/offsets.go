@@ -22,6 +22,7 @@ func (w *writer) openPositions(ctx context.Context) error {
 		w.task.Show(plugin.Fact{Name: "positions", Text: "not verified", Warning: found.Warning})
 	}
 	w.partitions, w.stored = slices.Clone(w.partitions), make([]plugin.Position, len(w.partitions))
+	w.openCopies(found.Stale)
 	var moves []Move
 	for input, rows := range found.Rows {
 		row, at, err := w.choose(ctx, input, rows)
@@ -41,10 +42,17 @@ func (w *writer) openPositions(ctx context.Context) error {
 	}
 	for input, at := range w.stored {
 		w.task.SeekTo(input, at.Offset)
-		w.task.Advance(input, at.Offset)
+		w.advance(input, at)
 	}
-	w.openCopies(found.Replaced)
-	return nil
+	return w.checkReplaced(ctx, found.Replaced)
+}
+
+// advance passes on a position that the database has.
+func (w *writer) advance(input int, at plugin.Position) {
+	s := w.copies[input]
+	s.written = s.written || !at.Last.IsZero()
+	w.setCopy(input, s)
+	w.task.Advance(input, at.Offset)
 }
 
 // choose returns the row that a partition continues, and its verified position. A mirror has several candidates if
@@ -58,13 +66,20 @@ func (w *writer) choose(ctx context.Context, input int, rows []OffsetRow) (row O
 	}
 	at, err = w.task.Verify(ctx, input, row.Position)
 	rollback, lost := errors.AsType[*plugin.RollbackError](err)
+	copiesTable := w.action != Insert && w.task.SQLTopic(input).Table
 	switch {
 	case !lost:
 		return row, at, err
+	case !w.task.AcceptsRollback() && copiesTable:
+		return row, at, fmt.Errorf("%w. To make the copy equal to the table, %s. To continue with wrong, surplus or missing rows, for which FLUSH fails, run %s",
+			err, howToCopyAgain, plugin.AcceptCommand)
 	case !w.task.AcceptsRollback():
 		return row, at, fmt.Errorf("%w. To continue from there and keep the surplus rows, run %s", err, plugin.AcceptCommand)
 	}
 	w.logger.Warn("a connector continues after a rollback", "error", err)
+	if copiesTable {
+		return row, rollback.Resume, w.markStale(ctx, input, rolledBack)
+	}
 	return row, rollback.Resume, nil
 }
 
@@ -81,6 +96,9 @@ func (w *writer) move(ctx context.Context, moves []Move, statements []*Statement
 func (w *writer) poll(ctx context.Context, limit int, wait time.Duration) ([]plugin.SinkRecord, error) {
 	if task, ok := w.task.(plugin.FlushingTask); ok {
 		err := task.ConfirmPositions(func() error {
+			if err := w.checkCleared(ctx); err != nil {
+				return err
+			}
 			moves := make([]Move, len(w.stored))
 			for input, at := range w.stored {
 				moves[input] = Move{&w.partitions[input], at, at}
@@ -91,7 +109,11 @@ func (w *writer) poll(ctx context.Context, limit int, wait time.Duration) ([]plu
 			return nil, err
 		}
 	}
-	return w.task.Poll(ctx, limit, wait)
+	records, err := w.task.Poll(ctx, limit, wait)
+	if err != nil {
+		return nil, err
+	}
+	return records, w.checkCleared(ctx)
 }
 
 // positionsAfter returns the positions that follow changes, or with endsPoll all that Poll has read and

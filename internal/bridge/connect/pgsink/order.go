@@ -95,7 +95,6 @@ func (o *orderedWriter) read(ctx context.Context, wait time.Duration) error {
 	if err != nil {
 		return err
 	}
-	o.checkCleared()
 	o.arena, o.cells = data.Arena{}, nil // the changes outlive the next Poll
 	changes, err := o.translate(ctx, records, nil)
 	if err != nil {

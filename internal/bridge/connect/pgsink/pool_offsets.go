@@ -77,6 +77,11 @@ func (p *pool) openRows(ctx context.Context, conn *postgres.Conn, owner string, 
 	if err != nil || rows != nil {
 		return rows, err
 	}
+	if readCopyState(partition.State).written {
+		if err := p.insertMark(ctx, conn, owner, partition.Topic, offsetsLost); err != nil {
+			return nil, err
+		}
+	}
 	if err := p.insert(ctx, conn, owner, partition); err != nil {
 		return nil, err
 	}
@@ -126,12 +131,38 @@ func (p *pool) findReplaced(ctx context.Context, conn *postgres.Conn, owner stri
 	return replaced, nil
 }
 
+// markID is the topic_id of the rows that mark a topic's copy as stale. Their partition is the negated cause. So a
+// mark needs no new column, and earlier releases pass over it.
+func markID(topic string) uuid.UUID { return uuid.NewSHA1(uuid.Nil, []byte(topic)) }
+
+func (p *pool) insertMark(ctx context.Context, conn *postgres.Conn, owner, topic string, cause Staleness) error {
+	return p.insert(ctx, conn, owner, &plugin.Partition{Topic: topic, TopicID: markID(topic), Number: -int32(cause)})
+}
+
+// MarkStale implements Database.
+func (p *pool) MarkStale(ctx context.Context, owner, topic string, cause Staleness) error {
+	return p.transact(ctx, func(conn *postgres.Conn) error { return p.insertMark(ctx, conn, owner, topic, cause) })
+}
+
+// findMarks returns Offsets.Stale.
+func (p *pool) findMarks(ctx context.Context, conn *postgres.Conn, owner string) (map[string]Staleness, error) {
+	rows, err := conn.Query(ctx, "SELECT topic, min(-partition) FROM "+p.offsets.sql()+" WHERE connector = $1 AND partition < 0 GROUP BY 1", owner)
+	marks := map[string]Staleness{}
+	for _, r := range rows {
+		marks[r[0]] = Staleness(r.Int(1))
+	}
+	return marks, err
+}
+
 // Offsets implements Database.
 func (p *pool) Offsets(ctx context.Context, owner string, partitions []plugin.Partition) (Offsets, error) {
 	found := Offsets{Rows: make([][]OffsetRow, len(partitions))}
 	err := p.withOffsets(ctx, func(conn *postgres.Conn) (err error) {
 		for i := 0; i < len(partitions) && err == nil; i++ {
 			found.Rows[i], err = p.openRows(ctx, conn, owner, &partitions[i])
+		}
+		if err == nil {
+			found.Stale, err = p.findMarks(ctx, conn, owner)
 		}
 		if err == nil {
 			found.Replaced, err = p.findReplaced(ctx, conn, owner, partitions)
@@ -173,6 +204,9 @@ func (p *pool) setOffset(ctx context.Context, conn *postgres.Conn, owner string,
 	}
 	if err == nil && !partition.Mirrored {
 		_, err = conn.Query(ctx, "DELETE FROM "+p.offsets.sql()+whereEarlier, owner, uuid.UUID(partition.TopicID), partition.Topic)
+	}
+	if err == nil {
+		_, err = conn.Query(ctx, "DELETE FROM "+p.offsets.sql()+" WHERE connector = $1 AND topic_id = $2", owner, markID(partition.Topic))
 	}
 	if err != nil || partition.Offset < 0 {
 		return err

@@ -20,16 +20,15 @@ const idleWait = time.Minute
 // writer is one run of a task.
 type writer struct {
 	*connector
-	task       plugin.SinkTask
+	task       plugin.CopyingTask
 	db         Database
 	partitions []plugin.Partition
 	// stored has each partition's position in the database.
 	stored []plugin.Position
 	// firstCounts has each partition's OffsetRow.FirstCount, or else its present Count.
 	firstCounts []int32
-	// copies has each partition's state. It is nil unless the sink deletes.
-	copies  []copyState
-	copying plugin.CopyingTask
+	// copies has each partition's state.
+	copies []copyState
 
 	tables  map[Name]*Table
 	layouts map[route][]*layout
@@ -52,7 +51,8 @@ func (c *connector) RunSink(ctx context.Context, task plugin.SinkTask) error {
 		return err
 	}
 	db, _ := shared.(Database)
-	w := &writer{connector: c, task: task, db: db, partitions: task.Partitions(), tables: map[Name]*Table{}, layouts: map[route][]*layout{}}
+	copying, _ := task.(plugin.CopyingTask) // the class has Orders
+	w := &writer{connector: c, task: copying, db: db, partitions: task.Partitions(), tables: map[Name]*Table{}, layouts: map[route][]*layout{}}
 	if err := w.openPositions(ctx); err != nil {
 		return err
 	}
@@ -67,7 +67,6 @@ func (w *writer) writeAll(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		w.checkCleared()
 		w.arena.Reset()
 		w.cells = w.cells[:0]
 		w.batch, err = w.translate(ctx, records, w.batch[:0])
@@ -209,7 +208,7 @@ func (w *writer) transact(ctx context.Context, changes []change, endsPoll bool) 
 	}
 	for input, at := range next {
 		if at != w.stored[input] {
-			w.task.Advance(input, at.Offset)
+			w.advance(input, at)
 		}
 	}
 	w.stored = next

@@ -31,6 +31,8 @@ type Class struct {
 	Captures bool
 	// Flushes says that FLUSH name waits for a sink. It must advance without waiting for more records.
 	Flushes bool
+	// CheckCopy is set with Flushes. It returns an error if a Partition.State says that the outside system may differ from the topic.
+	CheckCopy func(topic string, state []byte) error
 	// RefusesBinaryText says that a sink cannot write a string with zero bytes, such as a whole key with a window.
 	RefusesBinaryText bool
 	// OmitsHeaders says that a sink never writes the headers of records.

@@ -52,6 +52,9 @@ type OrderingTask interface {
 
 // CopyingTask is the SinkTask of a class with Orders, for a sink that keeps a copy of each key's row.
 type CopyingTask interface {
+	SinkTask
+	// SQLTopic describes a partition's topic as of the last Poll, or the start of the run. It is never nil.
+	SQLTopic(input int) *SQLTopic
 	// Warn is that of OrderingTask.
 	Warn(problem error)
 	// ClearedBelow returns a partition's log start offset as of the last Poll or later, or -1 unless its topic is only
@@ -145,6 +148,19 @@ type SinkTask interface {
 	// to the dead-letter topic, if there is one. Otherwise Reject returns an error that fails the
 	// connector. A sink that keeps its offsets outside must Commit before it moves them past the record.
 	Reject(r *SinkRecord, cause error) error
+}
+
+// SQLTopic is what SQL's definitions say about a topic.
+type SQLTopic struct {
+	// Table says that a table has the topic.
+	Table bool
+	// Derived says that a query has created its stream or table. Otherwise the remaining fields are zero.
+	Derived bool
+	// Exact says that the table is captured, or downstream of a captured one. A copy must not round its values.
+	Exact bool
+	// KeyColumn names the only column of a key without a window. It is empty for a sink with transforms, which may replace the key.
+	KeyColumn string
+	Window    KeyWindow
 }
 
 // KeyWindow describes the keys of a topic that a SQL query writes.
