@@ -227,7 +227,7 @@ var applicationCodes = []Entry{
 	},
 	{
 		CopyStale, on(Connector), "flows", Warning, risk,
-		"A sink's copy may have wrong, deleted or missing rows.",
+		"A sink's copy may differ from its topic.",
 		"Stop the connector, empty the copy, reset the offsets, and resume it.",
 	},
 	{
