@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	amqp10 "github.com/Azure/go-amqp"
+	amqp "github.com/rabbitmq/amqp091-go"
 
 	"github.com/polylog-mq/polylog/test/harness"
 	"github.com/polylog-mq/polylog/test/pki"
@@ -89,7 +90,7 @@ func external10(t *testing.T, p *pki.Authority, s *harness.Server, guest, nobody
 func TestAMQP10SettlesWhileTheDiskIsFull(t *testing.T) {
 	dir := harness.SmallDisk(t, "500m")
 	s := harness.StartIn(t, dir, "--disk-warn-free", "80MiB", "--disk-refuse-free", "64MiB")
-	ch, c := channel(t, dial(t, s)), dial10(t, s.AMQP(), nil)
+	ch, filler, c := channel(t, dial(t, s)), dial(t, s), dial10(t, s.AMQP(), nil)
 	t.Cleanup(s.Kill) // runs first: closing a blocked connection would block too
 	declare(t, ch, "in", nil)
 	declare(t, ch, "out", nil)
@@ -98,13 +99,17 @@ func TestAMQP10SettlesWhileTheDiskIsFull(t *testing.T) {
 
 	ballast := filepath.Join(dir, "ballast")
 	c.check(os.WriteFile(ballast, make([]byte, 230<<20), 0o600))
-	harness.Eventually(t, func() error {
-		response, err := http.Get(s.HTTP() + "/readyz?for=producers")
-		if c.check(err); response.Body.Close() != nil || response.StatusCode == http.StatusOK {
-			return fmt.Errorf("the disk is full, and the probe answers %s", response.Status)
+	blocked, filling := filler.NotifyBlocked(make(chan amqp.Blocking, 2)), channel(t, filler)
+	declare(t, filling, "filler", nil)
+	for full := false; !full; { // the server notices when the WAL needs another file
+		confirm, err := filling.PublishWithDeferredConfirm("", "filler", false, false, amqp.Publishing{Body: make([]byte, 100_000)})
+		c.check(err)
+		select {
+		case <-confirm.Done():
+		case <-blocked:
+			full = true
 		}
-		return nil
-	})
+	}
 	var sent []string
 	for i := range 200 {
 		sent = append(sent, strconv.Itoa(i)+strings.Repeat(" ", 1000))

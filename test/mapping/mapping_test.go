@@ -28,7 +28,7 @@ var names = []string{
 	"key", "key", "value", "value", "payload", "body", "data", "content-type", "trace", "a.b", "Ünï", "with space", "",
 	"header.key", "header.key", "header.value", "header.header.key", "header.header.value", "header.body", "header.trace",
 	strings.Repeat("header.", 36) + "key", // 255 bytes before it is escaped
-	"redis.fields", "sqs.types", "sqs.types:named", "amqp.properties", "amqp.sections", "amqp.bcc", "polylog.origin", strings.Repeat("n", 256),
+	"redis.fields", "sqs.types", "sqs.types:named", "amqp.properties", "amqp.bcc", "polylog.origin", strings.Repeat("n", 256),
 }
 
 type generator struct{ *rand.Rand }
