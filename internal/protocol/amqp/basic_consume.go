@@ -30,7 +30,7 @@ func basicConsume(ch *channel, m *wire.BasicConsume) error {
 func (ch *channel) AppendDelivery(b []byte, to *rabbit.Subscription, d *message.Delivery, tag uint64) []byte {
 	m := ch.session.convert.Present(d)
 	deliver := wire.BasicDeliver{ConsumerTag: to.Tag(), DeliveryTag: tag, Redelivered: d.Redelivered, Exchange: m.Exchange, RoutingKey: m.Key}
-	return ch.appendContent(deliver.Append(b, ch.number), &m)
+	return ch.appendContent(deliver.Append(b, ch.number), m)
 }
 
 // basic.get takes one message.
@@ -43,7 +43,7 @@ func basicGet(ch *channel, get *wire.BasicGet) error {
 		m := ch.session.convert.Present(d)
 		return ch.appendContent(wire.AppendMethod(b, ch.number, &wire.BasicGetOk{
 			DeliveryTag: tag, Redelivered: d.Redelivered, Exchange: m.Exchange, RoutingKey: m.Key, MessageCount: uint32(remaining),
-		}), &m)
+		}), m)
 	})
 	return ch.answer(err, got, &wire.BasicGetEmpty{})
 }

@@ -85,7 +85,7 @@ func (ch *Channel) traceDelivery(q *queues.Queue, d *message.Delivery) {
 	if !ch.server.Traced(ch.tenant) || q == nil || ch.untraced(d.Exchange, q.Topic().ID) {
 		return
 	}
-	m := new(message.Converter).Present(d)
+	m := new(message.Converter).Present(new(*d))
 	var p field.Properties
 	if p.Parse(m.Properties) != nil {
 		p = field.Properties{} // unparsable properties from another protocol

@@ -53,7 +53,7 @@ func TestBodies(t *testing.T) {
 			continue
 		}
 		same(t, text+body, "type=amqp-1.0;"+x.sections)
-		shovelled := message.Delivery{Message: new(message.Converter).Present(read(r))}
+		shovelled := message.Delivery{Message: *new(message.Converter).Present(read(r))}
 		same(t, deliver(t, &shovelled).bare(), x.sections)
 	}
 }

@@ -77,7 +77,7 @@ func (s *Sections) bare() string { return string(s.encoded(partProperties, partF
 // present returns the body and, as text, the properties that an AMQP 0-9-1 consumer receives.
 func present(t testing.TB, d *message.Delivery) (body, text string) {
 	t.Helper()
-	m := new(message.Converter).Present(d)
+	m := *new(message.Converter).Present(new(*d))
 	for name, value := range new(message.Converter).ToRecord(&m, parse(t, m.Properties), 1).Headers.All() {
 		if !slices.Contains([]string{"amqp.exchange", "amqp.routing-key", "amqp.properties"}, string(name)) {
 			text += fmt.Sprintf("%s=%s;", name, value)

@@ -120,8 +120,14 @@ func notNil(b []byte) []byte {
 
 // FromRecord converts a record of the named topic to an AMQP message. The record may have been
 // written through another protocol.
-func (c *Converter) FromRecord(r *record.Record, topic string) Message {
-	m := Message{Body: r.Value}
+func (c *Converter) FromRecord(r *record.Record, topic string) (m Message) {
+	c.fill(&m, r, topic)
+	return m
+}
+
+// fill is FromRecord into an empty message, which saves a copy for each delivery.
+func (c *Converter) fill(m *Message, r *record.Record, topic string) {
+	m.Body = r.Value
 	for name, value := range r.Headers.All() {
 		switch string(name) {
 		case deadletter.HeaderDeaths:
@@ -142,7 +148,7 @@ func (c *Converter) FromRecord(r *record.Record, topic string) Message {
 		}
 	}
 	if c.parsed.Parse(m.Properties) == nil {
-		c.setHeaders(&m, &c.parsed)
+		c.setHeaders(m, &c.parsed)
 		if r.Key != nil || !r.Headers.Equal(c.headers) {
 			m.altered = true
 			if changed := c.withChanges(c.parsed, r); changed != nil {
@@ -150,13 +156,12 @@ func (c *Converter) FromRecord(r *record.Record, topic string) Message {
 			}
 		}
 		c.parsed = field.Properties{} // it would keep the record's read buffer alive
-		return m
+		return
 	}
 	m.Exchange, m.Key = nil, append(c.text[:0], topic...)
 	m.Sections, m.altered = nil, true
 	c.text = m.Key
 	m.Properties = c.foreign(r)
-	return m
 }
 
 // foreign builds AMQP properties from the headers of a record that another protocol wrote.

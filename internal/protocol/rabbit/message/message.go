@@ -54,7 +54,9 @@ func (d *Delivery) Clone() Delivery {
 
 // Read sets d to the message of a record of the named queue. The caller adds what the record does not hold.
 func (c *Converter) Read(d *Delivery, r *record.Record, queue string) {
-	*d = Delivery{Message: c.FromRecord(r, queue), Offset: r.Offset}
+	*d = Delivery{}
+	d.Offset = r.Offset
+	c.fill(&d.Message, r, queue)
 	if d.dead {
 		d.Deaths, _ = deadletter.Deaths(r) // ignore a foreign header of that name
 	}
@@ -70,21 +72,21 @@ func (c *Converter) Read(d *Delivery, r *record.Record, queue string) {
 // FieldOffset is the header that holds the offset of a stream's message.
 const FieldOffset = "x-stream-offset"
 
-// Present returns a delivery as AMQP 0-9-1 shows it, with the history and the offset among its
+// Present rewrites and returns d.Message as AMQP 0-9-1 shows it, with the history and the offset among its
 // headers. The result is valid until the next call. c must not be the Converter that read d.
-func (c *Converter) Present(d *Delivery) Message {
-	m, returned := d.Message, int32(0)
+func (c *Converter) Present(d *Delivery) *Message {
+	m, returned := &d.Message, int32(0)
 	if d.ShowsAttempts {
 		returned = d.Attempts
 	}
 	if len(m.Sections)+len(d.Annotations) > 0 {
-		c.translate(&m, d.Annotations)
+		c.translate(m, d.Annotations)
 	}
 	if m.dead || returned > 0 {
-		c.annotate(&m, d.Deaths, returned)
+		c.annotate(m, d.Deaths, returned)
 	}
 	if d.Streamed {
-		c.stamp(&m, d.Offset)
+		c.stamp(m, d.Offset)
 	}
 	return m
 }
