@@ -7,6 +7,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/deadletter"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit/message"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
@@ -57,6 +58,7 @@ func EnvelopeOf(rec *record.Record) (e Envelope) {
 			e.Headers = append(e.Headers, Field{key, value})
 		}
 	}
+	e.Headers = append(e.Headers, AnnotationsOf(rec)...)
 	if ofAMQP && p.Flags&field.HasDeliveryMode != 0 {
 		e.Properties = append(e.Properties, Field{"delivery-mode", []byte(map[bool]string{true: "2, persistent", false: "1, transient"}[p.DeliveryMode == 2])})
 	}
@@ -64,6 +66,18 @@ func EnvelopeOf(rec *record.Record) (e Envelope) {
 		e.Properties = append(e.Properties, Field{"expiration", []byte(string(p.Expiration) + " ms")})
 	}
 	return e
+}
+
+// AnnotationsOf returns the annotations with a text that AMQP 1.0 consumers have added to a dead letter.
+func AnnotationsOf(rec *record.Record) (all []Field) {
+	stored, _ := rec.Headers.Get(record.HeaderAMQPAnnotations)
+	added, _ := message.ParseAnnotations(stored)
+	for name, v := range added.All() {
+		if text, ok := v.Str(); ok {
+			all = append(all, Field{string(name), text})
+		}
+	}
+	return all
 }
 
 // isProperty reports whether the record header with this name holds an AMQP property, rather

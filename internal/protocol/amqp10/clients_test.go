@@ -1,6 +1,7 @@
 package amqp10
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/polylog-mq/polylog/internal/protocol/amqp10/wire"
@@ -75,4 +76,28 @@ func TestDeletingQueueDetachesOwnPublisher(t *testing.T) {
 	p.ask("200", "DELETE", "/queues/other")
 	p.ask("200", "DELETE", "/queues/q")
 	p.detached(resourceDeleted)
+}
+
+func TestReleasedReachesTheDeliveryLimit(t *testing.T) {
+	p := start(t).open(t)
+	p.declare("q", append(texts("x-queue-type", "quorum", "x-delivery-limit"), wire.Uint(2))...)
+	p.put("q", "m")
+	p.attach(from("q"))
+	var seen []received
+	for i := range uint32(5) {
+		for _, r := range p.drain(i, 1) {
+			seen = append(seen, r)
+			p.settle(r, wire.State{Kind: wire.DescReleased})
+		}
+	}
+	equal(t, seen, "[m m/1 m/2]")
+}
+
+func TestRequestMayStartWithItsBody(t *testing.T) {
+	p := start(t).open(t)
+	p.declare("q")
+	b := encode("/queues/q", "DELETE", wire.Value{})
+	p.send(p.transfer(asking, slices.Concat(b[len(b)-4:], b[:len(b)-4])))
+	p.rest(expect[wire.Transfer](p))
+	p.ask("404", "GET", "/queues/q")
 }

@@ -122,6 +122,9 @@ func (d *delivery) settle(v queues.Outcome, update wire.Value) error {
 	if ch == nil {
 		return nil
 	}
+	if v == queues.Release && d.to.subscription.LimitsReturns() {
+		v = queues.ReleaseCounted // RabbitMQ's clients retry with released, which would otherwise loop forever
+	}
 	if update.Len() == 0 {
 		return ch.Settle(d.tag, false, v)
 	}

@@ -28,6 +28,8 @@ const (
 	maxRequests = 8
 	// maxRequest is the largest management request, in bytes.
 	maxRequest = 128 << 10
+	// keptSections is the size of sections, in bytes, above which their conversion buffers are not reused.
+	keptSections = 16 << 10
 	// maxDescription is the longest description of an error, in bytes. It fits the smallest frame.
 	maxDescription = 400
 )

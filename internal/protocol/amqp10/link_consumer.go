@@ -154,6 +154,9 @@ func (c *consumer) AppendDelivery(b []byte, to *rabbit.Subscription, d *message.
 		s.unsettled.add(s.nextDelivery, delivery{c, tag, string(d.Annotations)})
 	}
 	head, body, tail := c.conn.encoder.Encode(d)
+	if len(head) > keptSections {
+		c.conn.encoder = convert.Encoder{}
+	}
 	return c.appendMessage(b, c.presettled, head, body, tail)
 }
 

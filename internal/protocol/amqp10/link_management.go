@@ -98,10 +98,25 @@ func (r *requests) transfer(m *wire.Transfer) error {
 	return nil
 }
 
+// splitRequest returns a request's properties and its value. They may come in any order, because
+// RabbitMQ's Python client sends an empty value first.
+func splitRequest(payload []byte) (properties, body wire.Value, err error) {
+	for len(payload) > 0 && err == nil {
+		var section wire.Value
+		section, payload, err = wire.Parse(payload)
+		if kind, v := section.Described(); kind == wire.DescProperties {
+			properties = v
+		} else if kind == wire.DescValue && !v.IsNull() {
+			body = v
+		}
+	}
+	return properties, body, err
+}
+
 // respond runs a request and queues its response.
 func (r *requests) respond(payload []byte) error {
 	out := r.pair.responses
-	sections, err := convert.Split(payload)
+	list, content, err := splitRequest(payload)
 	switch {
 	case err != nil:
 		return err
@@ -111,8 +126,8 @@ func (r *requests) respond(payload []byte) error {
 		return refuse(creditExceeded, "%d management responses wait for link credit", maxRequests)
 	}
 	var properties [convert.PropertyFields]wire.Value
-	sections.Properties.Fields(properties[:])
-	status, body, err := r.manage(string(properties[convert.Subject].Bytes()), string(properties[convert.To].Bytes()), sections.Body)
+	list.Fields(properties[:])
+	status, body, err := r.manage(string(properties[convert.Subject].Bytes()), string(properties[convert.To].Bytes()), content)
 	if err != nil || r.conn.Phase() != rabbit.Running {
 		return err
 	}

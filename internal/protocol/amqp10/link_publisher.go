@@ -146,6 +146,9 @@ func (p *publisher) publish(payload []byte) error {
 	var m message.Message
 	ch := p.ch
 	to, err := p.conn.decoder.Decode(payload, &m)
+	if len(payload)-len(m.Body) > keptSections {
+		p.conn.decoder = convert.Decoder{}
+	}
 	if err == nil && p.anonymous && (p.lastTo != string(to) || len(to) == 0) {
 		err = p.redirect(string(to))
 	}

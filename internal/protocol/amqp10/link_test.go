@@ -53,7 +53,7 @@ func TestConsumerOutcomes(t *testing.T) {
 	p.detach(receiving)
 	p.attach(from("dead"))
 	got = p.drain(0, 10)
-	equal(t, len(got), 2)
+	equal(t, got, "[d/1 c/1]")
 	for _, key := range []string{"x-1", "x-2", "x-opt-deaths"} {
 		if _, ok := got[1].MessageAnnotations.Get(key); !ok {
 			t.Errorf("the dead letter lacks %s", key)

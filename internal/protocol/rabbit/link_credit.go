@@ -6,6 +6,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/protocol/rabbit/message"
 	"github.com/polylog-mq/polylog/internal/protocol/rabbit/stats"
+	"github.com/polylog-mq/polylog/internal/state/lease"
 )
 
 // With link credit, the client says how many more deliveries it wants, and settling returns none.
@@ -252,4 +253,10 @@ func (c *Subscription) reportCreditLocked() {
 	}
 	state.Available = uint32(min(max(ready, 0), math.MaxUint32))
 	c.ch.out.append(func(b []byte) []byte { return c.link.Protocol.AppendCredit(b, state) })
+}
+
+// LimitsReturns reports whether the subscription's queue has a delivery limit or a retry backoff.
+func (c *Subscription) LimitsReturns() bool {
+	s := c.queue.Settings()
+	return s != nil && (s.DeliveryLimit >= 0 && s.DeliveryLimit != lease.CountOnly || s.ReceiveLimit > 0 || s.Retry.First > 0 || s.Retry.Attempts > 0)
 }

@@ -36,6 +36,7 @@ var errorHeaders = []string{
 	"MT-Fault-Message", "NServiceBus.ExceptionInfo.Message", "rbs2-error-details",
 	"kafka_dlt-exception-message", "springDeserializerExceptionValue", "__connect.errors.exception.message",
 	"x-exception-stacktrace", "x-death-reason", "ErrorMessage",
+	"x-opt-reason", "x-opt-error", // annotations of AMQP 1.0
 }
 
 // reasons maps the broker's dead-letter reasons to a sentence, a short label, and the end of a
@@ -59,8 +60,13 @@ func reasonOf(rec *record.Record, history []apitypes.Hop) (why, how string) {
 			how += fmt.Sprintf(", %d times", n)
 		}
 	}
+	added := browse.AnnotationsOf(rec)
 	for _, name := range errorHeaders {
-		if said, ok := rec.Headers.Get(name); ok && len(said) > 0 {
+		said, _ := rec.Headers.Get(name)
+		if i := slices.IndexFunc(added, func(f browse.Field) bool { return f.Name == name }); i >= 0 {
+			said = added[i].Value
+		}
+		if len(said) > 0 {
 			first, _, _ := strings.Cut(strings.TrimSpace(withoutColours(shown(said, maxPreview))), "\n")
 			return first, how
 		}

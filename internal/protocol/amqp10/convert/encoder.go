@@ -116,7 +116,13 @@ func (e *Encoder) appendHeader(b []byte, d *message.Delivery) []byte {
 		b = wire.AppendNull(b)
 	}
 	b = wire.AppendBool(b, !d.Redelivered && d.Attempts == 0 && len(d.Deaths) == 0) // first-acquirer
-	return wire.Finish(wire.AppendUint(b, uint32(d.Attempts)), start)
+	failed := int64(d.Attempts)
+	for i := range d.Deaths {
+		if d.Deaths[i].Reason == "rejected" { // a rejection is a failed delivery too (§3.4.3)
+			failed += d.Deaths[i].Count
+		}
+	}
+	return wire.Finish(wire.AppendUint(b, uint32(failed)), start)
 }
 
 func (e *Encoder) appendAnnotations(b []byte, d *message.Delivery, changed field.Table) []byte {
