@@ -101,6 +101,7 @@ func TestAMQP10SettlesWhileTheDiskIsFull(t *testing.T) {
 	c.check(os.WriteFile(ballast, make([]byte, 230<<20), 0o600))
 	blocked, filling := filler.NotifyBlocked(make(chan amqp.Blocking, 2)), channel(t, filler)
 	declare(t, filling, "filler", nil)
+	c.check(filling.Confirm(false))
 	for full := false; !full; { // the server notices when the WAL needs another file
 		confirm, err := filling.PublishWithDeferredConfirm("", "filler", false, false, amqp.Publishing{Body: make([]byte, 100_000)})
 		c.check(err)
