@@ -99,13 +99,15 @@ func (c *caller) heldWarning(ctx context.Context, p *plan.Plan) string {
 // chainWarnings returns the warnings for a new query that reads what other queries write.
 func (c *caller) chainWarnings(ctx context.Context, d *definitions, p *plan.Plan) (warnings []string) {
 	if warnings = append(d.orderWarnings(p), c.mergeWarnings(ctx, d, p)...); !exec.UsesTime(p) && p.Mode != plan.History {
-		return warnings
+		return append(warnings, c.staleWarnings(ctx, d, p)...)
 	}
 	if w := c.heldWarning(ctx, p); w != "" {
 		warnings = append(warnings, "The query runs, but "+w+".")
 	}
 	if w := c.sourceObstacle(ctx, p); w != "" {
 		warnings = append(warnings, "The query runs, but "+w+".")
+	} else {
+		warnings = append(warnings, c.staleWarnings(ctx, d, p)...)
 	}
 	return slices.Compact(slices.Concat(warnings, c.delayWarnings(d, p), c.lagWarnings(ctx, d, p)))
 }

@@ -267,6 +267,9 @@ func (c *caller) register(ctx context.Context, subjects []plan.Subject) (ids sch
 			}
 		}
 		switch {
+		case errors.Is(err, registry.ErrIncompatible):
+			return ids, created, fmt.Errorf("registering the columns under the subject %s: %w; or, if the topic's consumers can read both schemas, "+
+				"run 'polylog schema config %s --compatibility NONE', and try again", syntax.QuoteString(s.Name), err, name)
 		case err != nil:
 			return ids, created, fmt.Errorf("registering the columns under the subject %s: %w", syntax.QuoteString(s.Name), err)
 		case s.Key:

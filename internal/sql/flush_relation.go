@@ -37,6 +37,9 @@ func (x *execution) flushRelation(ctx context.Context, name syntax.Name) (Answer
 			return nil, x.connectorFailure(err)
 		}
 	}
+	following := followingCaptures(queries)
+	x.engine.askLosses(ctx, x.engine.definitions(x.tenant), following)
+	x.result.Warnings = append(x.result.Warnings, x.nullGroupWarnings(following)...)
 	message := "The " + r.Kind() + " " + syntax.FormatName(r.Name) + " and its PostgreSQL sinks have all earlier changes."
 	return &Command{ID: "flush/`" + r.Name + "`/execute", Message: message, Sequence: x.revision()}, nil
 }

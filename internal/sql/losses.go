@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/bridge/job"
@@ -108,12 +109,17 @@ type lossCache struct {
 	warning string
 	// refreshAt is the monotonic time from which a SELECT asks for a new status.
 	refreshAt time.Duration
+	// ungrouped is the latest result of task.UngroupedRows.
+	ungrouped atomic.Int64
 }
 
 // noteLosses updates the cache from a status, which may be incomplete or overtaken.
 func (q *storedQuery) noteLosses(d *definitions, s *job.Status) {
 	now, _ := task.LossesOf(q.spec.Plan, s)
 	c := &q.losses
+	if rows, known := task.UngroupedRows(q.spec.Plan, s); known {
+		c.ungrouped.Store(rows)
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.seen = c.seen.Max(now)
@@ -164,33 +170,41 @@ func (c *lossCache) claimRefresh(now time.Duration) bool {
 	return true
 }
 
+// looksUpKeys reports whether a query reads rows by their keys. Such a query never waits for a warning.
+func looksUpKeys(p *plan.Plan) bool {
+	return slices.ContainsFunc(p.Sources(), func(s *plan.Source) bool { return s.Lookup != nil && s.Lookup.Keys != nil })
+}
+
 // refreshLosses renews the outdated caches of the queries that write a SELECT's sources, and returns all
-// those queries. A look-up by key does not wait for the answers.
+// those queries. It also renews those of the queries that lead there from captured tables.
 func (e *Engine) refreshLosses(ctx context.Context, d *definitions, p *plan.Plan) (writers []*storedQuery) {
-	var outdated []*storedQuery
-	byKey := false
 	for _, source := range p.Sources() {
-		byKey = byKey || source.Lookup != nil && source.Lookup.Keys != nil
 		for _, q := range d.writersOf(source.Topic) {
 			if !slices.Contains(writers, q) {
 				writers = append(writers, q)
 			}
-			if q.losses.claimRefresh(e.opts.Clock.Mono()) {
-				outdated = append(outdated, q)
-			}
 		}
 	}
-	if outdated == nil {
+	outdated := slices.DeleteFunc(slices.Concat(writers, followingCaptures(d.queriesAbove(p))), func(q *storedQuery) bool {
+		return !q.losses.claimRefresh(e.opts.Clock.Mono())
+	})
+	if len(outdated) == 0 {
 		return writers
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	if byKey {
+	if looksUpKeys(p) {
 		cancel()
 	} else {
 		defer e.opts.Clock.AfterFunc(lossTimeout, cancel).Stop()
 	}
-	_ = awaitAll(ctx, outdated, func(q *storedQuery, done func(error)) { // a late answer serves the next SELECT
+	e.askLosses(ctx, d, outdated)
+	return writers
+}
+
+// askLosses renews the caches of queries, and waits for that until the context ends.
+func (e *Engine) askLosses(ctx context.Context, d *definitions, queries []*storedQuery) {
+	_ = awaitAll(ctx, queries, func(q *storedQuery, done func(error)) { // a late answer serves the next SELECT
 		e.opts.Jobs.Status(q.ID, func(s *job.Status, err error) {
 			if err == nil {
 				q.noteLosses(d, s)
@@ -198,7 +212,6 @@ func (e *Engine) refreshLosses(ctx context.Context, d *definitions, p *plan.Plan
 			done(nil)
 		})
 	})
-	return writers
 }
 
 // lossWarnings returns a SELECT's warnings about the queries that write its sources. It does not block.

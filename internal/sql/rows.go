@@ -83,7 +83,8 @@ func (r *Rows) open(ctx context.Context, s *Session, statement Statement) error 
 		return err
 	}
 	l := r.running.logs
-	r.Warnings = slices.Concat(planned.Warnings, s.sourceWarnings(d, p), s.pastRowWarnings(p), s.chainWarnings(ctx, d, p))
+	r.Warnings = slices.Concat(planned.Warnings, s.sourceWarnings(d, p), s.pastRowWarnings(p), s.chainWarnings(ctx, d, p),
+		s.nullGroupWarnings(followingCaptures(d.queriesAbove(p))))
 	for _, name := range topics {
 		if p.Mode == plan.Push && s.engine.forgetsSettled(l.topics[name]) {
 			r.Warnings = append(r.Warnings, fmt.Sprintf(

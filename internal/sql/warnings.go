@@ -172,6 +172,18 @@ func (c *caller) relationWarnings(d *definitions, r *Relation) (warnings []strin
 	return slices.Compact(warnings)
 }
 
+// restartWarnings returns a warning if a new query follows a terminated one, and starts at the end of a stream.
+func (c *change) restartWarnings() []string {
+	p := c.planned
+	old := c.known.declared(p.Plan.Sink.Relation)
+	if p.Relation == nil || old == nil || !old.Derived || !slices.ContainsFunc(p.Plan.Sources(), func(s *plan.Source) bool { return !s.Earliest }) {
+		return nil
+	}
+	return []string{fmt.Sprintf("The previous query of %s was terminated, and the new one starts at the end of its streams. It skips any records "+
+		"that the previous query had not processed. To include them, SET 'auto.offset.reset'='earliest', drop the %s and create it again%s.",
+		syntax.FormatName(old.Name), old.Kind(), p.Plan.DropHint())}
+}
+
 // warnings returns those of a change that has succeeded.
 func (c *change) warnings(ctx context.Context) []string {
 	p := c.planned
@@ -179,7 +191,7 @@ func (c *change) warnings(ctx context.Context) []string {
 		hasExpired := func(oldestKept int64) bool { return p.Replaces == "" && c.readsBefore(p.Plan, oldestKept) }
 		warnings := slices.Concat(p.Warnings, c.sourceWarnings(c.known, p.Plan), c.sinkWarnings(p.Plan, hasExpired), c.sink.warnings())
 		if p.Replaces == "" && p.Rebuild == nil {
-			warnings = slices.Concat(warnings, c.pastRowWarnings(p.Plan), newWriterWarnings(c.known, p.Plan))
+			warnings = slices.Concat(warnings, c.pastRowWarnings(p.Plan), newWriterWarnings(c.known, p.Plan), c.restartWarnings())
 		}
 		return append(warnings, c.chainWarnings(ctx, c.known, p.Plan)...)
 	}

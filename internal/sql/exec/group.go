@@ -112,6 +112,8 @@ func (g *group) accepts(b *batch, row int) bool {
 		if v.Null[row] && !g.step.NullKeys {
 			if b.kind[row] == rowPut {
 				g.c.count(NullKey)
+			} else {
+				g.c.incidents[NullKeyRetracted]++
 			}
 			return false
 		}

@@ -23,6 +23,7 @@ const (
 	SlightlyOutOfOrder                 // like OutOfOrder, but so little that it is ordinary for its stage
 	MergedPast                         // a stream's row is from a time for which the writer of its table has merged changes: see mayLackMerged
 	Placeholder                        // a table's record has a placeholder in place of a value that the query uses
+	NullKeyRetracted                   // a table's row that a group had counted as NullKey was changed or deleted
 
 	incidentCount
 )

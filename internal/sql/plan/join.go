@@ -99,15 +99,15 @@ func (b *builder) join(j *syntax.Join) error {
 	p := b.p
 	op := &joinOp{rightFirst: len(p.columns), earlier: b.lastJoin}
 	b.lastJoin, p.joins = op, true
-	outer := p.needsPast
 	if op.Current = !b.table && p.mode != History && readsOnly(&syntax.Query{From: j.Source}, p.capturedTables()); op.Current {
 		if err := p.useLatest(j, "a join of a stream with a captured table"); err != nil {
 			return err
 		}
 	}
-	p.needsPast = outer || !b.table && !p.tableFirst() && !op.Current
+	past, current := p.needsPast, p.needsCurrent
+	p.needsPast, p.needsCurrent = past || !b.table && !p.tableFirst() && !op.Current, current || op.Current
 	right, err := p.from(j.Source)
-	if p.needsPast = outer; err != nil {
+	if p.needsPast, p.needsCurrent = past, current; err != nil {
 		return err
 	}
 	op.rightEnd = len(p.columns)

@@ -141,7 +141,7 @@ type Exchange struct {
 // A record whose value is null becomes a delete. A table drops records whose key is null or bad,
 // and makes a delete of a record whose value or timestamp is bad. A stream drops all bad records.
 // Except in a pull query, a table's source sends its rows to a [Latest] step, and reads all columns, so
-// that all queries find the same records bad.
+// that all queries find the same records bad. The table of a join with [Join.Current] reads only those that are used.
 type Source struct {
 	// Relation is the stream's or table's name; for an undeclared topic, the topic's.
 	Relation string `json:"relation"`

@@ -32,6 +32,9 @@ func (p *Plan) CanRebuild() bool {
 // Reconciles reports whether a query, which may be nil, was created by a rebuild.
 func (p *Plan) Reconciles() bool { return p != nil && p.Stages[len(p.Stages)-1].Reconciles }
 
+// namingFormats find a column by its name, and not by its position.
+var namingFormats = []format.Name{format.JSON, format.JSONSR, format.Avro}
+
 // Outdated reports whether columns that the source decodes have been changed or dropped, which is possible only in a
 // rebuilt or a captured table. r is the source's stream or table as it is now, or nil.
 func (s *Source) Outdated(r *Relation) bool {
@@ -39,7 +42,18 @@ func (s *Source) Outdated(r *Relation) bool {
 		return false
 	}
 	columns := r.fields(PartValue)
-	return !sameFields(s.KeyColumns, r.fields(PartKey)) || !sameFields(s.ValueColumns, columns[:min(len(columns), len(s.ValueColumns))])
+	switch {
+	case !sameFields(s.KeyColumns, r.fields(PartKey)):
+		return true
+	case s.ValueFormat.Unwrapped || !slices.Contains(namingFormats, s.ValueFormat.Name):
+		return !sameFields(s.ValueColumns, columns[:min(len(columns), len(s.ValueColumns))])
+	}
+	return slices.ContainsFunc(s.Read, func(read Read) bool {
+		return read.Part == PartValue && !slices.ContainsFunc(columns, func(is types.Field) bool {
+			was := s.ValueColumns[read.Index]
+			return was.Name == is.Name && was.Type.Equal(is.Type)
+		})
+	})
 }
 
 // Outdated reports whether one of the plan's sources is.
@@ -171,7 +185,7 @@ func (p *planner) checkRebuild(s *syntax.Create, old, r *Relation) error {
 
 // findDependents sets Result.Dependents and Below for a statement that may change the columns of a table.
 func (p *planner) findDependents(s *syntax.Create, r *Relation) error {
-	var obstacles []string
+	var obstacles, flushes []string
 	queries := p.catalog.Queries()
 	for _, q := range queries {
 		switch {
@@ -180,11 +194,15 @@ func (p *planner) findDependents(s *syntax.Create, r *Relation) error {
 			p.result.Dependents = append(p.result.Dependents, q.ID)
 		default:
 			obstacles = append(obstacles, q.ID)
+			flushes = append(flushes, "FLUSH "+syntax.FormatName(q.Plan.Sink.Relation))
 		}
 	}
 	if obstacles != nil {
 		return syntax.Errorf(s.Name, "the statement changes columns of %s, but queries that write streams or have windows read them, and cannot be "+
-			"rebuilt: only add columns after the existing ones, or first TERMINATE %s", syntax.FormatName(r.Name), strings.Join(obstacles, ", "))
+			"rebuilt: only add columns after the existing ones, or end those queries without skipping records: %sstop the producers of their "+
+			"streams, %s, TERMINATE %s, repeat this statement, create the queries again, and only then start the producers", syntax.FormatName(r.Name),
+			when(r.Captured != nil, "if the table's query has failed, restore the columns in the database for now and RESUME it; "),
+			strings.Join(flushes, ", "), strings.Join(obstacles, ", "))
 	}
 	p.result.Below = queriesBelow(p.result.Plan, queries)
 	return nil
@@ -287,7 +305,8 @@ func (c formerTypes) Type(name string) *types.Type {
 // DependentWarning tells the user of a statement that an Outdated table was refreshed too, or why it was not.
 func DependentWarning(table string, err error) string {
 	if err != nil {
-		return fmt.Sprintf("The query of %s stops, because it reads columns that have changed: %v.", syntax.FormatName(table), err)
+		return fmt.Sprintf("The query of %s stops, because it reads columns that have changed: %v. To start it again, run REFRESH %[1]s, or replace that table.",
+			syntax.FormatName(table), err)
 	}
 	return fmt.Sprintf("The table %s is rebuilt too, because it reads columns that have changed.", syntax.FormatName(table))
 }

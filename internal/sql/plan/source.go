@@ -104,6 +104,8 @@ type sourceOp struct {
 	condition *expr.Node
 	// superseded and until are empty, or the id of the column that Latest.Superseded or Latest.Corrections adds.
 	superseded, until []int
+	// onlyUsed makes a table decode only the columns that the query uses, so that the others may change.
+	onlyUsed bool
 }
 
 // id returns the id of a pseudo-column, or -1.
@@ -130,7 +132,7 @@ func (s *sourceOp) lower(p *planner, need []int, previous bool) *pipe {
 	keys := append(s.keyIDs(), without([]int{s.id(PartWindowStart), s.id(PartWindowEnd)}, []int{-1})...)
 	ids := slices.Concat(keys, []int{s.id(PartRecordTime), s.id(PartPartition)})
 	var declared []int
-	for i := range s.relation.Columns {
+	for i := 0; i < len(s.relation.Columns) && !s.onlyUsed; i++ {
 		declared = append(declared, s.first+i)
 	}
 	if p.mode == Persistent && !previous && !p.joins {
@@ -180,7 +182,7 @@ func (p *planner) from(s syntax.Source) (*input, error) {
 		return nil, syntax.Errorf(s, "a persistent query cannot read the windowed table %s: declare a stream over its topic %s, with WINDOW_TYPE",
 			syntax.FormatName(r.Name), syntax.QuoteString(r.Topic))
 	}
-	op := &sourceOp{relation: r, first: len(p.columns)}
+	op := &sourceOp{relation: r, first: len(p.columns), onlyUsed: p.needsCurrent}
 	in := &input{alias: s.Alias.Text, name: s.Name, source: op}
 	if in.alias == "" {
 		in.alias = s.Name

@@ -150,6 +150,8 @@ type planner struct {
 	joins   bool // whether the statement has a join
 	// needsPast is set while planning a subquery whose past rows a join with a stream looks up.
 	needsPast bool
+	// needsCurrent is set while planning the table of a join with Join.Current.
+	needsCurrent bool
 	// checksPadding is Plan.ChecksPadding.
 	checksPadding bool
 	// retracts means that a query over history groups a table's changes, as the other kinds of queries do, so

@@ -114,6 +114,21 @@ func LossesOf(p *plan.Plan, s *job.Status) (sum Losses, err error) {
 	return sum, err
 }
 
+// UngroupedRows returns how many rows a query's aggregates now leave out, because a value of GROUP BY is NULL. known is
+// false if a shard did not answer. p is the query's plan, and may be nil.
+func UngroupedRows(p *plan.Plan, s *job.Status) (rows int64, known bool) {
+	for i := range s.Tasks {
+		t := &s.Tasks[i]
+		if p == nil || t.Err != nil {
+			return 0, false
+		}
+		if steps := p.Stages[IDOf(&s.Job.Tasks[i]).Stage].Steps; len(steps) > 0 && steps[0].Aggregate != nil {
+			rows += CountersOf(t)[exec.NullKey] - incidentsOf(t)[exec.NullKeyRetracted]
+		}
+	}
+	return rows, true
+}
+
 func readsWindows(s *plan.Stage) bool {
 	return s.Source != nil && s.Source.Table && s.Source.KeyFormat.Window != ""
 }
