@@ -31,7 +31,7 @@ const (
 	handleInUse        = "amqp:session:handle-in-use"
 	unattachedHandle   = "amqp:session:unattached-handle"
 	detachForced       = "amqp:link:detach-forced"
-	creditExceeded     = "amqp:link:transfer-limit-exceeded"
+	tooManyTransfers   = "amqp:link:transfer-limit-exceeded"
 	messageTooLarge    = "amqp:link:message-size-exceeded"
 )
 

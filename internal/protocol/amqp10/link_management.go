@@ -123,7 +123,7 @@ func (r *requests) respond(payload []byte) error {
 	case out == nil:
 		return refuse(preconditionFailed, "management link '%s' has no receiver for its responses", r.name)
 	case len(out.waiting) >= maxRequests:
-		return refuse(creditExceeded, "%d management responses wait for link credit", maxRequests)
+		return refuse(tooManyTransfers, "%d management responses wait for link credit", maxRequests)
 	}
 	var properties [convert.PropertyFields]wire.Value
 	list.Fields(properties[:])

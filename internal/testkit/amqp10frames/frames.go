@@ -72,9 +72,10 @@ func Drain(limit uint32) *wire.Flow {
 // Transfer returns the frames of the sending link's first message, unsettled.
 func Transfer(message []byte) (b []byte) {
 	m := wire.Transfer{Handle: senderHandle, DeliveryID: wire.Some[uint32](0), DeliveryTag: []byte{0}}
-	for n := 0; len(message) > 0; message = message[n:] {
+	for len(message) > 0 {
+		var n int
 		b, n = m.AppendHead(b, 0, len(message), MaxFrame)
-		b = append(b, message[:n]...)
+		b, message = append(b, message[:n]...), message[n:]
 	}
 	return b
 }

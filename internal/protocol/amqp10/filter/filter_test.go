@@ -21,6 +21,7 @@ func sql(text string) wire.Value { return wire.Describe(sym("amqp:sql-filter"), 
 func onProperties(v ...wire.Value) wire.Value {
 	return described(wire.DescPropertiesFilter, wire.Map(v...))
 }
+
 func onApplication(v ...wire.Value) wire.Value {
 	return described(wire.DescApplicationPropertiesFilter, wire.Map(v...))
 }
@@ -92,17 +93,30 @@ func TestPropertyFilters(t *testing.T) {
 	subject := func(s string) wire.Value { return onProperties(sym("subject"), str(s)) }
 	for want, cases := range map[string][][]wire.Value{
 		"true": {
-			{}, {subject("order.paid")}, {subject("&p:order")}, {subject("&s:paid"), onApplication(str("n"), wire.Ulong(7))},
+			{},
+			{subject("order.paid")},
+			{subject("&p:order")},
+			{subject("&s:paid"), onApplication(str("n"), wire.Ulong(7))},
 			{onApplication(str("odd [name]"), str("&&it's"), str("town"), str("Köln"), str("n"), wire.Value{})},
 		},
 		"false": {
-			{subject("order")}, {subject("&p:paid")}, {subject("&s:order")}, {onProperties(sym("to"), str("&p:"))},
-			{onApplication(str("none"), wire.Value{})}, {subject("&p:"), onApplication(str("n"), str("7"), str("yes"), wire.Bool(true))},
+			{subject("order")},
+			{subject("&p:paid")},
+			{subject("&s:order")},
+			{onProperties(sym("to"), str("&p:"))},
+			{onApplication(str("none"), wire.Value{})},
+			{subject("&p:"), onApplication(str("n"), str("7"), str("yes"), wire.Bool(true))},
 		},
 		"invalid": {
-			{onProperties()}, {subject("&x")}, {onProperties(sym("subject"), wire.Uint(1))}, {onProperties(sym("other"), str(""))},
-			{onApplication(sym("subject"), str(""))}, {onApplication(slices.Repeat([]wire.Value{str("a")}, 2*maxFields+2)...)},
-			{subject("a"), subject("b")}, {subject("a"), sql("yes")}, {sql("yes"), subject("a")},
+			{onProperties()},
+			{subject("&x")},
+			{onProperties(sym("subject"), wire.Uint(1))},
+			{onProperties(sym("other"), str(""))},
+			{onApplication(sym("subject"), str(""))},
+			{onApplication(slices.Repeat([]wire.Value{str("a")}, 2*maxFields+2)...)},
+			{subject("a"), subject("b")},
+			{subject("a"), sql("yes")},
+			{sql("yes"), subject("a")},
 		},
 		"other": {{str("yes")}, {described(wire.DescSelectorFilter, str("yes"))}},
 	} {
