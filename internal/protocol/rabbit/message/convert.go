@@ -85,12 +85,9 @@ func (c *Converter) setHeaders(m *Message, p *field.Properties) {
 		h.Add(record.HeaderAMQPSections, m.Sections)
 	}
 	h.Add(headerProperties, m.Properties)
-	if p.Flags&^(field.HasDeliveryMode|field.HasHeaders) != 0 { // many messages have no other property
-		texts := textProperties(p)
-		for i := range texts {
-			if f := &texts[i]; p.Flags&f.flag != 0 {
-				h.Add(f.name, notNil(*f.text))
-			}
+	for _, f := range textProperties(p) {
+		if p.Flags&f.flag != 0 {
+			h.Add(f.name, notNil(*f.text))
 		}
 	}
 	if p.Flags&field.HasPriority != 0 {
