@@ -1,6 +1,7 @@
 package sql
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -10,7 +11,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/sql/plan"
 	"github.com/polylog-mq/polylog/internal/sql/syntax"
 	"github.com/polylog-mq/polylog/internal/state/access"
-	jobstate "github.com/polylog-mq/polylog/internal/state/job"
 )
 
 // Captures is what captured tables and FLUSH name need of a node's connectors (ADR 93). Unlike Connectors, it checks no
@@ -87,9 +87,7 @@ func (e *Engine) awaitedSource(ctx context.Context, d *definitions, p *plan.Plan
 			continue
 		}
 		status := e.opts.Captures.FeedStatus(ctx, q.Tenant, q.spec.Feed)
-		if q.State != jobstate.Running {
-			status.Obstacle = fmt.Sprintf("the query %s has the state %s: RESUME or TERMINATE it", q.Name, stateOf(q.Job))
-		}
+		status.Obstacle = cmp.Or(e.stoppedBecause(q), status.Obstacle)
 		because := func(cause string) string {
 			if !sees(q) {
 				return "a join waits for a captured table of another user"

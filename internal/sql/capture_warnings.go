@@ -29,6 +29,19 @@ func followingCaptures(queries []*storedQuery) (following []*storedQuery) {
 	return following
 }
 
+// stoppedBecause returns why a query does not run, with the way forward, or "". It never advises
+// TERMINATE, which would end a capture.
+func (e *Engine) stoppedBecause(q *storedQuery) string {
+	switch q.State {
+	case jobstate.Paused:
+		return "the query " + q.Name + " is paused: RESUME it"
+	case jobstate.Failed:
+		return "the query " + q.Name + " has failed: " + e.describeQuery(q).Failure
+	default:
+		return ""
+	}
+}
+
 // staleWarnings returns a warning for each query that keeps a database's changes from the sources of a plan.
 func (c *caller) staleWarnings(ctx context.Context, d *definitions, p *plan.Plan) (warnings []string) {
 	following := followingCaptures(d.queriesAbove(p))
@@ -40,13 +53,8 @@ func (c *caller) staleWarnings(ctx context.Context, d *definitions, p *plan.Plan
 		defer c.engine.opts.Clock.AfterFunc(lossTimeout, cancel).Stop()
 	}
 	for _, q := range following {
-		cause := ""
-		switch {
-		case q.State == jobstate.Paused:
-			cause = "the query " + q.Name + " is paused: RESUME it"
-		case q.State == jobstate.Failed:
-			cause = "the query " + q.Name + " has failed: " + c.engine.describeQuery(q).Failure
-		case q.spec.Feed != nil && asksSource:
+		cause := c.engine.stoppedBecause(q)
+		if cause == "" && q.spec.Feed != nil && asksSource {
 			cause = c.engine.opts.Captures.FeedStatus(ctx, q.Tenant, q.spec.Feed).Obstacle
 		}
 		if cause == "" {

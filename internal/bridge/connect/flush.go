@@ -103,7 +103,7 @@ func (s *Service) FeedStatus(ctx context.Context, tenant string, d *feed.Declara
 	}
 	status := feed.Status{Asked: p.tasks[0].FlushAsked, Flushed: p.tasks[0].Flushed}
 	if p.positions[0].problem != "" {
-		status.Obstacle = fmt.Sprintf("the connector %q cannot follow its database: see 'polylog connector describe'", c.Name())
+		status.Obstacle = fmt.Sprintf("the connector %q cannot follow its database: see 'polylog connector status'", c.Name())
 	}
 	return status
 }

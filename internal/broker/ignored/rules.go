@@ -92,6 +92,7 @@ var rules = []rule{
 		QueueArgument, "x-delayed-retry-type x-delayed-retry-min x-delayed-retry-max", withoutDelay,
 		"a delay needs a classic or quorum queue, the type all or failed, a minimum, and for each delay a number of milliseconds above 0, not a string",
 	},
+	{QueueArgument, "x-deliver-limit", always, "the argument's name is x-delivery-limit"}, // RabbitMQ's Python client for AMQP 1.0 sends it
 	{QueueArgument, "x-message-deduplication", isTrue, noDeduplication},
 	{QueueArgument, "x-consumer-timeout", ofType("stream"), "a stream's consumers hold no messages"},
 	{QueueArgument, "message-ttl expires max-length max-length-bytes max-age overflow delivery-limit dead-letter-exchange dead-letter-routing-key", always, needsPrefix},

@@ -98,17 +98,17 @@ var applicationCodes = []Entry{
 	{
 		ConnectorFailed, on(Connector), "connectors", Warning, stopped,
 		"A connector has failed, or a task retries an error.",
-		"Remove the cause that 'polylog connector describe' shows, and restart the connector.",
+		"Remove the cause that 'polylog connector status' shows, and restart the connector.",
 	},
 	{
 		ConnectorAtRisk, on(Connector), "connectors", Warning, risk,
 		"A connector has a problem that does not stop it.",
-		"Follow 'polylog connector describe'.",
+		"Follow 'polylog connector status'.",
 	},
 	{
 		MessagesLost, on(Connector), "connectors", Warning, loss,
 		"Records were deleted before a sink read them.",
-		"Lengthen the topic's retention, and follow 'polylog connector describe'.",
+		"Lengthen the topic's retention, and follow 'polylog connector status'.",
 	},
 	{
 		LinkStopped, on(Shovel), "shovels", Warning, stopped,

@@ -67,7 +67,7 @@ func (c *jsonConverter) Encode(_ context.Context, dst []byte, _ string, d data.D
 }
 
 var errEnvelope = errors.New(`with schemas.enable=true, JSON must be an object with just "schema" and "payload": ` +
-	"for plain JSON, set the converter's schemas.enable to false")
+	"for plain JSON, set the converter's schemas.enable to false; for Avro, choose AvroConverter")
 
 func (c *jsonConverter) Decode(_ string, raw []byte, _ record.Headers, arena *data.Arena) (d data.Datum, err error) {
 	if len(raw) == 0 {

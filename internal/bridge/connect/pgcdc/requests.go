@@ -62,7 +62,7 @@ func (c *comparison) grant(t Table, e tracked) tracked {
 func (c *comparison) afterGap(e, old tracked, cause string) tracked {
 	const missed = "changes of %q may have been missed, because %s: "
 	if c.snapshots || old.state == unread || old.state == stale || old.marks&requested != 0 {
-		c.note(missed+"it gets a new snapshot, but deletes in the gap are not recovered", e.name, cause)
+		c.note(missed+"it gets a new snapshot, but deletes in the gap are not recovered, except in captured SQL tables", e.name, cause)
 		return c.restart(e, stale)
 	}
 	c.note(missed+"snapshot.mode allows no snapshot, but polylog connector snapshot takes one", e.name, cause)

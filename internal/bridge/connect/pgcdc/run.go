@@ -275,7 +275,7 @@ func (r *run) markStreamStart(ctx context.Context) error {
 
 // recoverFrom prepares a snapshot of all tables, because the slot lacks changes.
 func (r *run) recoverFrom(cause string) {
-	r.note("changes after %v were missed, because the slot %q %s: all tables get a new snapshot, but deletes in the gap are not recovered", r.at.lsn, r.slot, cause)
+	r.note("changes after %v were missed, because the slot %q %s: all tables get a new snapshot, but deletes in the gap are not recovered, except in captured SQL tables", r.at.lsn, r.slot, cause)
 	r.at.open, r.at.history.landmark = openTransaction{}, landmark{}
 	r.at.readAllAgain()
 }
