@@ -105,7 +105,7 @@ func stoppedSource(w *world) {
 		stop, resume func()
 	}{
 		{`connector "shop" has the state PAUSED`, func() { w.setState("shop", rest.Paused) }, func() { w.setState("shop", rest.Running) }},
-		{query + " has the state PAUSED", func() { w.run("PAUSE " + query) }, func() { w.run("RESUME " + query) }},
+		{query + " is paused: RESUME it", func() { w.run("PAUSE " + query) }, func() { w.run("RESUME " + query) }},
 		{"cannot follow its database", cutOff, func() { allow(true); w.restart() }},
 	} {
 		c.stop()
