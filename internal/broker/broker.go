@@ -12,6 +12,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/keylocks"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/mirrors"
+	"github.com/polylog-mq/polylog/internal/broker/mqttstore"
 	"github.com/polylog-mq/polylog/internal/broker/pubsub"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/broker/redisgroups"
@@ -44,6 +45,8 @@ type Broker struct {
 	RedisGroups *redisgroups.Groups
 	// Items holds Redis strings and DynamoDB items.
 	Items *items.Items
+	// MQTT holds the sessions, wills and retained messages of MQTT clients.
+	MQTT *mqttstore.Store
 	// KeyLocks isolates Redis transactions.
 	KeyLocks *keylocks.Locks
 	// Intents finishes Redis transactions that a failure has interrupted.
@@ -69,6 +72,7 @@ type Broker struct {
 
 	queueHooks    queues.Hooks
 	metadataHooks metadata.Hooks
+	mqttHooks     mqttstore.Hooks
 }
 
 // Open recovers the node's shards, or creates a one-node cluster in an empty store, and opens
@@ -126,6 +130,8 @@ func (b *Broker) openComponents(groups coordinator.Hooks) func(*shard.Shard) []s
 	var ofRedisGroups, ofItems, ofIntents, ofShareGroups, ofJobs func(*shard.Shard) shard.Component
 	b.RedisGroups, ofRedisGroups = redisgroups.New(b.node, redisgroups.Keys{IsRedisStream: IsPlainStream, Expire: b.expireKey})
 	b.Items, ofItems = items.New(b.node)
+	b.MQTT, b.mqttHooks = mqttstore.New(b.node, b.Metadata, b.metadataHooks, b.Items)
+	b.queueHooks.UseEpochs(b.mqttHooks.Epoch)
 	b.Intents, ofIntents = intents.New(b.node, func() uint64 { return b.metadataHooks.Owner(0).Incarnation })
 	b.Jobs, ofJobs = jobs.New(b.node, b.metadataHooks)
 	b.ShareGroups, ofShareGroups = sharegroups.New(sharegroups.Options{

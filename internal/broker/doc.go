@@ -2,6 +2,7 @@
 // following packages, each of which imports only the rows below it:
 //
 //	broker                              the API for protocols
+//	mqttstore                           MQTT sessions, wills and retained messages
 //	coordinator · queues · metadata     groups and transactions · queues · topics, exchanges, users
 //	redisgroups · items · sharegroups   Redis consumer groups · values by name · Kafka share groups
 //	pubsub                              Redis channels

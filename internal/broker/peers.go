@@ -6,6 +6,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker/keylocks"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/mqttstore"
 	"github.com/polylog-mq/polylog/internal/broker/pubsub"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
@@ -20,6 +21,7 @@ func (b *Broker) Connect(l Links, incarnation uint64) {
 	b.metadataHooks.KeepContact()
 	b.PubSub.Connect(l, incarnation)
 	b.KeyLocks.Connect(l, incarnation)
+	b.mqttHooks.Connect(l)
 	b.node.Connect(l, incarnation)
 }
 
@@ -57,6 +59,7 @@ func (b *Broker) Linked(node record.NodeID, session uint64) {
 	b.node.Linked(node, session)
 	b.PubSub.Linked(node, session != 0)
 	b.KeyLocks.Linked(node, session != 0)
+	b.mqttHooks.LinksChanged()
 }
 
 // Stalled reports that the next messages from a node may be late; see shard.Node.Stalled.
@@ -70,6 +73,9 @@ func (b *Broker) Received(from record.NodeID, body []byte) error {
 	}
 	if keylocks.IsPeerMessage(body) {
 		return b.KeyLocks.Received(from, body)
+	}
+	if mqttstore.IsPeerMessage(body) {
+		return b.mqttHooks.Received(from, body)
 	}
 	return b.node.Received(from, body)
 }

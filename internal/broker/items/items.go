@@ -29,6 +29,7 @@ type Items struct {
 	// growing is the number of bytes that the writes in flight will add to the items.
 	growing atomic.Int64
 	mirrors atomicptr.Pointer[Mirrors]
+	watcher watcher
 }
 
 // New returns the items of a node, and the constructor of each shard's
@@ -36,7 +37,9 @@ type Items struct {
 func New(n *shard.Node) (*Items, func(*shard.Shard) shard.Component) {
 	x := &Items{node: n}
 	x.registerQueries()
-	return x, func(*shard.Shard) shard.Component { return &component{state: item.New()} }
+	return x, func(s *shard.Shard) shard.Component {
+		return &component{state: item.New(), shard: s, watcher: &x.watcher}
+	}
 }
 
 // home returns the shard of an item. A table's items share one shard, unless spread is true:
@@ -206,6 +209,9 @@ func (x *Items) CountItems(tenant, table string) (n int, err error) {
 
 // component holds the items of one shard. Only the shard's loop changes the state, under mu.
 type component struct {
+	shard   *shard.Shard
+	watcher *watcher
+
 	mu        sync.RWMutex
 	state     *item.State
 	holdUntil record.LogTime // nothing expires before this time
@@ -237,6 +243,9 @@ func (c *component) Apply(e *replica.Entry, _ shard.Kind, payload []byte, _ int,
 	i, err := c.state.Apply(e.Now, cmd)
 	c.markStale(cmd.Key)
 	c.mu.Unlock()
+	if w := c.watcher; err == nil && w.written != nil && cmd.Table == w.table {
+		w.written(c.shard.ID(), cmd.Key, i)
+	}
 	if local != nil {
 		local.Result, local.Err = i, err
 	}

@@ -97,6 +97,7 @@ type holder struct {
 	lease.Holder
 	d       *dispatcher
 	session *Session
+	epoch   uint64 // of the session's latest consumer
 }
 
 // request is a Get that waits until the dispatcher may deliver, or a Receive that waits

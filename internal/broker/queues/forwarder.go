@@ -234,6 +234,9 @@ func (f *forwarder) attach(c *Consumer) {
 	body = codec.AppendBool(codec.AppendBool(body, spec.Exclusive), spec.NoAck)
 	body = codec.AppendVarint(codec.AppendVarint(body, spec.Priority), f.creditOf(c))
 	body = appendLease(body, c.latest)
+	if c.epoch != 0 {
+		body = codec.AppendUvarint(body, c.epoch)
+	}
 	if c.strict() && !f.sendingClock {
 		f.echoed = f.q.clock.Mono()
 		f.sendClock()

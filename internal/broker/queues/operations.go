@@ -19,6 +19,9 @@ import (
 // ErrExclusive, ErrNotLeader or ErrClosed if it fails.
 func (q *Queue) Consume(spec *ConsumerSpec, done func(*Consumer, error)) {
 	f, c := &q.owner.forwarder, &Consumer{queue: q, spec: *spec, credit: max(int64(spec.Credit), -1)}
+	if epochOf := q.owner.all.epochOf; spec.Exclusive && epochOf != nil {
+		c.epoch = epochOf(q.Topic())
+	}
 	if !q.owner.shard.Shared() {
 		q.consume(c, func(err error) {
 			if err != nil {

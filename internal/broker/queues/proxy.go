@@ -397,6 +397,9 @@ func (p *proxy) consume(q *Queue, number uint64, r *codec.Reader) {
 		return
 	}
 	x.c = &Consumer{queue: q, spec: spec, credit: x.nextGrant(), latest: readLease(r)}
+	if r.Len() > 0 {
+		x.c.epoch = r.Uvarint(math.MaxUint64)
+	}
 	p.consumers[number] = x
 	q.consume(x.c, func(err error) {
 		if err != nil {

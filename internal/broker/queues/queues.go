@@ -11,6 +11,9 @@ import (
 
 // Queues are the queues of a node. All methods may be called from any goroutine.
 type Queues struct {
+	// epochOf is set by Hooks.UseEpochs.
+	epochOf func(*shard.Topic) uint64
+
 	node        *shard.Node
 	definitions Definitions
 	sns         SNS

@@ -138,6 +138,7 @@ type ConsumerSpec struct {
 type Consumer struct {
 	queue *Queue
 	spec  ConsumerSpec
+	epoch uint64 // see epochs.go
 
 	// Only the shard's loop uses the remaining fields.
 
@@ -167,6 +168,7 @@ func (q *Queue) consume(c *Consumer, done func(error)) {
 		if c.cancelled || c.dispatcher != nil { // cancelled, or attached twice, while this was posted
 			return
 		}
+		d.displaceBefore(c.epoch)
 		h := d.holder(spec.Session)
 		c.lease = lease.Consumer{
 			Holder: &h.Holder, Exclusive: spec.Exclusive, NoAck: spec.NoAck, Priority: spec.Priority, User: c,
@@ -175,7 +177,7 @@ func (q *Queue) consume(c *Consumer, done func(error)) {
 			done(ErrExclusive)
 			return
 		}
-		c.dispatcher = d
+		c.dispatcher, h.epoch = d, c.epoch
 		done(nil)
 		d.workNow()
 		if c.creditDrain != nil {

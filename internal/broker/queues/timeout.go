@@ -91,8 +91,16 @@ func (d *dispatcher) endOverdue(timeout time.Duration) {
 	}
 }
 
-// timeOut releases a session's leases and notifies its consumers.
+// timeOut expels a session that has held a lease for too long, and notifies it.
 func (d *dispatcher) timeOut(h *holder, number uint64) {
+	d.expel(h, number, ErrConsumerTimeout)
+	if fn := atomicptr.Load(&h.session.timedOut); fn != nil {
+		(*fn)(d.queue)
+	}
+}
+
+// expel releases a session's leases and cancels its consumers.
+func (d *dispatcher) expel(h *holder, number uint64, reason error) {
 	var consumers []*Consumer
 	for _, lc := range d.Consumers() {
 		if lc.Holder == &h.Holder {
@@ -106,11 +114,8 @@ func (d *dispatcher) timeOut(h *holder, number uint64) {
 	for _, c := range consumers {
 		d.q.forwarder.unregister(c)
 		if c.spec.Cancelled != nil {
-			c.spec.Cancelled(ErrConsumerTimeout)
+			c.spec.Cancelled(reason)
 		}
-	}
-	if fn := atomicptr.Load(&h.session.timedOut); fn != nil {
-		(*fn)(d.queue)
 	}
 }
 

@@ -75,6 +75,7 @@ const (
 	queryCount
 	QueryOpenTransactions
 	QueryIntents
+	QueryMQTT
 	numQueryKinds
 )
 

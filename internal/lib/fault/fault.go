@@ -375,6 +375,8 @@ const (
 	AckPastGap
 	// DurableInFlight lets frames record as durable what is still being written (store/wal).
 	DurableInFlight
+	// TakeoverDropsWill forgets the will of an MQTT connection whose node does not answer.
+	TakeoverDropsWill
 	end
 
 	// The simulator does not speak Kafka's protocol, so their packages' tests plant the following bugs.
@@ -431,6 +433,7 @@ var names = [...]string{
 	"unsearched-means-absent", "evicted-means-acknowledged",
 	"step-applied-twice", "step-after-fence", "intent-cleared-early", "late-removal-unbounded",
 	"ack-past-gap", "durable-in-flight",
+	"takeover-drops-will",
 	FollowerOutOfRange: "follower-out-of-range", RedirectToLagging: "redirect-to-lagging",
 }
 

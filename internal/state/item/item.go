@@ -163,6 +163,16 @@ func (s *State) Size(tenant, name string) (count, bytes int) {
 	return len(s.tables[t]), s.sizes[t]
 }
 
+// Count returns how many items the tables of a name have in all tenants.
+func (s *State) Count(name string) (n int) {
+	for t, entries := range s.tables {
+		if t.name == name {
+			n += len(entries)
+		}
+	}
+	return n
+}
+
 // SizeOf returns about how many bytes of memory an item without members takes.
 func SizeOf(k Key, value []byte) int64 {
 	return int64(Overhead + len(k.Tenant) + len(k.Table) + len(k.Name) + len(value))
@@ -198,6 +208,8 @@ type Put struct {
 	KeepMembers bool
 	// Overwrite, unless it is nil, is the condition in place of Was. It excludes Mirror and KeepMembers.
 	Overwrite *Overwrite
+	// Unconditional ignores Was. It excludes the three fields above, and needs feature level 4.
+	Unconditional bool
 }
 
 // Overwrite lets a Put apply to a client's string whatever its value is, so that the Put cannot starve on a busy
@@ -217,6 +229,8 @@ func (c *Put) AppendTo(dst []byte) []byte {
 	switch {
 	case c.Overwrite != nil:
 		dst = codec.AppendBool(codec.AppendVarint(append(dst, kindOverwrite), int64(c.Overwrite.Ends)), c.Overwrite.KeepValue)
+	case c.Unconditional:
+		dst = append(dst, kindUnconditional)
 	case c.KeepMembers:
 		dst = codec.AppendUvarint(append(dst, kindKeep), c.Mirror)
 	case c.Mirror == 0:
@@ -241,6 +255,8 @@ const (
 	kindEndHold   = 7
 	kindAddition  = 8
 	kindOverwrite = 9
+
+	kindUnconditional = 10
 )
 
 // DecodePut decodes a command written by AppendTo. It does not retain b.
@@ -249,6 +265,8 @@ func DecodePut(b []byte) (*Put, error) {
 	c := new(Put)
 	switch kind := r.Byte(); kind {
 	case kindPut:
+	case kindUnconditional:
+		c.Unconditional = true
 	case kindCopy:
 		c.Mirror = readMirror(&r)
 	case kindKeep:
@@ -295,7 +313,7 @@ func (s *State) Apply(now record.LogTime, c *Put) (*Item, error) {
 		was = e.Version
 	}
 	switch {
-	case was != c.Was:
+	case was != c.Was && !c.Unconditional:
 		return nil, ErrChanged
 	case c.Delete:
 		s.remove(e)
@@ -349,7 +367,7 @@ func (s *State) add(e *entry) {
 		e.key = old.key // share the name's memory with the ordered set
 		s.uncount(old)
 	} else {
-		s.orders[t] = btree.With(s.orders[t], positionOf(e.key.Name))
+		s.orders[t] = btree.With(s.orders[t], e.key.position())
 	}
 	s.tables[t][e.key.Name] = e
 	s.sizes[t] += len(e.Value)
@@ -369,7 +387,7 @@ func (s *State) remove(e *entry) {
 	s.dropMembers(e.key)
 	s.uncount(e)
 	t := e.key.table()
-	s.orders[t] = btree.Without(s.orders[t], positionOf(e.key.Name))
+	s.orders[t] = btree.Without(s.orders[t], e.key.position())
 	if delete(s.tables[t], e.key.Name); len(s.tables[t]) == 0 {
 		delete(s.tables, t)
 		delete(s.sizes, t)

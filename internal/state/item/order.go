@@ -2,6 +2,7 @@ package item
 
 import (
 	"cmp"
+	"strings"
 
 	"github.com/polylog-mq/polylog/internal/lib/immutable/btree"
 )
@@ -14,6 +15,16 @@ const HashBits = 62
 type Position struct {
 	Hash uint64
 	Name string
+}
+
+// SortedPrefix starts the names of the tables that are ordered by name alone: their positions have the hash 0.
+const SortedPrefix = "sorted "
+
+func (k Key) position() Position {
+	if strings.HasPrefix(k.Table, SortedPrefix) {
+		return Position{Name: k.Name}
+	}
+	return positionOf(k.Name)
 }
 
 func positionOf(name string) Position {

@@ -48,6 +48,8 @@ const (
 	ExactTables
 	// AMQP10 means that clients may use AMQP 1.0, so consumers can drain their credit and annotate records.
 	AMQP10
+	// MQTT means that clients may use MQTT, so items hold sessions and retained messages, and consumers have epochs.
+	MQTT
 	capabilities
 )
 
@@ -67,6 +69,7 @@ var levels = [capabilities]uint32{
 	UnchangedDeletion:    4,
 	ExactTables:          4,
 	AMQP10:               4,
+	MQTT:                 4,
 }
 
 // Level returns the feature level that brings the capability.

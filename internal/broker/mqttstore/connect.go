@@ -1,0 +1,126 @@
+package mqttstore
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/state/access"
+	"github.com/polylog-mq/polylog/internal/state/item"
+	"github.com/polylog-mq/polylog/internal/state/member"
+)
+
+// Claim is a connection's request for a session. It must not be modified after Connect.
+type Claim struct {
+	Tenant, ClientID string
+	Who              access.Principal
+	CleanStart       bool
+	// Expiry is how long the session outlasts the connection.
+	Expiry time.Duration
+	// Will may be nil.
+	Will *Will
+	// Authorize is asked before anything is taken over: for Consume on each queue that would be resumed, and for
+	// Delete on each that would be deleted, now or with the connection. It must not block.
+	Authorize func(a access.Action, queue string) error
+	// Evict tells the connection to release its consumers and exclusive queues, and then to call End. It is called at
+	// most once, after Connect's callback has returned, with ErrTakenOver or ErrDeleted. It must not block.
+	Evict func(reason error)
+}
+
+// authorize checks the claim's rights on the session's queues.
+func (c *Claim) authorize(q sessionQueues) (err error) {
+	for _, t := range q.obsolete {
+		err = cmp.Or(err, c.Authorize(access.Delete, t.Name))
+	}
+	for _, t := range q.kept {
+		if err = cmp.Or(err, c.Authorize(access.Consume, t.Name)); err == nil && c.Expiry == 0 {
+			err = c.Authorize(access.Delete, t.Name)
+		}
+	}
+	return err
+}
+
+// Connect makes a connection the owner of its session. When it succeeds, the former connection's will is published
+// or cancelled, the queues that are not resumed are deleted, and this node's metadata is current. An exclusive
+// consumer that this node then starts on a session's queue displaces that of a former owner, which is cancelled
+// with queues.ErrExclusive.
+//
+// Errors: those of c.Authorize and Items.PutItem, ErrSessionTooLarge, ErrUnknownTenant, ErrBusy if the session stays
+// contended, and the error that keeps the former will from being published.
+func (x *Store) Connect(client shard.Client, c *Claim, done func(*Session, error)) {
+	next := entry{connected: true, expiry: c.Expiry, who: c.Who, will: c.Will}
+	if c.Will != nil {
+		next.login = fingerprint(x.meta.UserSnapshot().User(c.Who.Name))
+	}
+	if len(c.ClientID) > item.MaxNameLen || len(next.encode()) > MaxBytes {
+		done(nil, ErrSessionTooLarge)
+		return
+	}
+	t := x.newTakeover(client, sessionKey(c.Tenant, c.ClientID), func(err error) { done(nil, err) })
+	t.discard = c.CleanStart
+	t.check = func(f *found) error { return c.authorize(f.queues) }
+	t.proceed = func(s *Session) {
+		s.connect(client, next, func(err error) {
+			switch {
+			case err == nil:
+				done(s, nil)
+				s.evictWith(c.Evict)
+				return
+			case s.mayOwn:
+				s.release(firstRetry, func(error) {})
+			default:
+				s.forget()
+			}
+			t.retryIfOvertaken(err)
+		})
+	}
+	t.attempt()
+}
+
+// connect replaces the former connection's entry with next. After an error s.entry is still the former one.
+func (s *Session) connect(client shard.Client, next entry, done func(error)) {
+	x, former := s.store, &s.entry
+	if s.Present = len(s.queues.kept) > 0 || !former.expired(x.now()) && !former.hadQueues; s.Present {
+		s.State = former.state
+	}
+	next.owner, next.since, next.state = s.id, x.now(), s.State
+	put := x.items.PutItem
+	switch size := len(next.encode()); {
+	case size > MaxBytes:
+		done(ErrSessionTooLarge)
+		return
+	case size <= smallSession && (s.version != 0 || s.Present || next.expiry == 0):
+		put = x.items.ForceItem // no further item outlasts the connection, and consumers are what ends an alarm
+	}
+	register := then(done, func() {
+		s.entry, s.epoch, s.queues = next, s.version, sessionQueues{}
+		x.mu.Lock()
+		if other := x.connected[s.key]; other == nil || other.id.Number < s.id.Number {
+			x.connected[s.key] = s
+		}
+		x.mu.Unlock()
+		done(nil)
+	})
+	s.clean(client, then(done, func() {
+		s.write(client, next, put, then(done, func() { x.setExpiries(client, s.queues.kept, next.expiry, register) }))
+	}))
+}
+
+// DeleteSession closes a session's connection, publishes its will, and deletes it with its queues. Errors:
+// ErrUnknownSession, and those of Connect, after which the deletion may still follow.
+func (x *Store) DeleteSession(client shard.Client, tenant, clientID string, done func(error)) {
+	if !x.node.Has(member.MQTT) {
+		done(ErrUnknownSession)
+		return
+	}
+	t, existed := x.newTakeover(client, sessionKey(tenant, clientID), done), false
+	t.discard, t.byOperator = true, true
+	t.check = func(f *found) error {
+		if existed = existed || f.version != 0 || len(f.queues.obsolete) > 0; !existed {
+			return ErrUnknownSession
+		}
+		return nil
+	}
+	t.proceed = func(s *Session) { s.release(firstRetry, t.retryIfOvertaken) }
+	t.attempt()
+}

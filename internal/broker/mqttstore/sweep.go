@@ -1,0 +1,136 @@
+package mqttstore
+
+import (
+	"cmp"
+	"errors"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/item"
+	"github.com/polylog-mq/polylog/internal/state/member"
+)
+
+// sweep finds the delayed wills and the orphaned sessions in the shards that this node leads. It reads all sessions
+// of a shard only when it begins to lead, or when a node's incarnation has changed. Otherwise it follows the writes.
+type sweep struct {
+	running atomic.Bool // sessions are being cleaned
+
+	mu   sync.Mutex
+	live incarnations
+	led  map[record.ShardID]*ledShard
+}
+
+type ledShard struct {
+	term record.Term
+	// waiting holds the sessions that are orphaned, or whose will waits for its delay.
+	waiting map[item.Key]*entry
+}
+
+// errNotDue ends the sweep's takeover of a session that has changed meanwhile.
+var errNotDue = errors.New("the session needs no cleaning")
+
+// written is called on a shard's loop for each write of a session.
+func (w *sweep) written(id record.ShardID, k item.Key, i *item.Item) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if l := w.led[id]; l != nil {
+		l.note(k, i, w.live)
+	}
+}
+
+func (l *ledShard) note(k item.Key, i *item.Item, live incarnations) {
+	if e, err := decodeEntry(i); err == nil && (live.ended(e.owner) || !e.owned() && e.will != nil) {
+		l.waiting[k] = &e
+	} else {
+		delete(l.waiting, k)
+	}
+}
+
+func (w *sweep) waitingWills() (n int) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, l := range w.led {
+		for _, e := range l.waiting {
+			if e.will != nil {
+				n++
+			}
+		}
+	}
+	return n
+}
+
+func (x *Store) scheduleSweep() {
+	x.node.Clock.AfterFunc(sweepInterval, func() {
+		if !x.node.Closed() {
+			x.definitions.Post(x.runSweep)
+		}
+	})
+}
+
+// runSweep runs on the metadata group's loop. It cleans nothing while the cluster is paused after a restore.
+func (x *Store) runSweep() {
+	defer x.scheduleSweep()
+	if !x.node.Has(member.MQTT) {
+		return
+	}
+	live := x.incarnations()
+	x.followLeadership(live)
+	x.verifyOwners(live)
+	if !x.definitions.HoldsExpiry() && !x.sweep.running.Swap(true) {
+		inBatches(x.sweep.due(x.now()), x.sweepSession, func(error) { x.sweep.running.Store(false) })
+	}
+}
+
+// followLeadership updates sweep.live and sweep.led.
+func (x *Store) followLeadership(live incarnations) {
+	w := &x.sweep
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if !maps.Equal(live, w.live) {
+		w.live = live
+		clear(w.led)
+		x.unverified.Store(true)
+	}
+	for _, id := range x.node.Shards() {
+		if s := x.node.Shard(id); !s.Leads() {
+			delete(w.led, id)
+		} else if l := w.led[id]; l == nil || l.term != s.Term() {
+			l = &ledShard{term: s.Term(), waiting: map[item.Key]*entry{}}
+			for k, i := range x.items.LocalItems(id, sessionTable) {
+				l.note(k, i, live)
+			}
+			w.led[id] = l
+		}
+	}
+}
+
+// due returns the sessions to clean, in a deterministic order.
+func (w *sweep) due(now int64) (keys []item.Key) {
+	w.mu.Lock()
+	for _, l := range w.led {
+		for k, e := range l.waiting {
+			if e.owned() || e.willDue(now) {
+				keys = append(keys, k)
+			}
+		}
+	}
+	w.mu.Unlock()
+	slices.SortFunc(keys, func(a, b item.Key) int { return cmp.Or(cmp.Compare(a.Tenant, b.Tenant), cmp.Compare(a.Name, b.Name)) })
+	return keys
+}
+
+func (x *Store) sweepSession(k item.Key, done func(error)) {
+	t := x.newTakeover(shard.NoClient, k, done)
+	t.check = func(f *found) error {
+		if f.orphaned || !f.owned() && f.willDue(x.now()) {
+			return nil
+		}
+		return errNotDue
+	}
+	t.proceed = func(s *Session) { s.release(firstRetry, done) }
+	t.attempt()
+}
