@@ -17,6 +17,9 @@ func (w *world) makeActors() {
 		w.makeConnectClient().begin()
 	case w.o.Accounting:
 		w.makeAccountingActors()
+	case w.o.MQTT:
+		w.makeQueueActors()
+		w.startDevices(3 * time.Second)
 	case w.o.MultiOnly:
 		w.makeQueueActors()
 		w.makeMultiClients().begin()

@@ -36,7 +36,7 @@ func (n *node) silent(since time.Duration) bool {
 		return x != nil && (x.forgotten > since || x.session == 0 && n.w.clock.Mono()-x.lost >= proxyTimeout)
 	}
 	for _, o := range n.w.nodes {
-		if lapsed(o, n) || n.w.o.Multi && lapsed(n, o) {
+		if lapsed(o, n) || n.w.o.twoWayLinks() && lapsed(n, o) {
 			return true
 		}
 	}
@@ -57,7 +57,7 @@ func (p *process) connect(to record.NodeID) *connection {
 		w.after(upTo(w.net, w.o.NetDelay), x.dial)
 	}
 	if x.dialer = p.n; x.session != 0 && x.ends[0] != p { // the session of a previous process
-		if x.session = 0; w.o.Multi {
+		if x.session = 0; w.o.twoWayLinks() {
 			x.ends[1].tellLinked(x.from, 0)
 		}
 		w.after(upTo(w.net, w.o.NetDelay), x.dial)
@@ -131,12 +131,15 @@ func (x *connection) broken() bool {
 	return x.w.cut[[2]record.NodeID{x.from, x.to}] || x.ends[0].over() || x.ends[1].over()
 }
 
+// twoWayLinks reports whether the run has key locks or MQTT sessions, which rely on more of the real transport.
+func (o Options) twoWayLinks() bool { return o.Multi || o.MQTT }
+
 // tell notifies the sending node of a new session. A session of 0 means that the previous
-// session has ended. Key locks rely on more of the real transport, so with Options.Multi both nodes are
+// session has ended. With Options.twoWayLinks both nodes are
 // notified, and see a link only while both of its connections exist.
 func (x *connection) tell(session uint64) {
 	x.w.disturb(0)
-	if x.w.o.Multi {
+	if x.w.o.twoWayLinks() {
 		back := x.w.connections[[2]record.NodeID{x.to, x.from}]
 		if session == 0 || back == nil || back.session == 0 || back.ends != [2]*process{x.ends[1], x.ends[0]} {
 			x.ends[1].tellLinked(x.from, 0)

@@ -37,6 +37,7 @@ type Coverage struct {
 	Aged                             int // records removed for their age
 	Removals                         int // entries of removal histories that were checked
 	Untrashed                        int // rounds in which a topic and a queue came back from the trash
+	DeviceConnections, Wills         int // of MQTT devices
 	KeptIfEmpty, DeletedIfEmpty      int // races that a publish, and that a conditional deletion has won
 	Compacted                        int // offsets that readers found compacted away
 	Settled                          int // bytes of settled messages dropped by rewrites
@@ -146,6 +147,8 @@ func (c *Coverage) counters() []counter {
 		{"aged out", &c.Aged, 20, 20},
 		{"removals checked", &c.Removals, 0, 0},
 		{"rounds through the trash", &c.Untrashed, 0, 0},
+		{"MQTT connections", &c.DeviceConnections, 0, 0},
+		{"wills", &c.Wills, 0, 0},
 		{"queues kept by a late message", &c.KeptIfEmpty, 0, 0},
 		{"queues deleted as empty", &c.DeletedIfEmpty, 0, 0},
 		{"compacted away", &c.Compacted, 500, 500},
@@ -242,7 +245,9 @@ func (c Coverage) Short(o Options) string {
 		return "no record of a connector was checked"
 	case o.MultiOnly && c.Multis == 0:
 		return "no Redis transaction was checked"
-	case !o.SQL && !o.Mirror && !o.Connect && !o.MultiOnly && c.Acked < int(o.Safety.Minutes()*minAckedPerMinute):
+	case o.MQTT && c.Wills == 0:
+		return "no will was published"
+	case !o.SQL && !o.MQTT && !o.Mirror && !o.Connect && !o.MultiOnly && c.Acked < int(o.Safety.Minutes()*minAckedPerMinute):
 		return fmt.Sprintf("only %d records were acknowledged", c.Acked)
 	case o.Accounting && c.Removals == 0:
 		return "no removal was checked"

@@ -28,6 +28,7 @@ var Focuses = []Focus{
 		Options.OnlyAccounting, func(o Options) bool { return o.Accounting },
 	},
 	{"multi", "run only clients of Redis transactions, under frequent faults", Options.OnlyMulti, func(o Options) bool { return o.MultiOnly }},
+	{"mqtt", "run only MQTT devices that move between nodes", Options.OnlyMQTT, func(o Options) bool { return o.MQTT }},
 }
 
 // focusFlag returns the flag that selects the run's focus, with a leading space, or "".

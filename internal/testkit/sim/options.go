@@ -60,6 +60,7 @@ type Options struct {
 	SortedSets      bool          // clients of a sorted set
 	Multi           bool          // clients of Redis transactions
 	MultiOnly       bool          // see OnlyMulti
+	MQTT            bool          // see OnlyMQTT
 	Trash           bool          // a client of the trash
 	IfEmpty         bool          // a client whose publishes race with conditional deletions
 	Schemas         bool          // a client of the schema registry

@@ -56,6 +56,8 @@ var scenarios = []scenario{
 	{"trash-on-full-disk", func(o *Options) { o.Queues, o.Safety = 0, 20*time.Second }, (*world).fillDiskWithTrash},
 	{"redis-transactions", busyTransactions(3), (*world).interruptTransactions},
 	{"single-redis-transactions", busyTransactions(1), (*world).interruptTransactions},
+	{"mqtt-takeover", withDevices, (*world).cutOffDevices},
+	{"mqtt-resume", withDevices, (*world).killUnderDevices},
 	{"schema-ids", withoutQueues, (*world).registerSchemas},
 	{"sns", func(o *Options) { o.Queues, o.Shards, o.Safety = 0, 3, 40*time.Second }, (*world).notifyOverPowerCuts},
 	{"legacy-query", func(o *Options) { o.Queues, o.Jobs, o.Safety = 0, true, 25*time.Second }, (*world).continueLegacyQuery},

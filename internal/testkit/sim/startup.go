@@ -208,6 +208,9 @@ func (p *process) serve() {
 	if p.n.w.o.Multi {
 		p.startRedis()
 	}
+	if p.n.w.o.MQTT {
+		p.broker.MQTT.PublishWillsWith(p.publishWill)
+	}
 	p.n.listened = true
 }
 

@@ -44,6 +44,7 @@ type world struct {
 	mirror    *mirrorClient // nil without a mirror
 	tiering   *tiering      // nil without object storage
 	multi     *multiClients // nil without Redis transactions
+	devices   []*device
 	// connect is nil without connectors.
 	connect *connectClient
 	// guests are other clusters that share this world's clock and bucket.
