@@ -37,11 +37,12 @@ func InternalHeader(name []byte) bool {
 	return false
 }
 
-// Headers for AMQP 1.0. Clients may use the same names for data of their own, so these are internal
+// Headers for AMQP 1.0 and MQTT. Clients may use the same names for data of their own, so these are internal
 // only if their value starts with Marker.
 const (
 	HeaderAMQPSections    = "amqp.sections"
 	HeaderAMQPAnnotations = "amqp.annotations"
+	HeaderMQTTPublish     = "mqtt.publish"
 
 	// Marker cannot start a UTF-8 text. Its last byte is the version of the value's format.
 	Marker = "\xffPL\x01"
@@ -49,7 +50,8 @@ const (
 
 // HiddenHeader reports whether a header is internal, by its name alone or with its Marker.
 func HiddenHeader(name, value []byte) bool {
-	if string(name) == HeaderAMQPSections || string(name) == HeaderAMQPAnnotations {
+	switch string(name) {
+	case HeaderAMQPSections, HeaderAMQPAnnotations, HeaderMQTTPublish:
 		return bytes.HasPrefix(value, []byte(Marker))
 	}
 	return InternalHeader(name)

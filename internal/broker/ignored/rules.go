@@ -28,6 +28,7 @@ const (
 	TopicSetting  Scope = "Kafka topic setting"
 	// AWSAttribute is an attribute of an SQS queue, an SNS topic or subscription, or a Kinesis stream.
 	AWSAttribute Scope = "SQS, SNS or Kinesis attribute"
+	MQTTPublish  Scope = "flag of an MQTT 3 publish"
 )
 
 // Facts decide whether a setting has an effect.
@@ -107,6 +108,8 @@ var rules = []rule{
 	{ConsumerArgument, "x-consumer-timeout", always, "the timeout is set for the queue"},
 	{ConsumerArgument, "no-local", isTrue, "a consumer also receives its own connection's messages"},
 	{ConsumerArgument, "exclusive", ofType("stream"), "a stream admits further consumers"},
+
+	{MQTTPublish, "qos-2", always, "the message is handled with QoS 1, so a reconnection can repeat it"},
 
 	{PolicyKey, "target-group-size initial-cluster-size ha-params", aboveReplicas, fixedReplicas},
 	{PolicyKey, "ha-mode", singleNode, fixedReplicas},

@@ -43,6 +43,9 @@ type Channel struct {
 	// ch.limit is the channel-wide prefetch count, 0 for unlimited; ch.counted is the number of
 	// deliveries that count against that limit.
 	limit, counted int
+	paused         bool // see Pause
+	// accepted are the deliveries that were accepted as they were sent, and that the broker was not told about yet.
+	accepted []queues.LeaseID
 	// ch.held lists, in order, the deliveries that the client may not get yet (held.go).
 	// ch.parked lists the consumers that got no credit because of ch.limit.
 	held       []heldDelivery

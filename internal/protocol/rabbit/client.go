@@ -87,6 +87,8 @@ type transport struct {
 	connName func() string
 	// disconnect ends the connection of a client that stalls. Any goroutine may call it.
 	disconnect func()
+	// drain is conn.Drain.
+	drain func()
 	// aborted is closed when the connection is given up.
 	aborted <-chan struct{}
 }
@@ -133,7 +135,7 @@ func (s *Client) Heartbeats(interval time.Duration, frame []byte, silence time.D
 
 // feed passes a burst to the protocol; see Protocol.Feed.
 func (s *Client) feed(b []byte) (n, need int, err error) {
-	s.time = s.server.opts.Clock.Now().UnixMilli()
+	s.time = s.Now()
 	n, need, err = s.protocol.Feed(b)
 	s.drained = n == len(b)
 	return n, need, err
@@ -184,6 +186,9 @@ func (s *Client) ForceClose(why string) {
 	}
 }
 
+// Drain is ForceClose after the input that is already in transit. Any goroutine may call it.
+func (s *Client) Drain() { s.drain() }
+
 // releaseChannels releases all channels' broker resources.
 func (s *Client) releaseChannels() {
 	for ch := range s.channels {
@@ -201,6 +206,9 @@ func (s *Client) end() {
 	}
 	s.streamer.end()
 	s.deleteExclusiveQueues()
+	if p, ok := s.protocol.(Finisher); ok {
+		p.Finish()
+	}
 	if s.counted {
 		s.server.stats.Disconnect(s.statsOwner())
 	}
@@ -223,6 +231,17 @@ func (s *Client) exclusive() *queues.Session {
 	}
 	return s.owner
 }
+
+// SetClientID sets the value of {client_id} in topic permissions. It is allowed until a channel is opened.
+func (s *Client) SetClientID(id string) { s.principal.ClientID = access.NewClientID(id) }
+
+// AllowsQueue checks that the client may perform action a on a queue. Any goroutine may call it.
+func (s *Client) AllowsQueue(a access.Action, name string) error {
+	return s.allows(a, access.Topic, name)
+}
+
+// Now returns the time in ms since the Unix epoch. Any goroutine may call it.
+func (s *Client) Now() int64 { return s.server.opts.Clock.Now().UnixMilli() }
 
 // allowsKey checks topic permissions for a routing key. The caller has already checked
 // action a on the exchange.

@@ -45,7 +45,7 @@ func (l *Listener) newConn(nc net.Conn) *conn {
 		c.client.run.Watch(s.poller, c.socket, c.handlePolled)
 	}
 	c.client.awaitAccepting = func() bool { return c.pause() == nil && c.client.phase == Running }
-	c.resume = func() { signal(c.wakeReader) }
+	c.resume, c.client.drain = func() { signal(c.wakeReader) }, c.Drain
 	c.client.Speak(l.speak(c.client))
 	return c
 }
@@ -172,7 +172,7 @@ func (c *conn) Drain() {
 // sendShutdown tells the client that the server shuts down.
 func (c *conn) sendShutdown() {
 	c.shutdownBy = time.Time{}
-	c.client.ForceClose("broker forced connection closure with reason 'shutdown'")
+	c.client.ForceClose(ShutdownReason)
 }
 
 // readAtShutdown reads remaining input during shutdown, and closes the connection once the

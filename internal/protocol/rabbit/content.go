@@ -67,6 +67,12 @@ func (ch *Channel) CheckRoute() error {
 	return err
 }
 
+// Routable reports whether a message without headers would reach a queue. It checks no permission.
+func (s *Client) Routable(exchange, key []byte) bool {
+	routes, err := s.routerOf().Route(exchange, key, nil)
+	return err == nil && len(routes.Queues) > 0
+}
+
 // MaxMessage returns the size limit of a message, in bytes.
 func (s *Client) MaxMessage() int64 { return s.server.opts.MaxMessage }
 
@@ -158,7 +164,7 @@ func (ch *Channel) Publish(m *message.Message) error {
 		ch.Discard()
 		return err
 	}
-	ch.content.Sections = m.Sections
+	ch.content.Sections, ch.content.MQTT = m.Sections, m.MQTT
 	return ch.End(m.Body)
 }
 
@@ -166,7 +172,7 @@ func (ch *Channel) Publish(m *message.Message) error {
 func (ch *Channel) Discard() {
 	c := &ch.content
 	ch.releaseMessage(0)
-	if c.Body, c.Sections = nil, nil; c.body != nil {
+	if c.Body, c.Sections, c.MQTT = nil, nil, nil; c.body != nil {
 		ch.recycleBody()
 	}
 	if cap(c.Properties) > maxKeptProperties {

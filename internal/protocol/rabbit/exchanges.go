@@ -116,14 +116,18 @@ func (s *Client) Bindings(x *metadata.Binding) (found []metadata.Binding, err er
 	if err := s.CheckBinding(x); err != nil {
 		return nil, err
 	}
-	var all iter.Seq[metadata.Binding]
-	s.await(func(done func()) {
-		s.Broker().Metadata.BindingsTo(s.tenant, x.Destination, x.ToExchange, func(seq iter.Seq[metadata.Binding]) { all = seq; done() })
-	})
-	for b := range all {
+	for b := range s.BindingsTo(x.Destination, x.ToExchange) {
 		if b.Source == x.Source && b.Key == x.Key {
 			found = append(found, b)
 		}
 	}
 	return found, nil
+}
+
+// BindingsTo returns the bindings of a queue or exchange. It checks no permission.
+func (s *Client) BindingsTo(destination string, toExchange bool) (all iter.Seq[metadata.Binding]) {
+	s.await(func(done func()) {
+		s.Broker().Metadata.BindingsTo(s.tenant, destination, toExchange, func(seq iter.Seq[metadata.Binding]) { all = seq; done() })
+	})
+	return all
 }

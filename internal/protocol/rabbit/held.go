@@ -5,7 +5,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/rabbit/message"
 )
 
-// heldDelivery is a delivery that waits for a prefetch limit, link credit or a session window.
+// heldDelivery is a delivery that waits for a pause, a prefetch limit, link credit or a session window.
 type heldDelivery struct {
 	consumer *Subscription
 	lease    queues.LeaseID
@@ -43,6 +43,7 @@ func (ch *Channel) unholdLocked(h *heldDelivery) {
 // remains, it queues the parked consumers for credit.
 func (ch *Channel) releaseHeldLocked() {
 	ch.sendHeldLocked()
+	ch.flushAcceptedLocked()
 	if ch.fullLocked() {
 		return
 	}
@@ -65,8 +66,10 @@ func (ch *Channel) sendHeldLocked() {
 			continue
 		}
 		ch.unholdLocked(h)
-		ch.counted++
-		tag := ch.unacked.add(delivery{lease: h.lease, consumer: h.consumer, live: true})
+		if !h.consumer.noAck {
+			ch.counted++
+		}
+		tag := ch.unacked.add(delivery{lease: h.lease, consumer: h.consumer, live: !h.consumer.noAck})
 		ch.out.append(func(b []byte) []byte { return h.consumer.sendLocked(b, &h.message, tag) })
 	}
 	if len(kept) == 0 {

@@ -56,8 +56,7 @@ type link struct {
 	stalled bool // Protocol.Ready has returned false
 	// round counts the calls of SetCredit. In this round's drain, emptied parts had no more messages.
 	round, emptied int
-	requeueDue     bool             // requeueHeld is scheduled
-	accepted       []queues.LeaseID // presettled deliveries that the broker was not told about yet
+	requeueDue     bool // requeueHeld is scheduled
 }
 
 // drains reports whether a drain is in progress. l may be nil.
@@ -116,7 +115,7 @@ func (c *Subscription) resumeLocked() {
 			}
 			return b
 		})
-		c.acceptPresettledLocked()
+		ch.flushAcceptedLocked()
 	}
 	c.requestCreditLocked()
 }
@@ -149,17 +148,9 @@ func (c *Subscription) transferLocked(b []byte, d *message.Delivery, lease queue
 	l.state.Count++
 	l.state.Credit--
 	if l.Presettled && c.queue != nil && c.stream == nil {
-		l.accepted = append(l.accepted, lease)
+		c.ch.accepted = append(c.ch.accepted, lease)
 	}
 	return c.sendLocked(b, d, c.ch.unacked.add(delivery{lease: lease, live: c.Settles()}))
-}
-
-// acceptPresettledLocked settles the presettled deliveries that the outbox has taken.
-func (c *Subscription) acceptPresettledLocked() {
-	if l := c.link; l != nil && len(l.accepted) > 0 {
-		c.ch.Broker().Queues.Settle(c.ch.leases, queues.Accept, l.accepted, nil)
-		l.accepted = l.accepted[:0]
-	}
 }
 
 // scheduleRequeueLocked gives the client maxHoldTime to take a held delivery.

@@ -4,7 +4,7 @@ import "github.com/polylog-mq/polylog/internal/protocol/rabbit/message"
 
 // Protocol translates the frames of one connection. The reader calls all methods.
 type Protocol interface {
-	// Traits returns the same value for the life of the Protocol.
+	// Traits is called by Client.Speak.
 	Traits() Traits
 	// Feed handles the complete frames at the start of b. It returns their total length, and the
 	// length of the next frame or 0 if that is unknown. An error ends the connection after its
@@ -19,6 +19,15 @@ type Protocol interface {
 	Blocked(reason string)
 	// Describe adds what was negotiated.
 	Describe(info *ConnectionInfo)
+}
+
+// ShutdownReason is what Protocol.Disconnect receives when a connection has been drained.
+const ShutdownReason = "broker forced connection closure with reason 'shutdown'"
+
+// Finisher is a Protocol with state that outlives the channels.
+type Finisher interface {
+	// Finish is called once, however the connection has ended, after its exclusive queues were deleted.
+	Finish()
 }
 
 // Traits are the properties in which protocols differ.

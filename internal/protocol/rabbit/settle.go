@@ -120,3 +120,27 @@ func (ch *Channel) SettleAnnotated(tag uint64, v queues.Outcome, annotations []b
 		})
 	})
 }
+
+// AcceptAtOnce accepts the delivery that is being sent, since the client will not answer it. Only
+// ChannelProtocol.AppendDelivery may call it, for a queue's subscription without link credit.
+func (c *Subscription) AcceptAtOnce(tag uint64) {
+	ch := c.ch
+	ch.unacked.take(tag, false, func(_ uint64, d delivery) {
+		ch.counts.Count(stats.Acknowledged)
+		ch.accepted = append(ch.accepted, d.lease)
+		c.countLocked(-1)
+		ch.counted--
+		c.requestCreditLocked()
+	})
+}
+
+// flushAcceptedLocked settles ch.accepted, once the outbox has taken those deliveries.
+func (ch *Channel) flushAcceptedLocked() {
+	if len(ch.accepted) > 0 {
+		ch.Broker().Queues.Settle(ch.leases, queues.Accept, ch.accepted, nil)
+		ch.accepted = ch.accepted[:0]
+	}
+}
+
+// CountSkipped counts a delivery that the protocol has not passed on. Any goroutine may call it.
+func (ch *Channel) CountSkipped() { ch.counts.Count(stats.Skipped) }

@@ -236,12 +236,16 @@ func (ch *Channel) SetPrefetch(n int) { ch.prefetch = n }
 // SetSharedPrefetch immediately limits the unacknowledged deliveries of the whole channel.
 func (ch *Channel) SetSharedPrefetch(n int) {
 	ch.mu.Lock()
+	ch.setLimitLocked(n)
+	ch.mu.Unlock()
+	ch.touch()
+}
+
+func (ch *Channel) setLimitLocked(n int) {
 	ch.limit = n
 	ch.releaseHeldLocked()
 	for _, c := range ch.consumers {
 		c.retractLocked()
 		c.requestCreditLocked()
 	}
-	ch.mu.Unlock()
-	ch.touch()
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/lib/atomicptr"
 	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
 	"github.com/polylog-mq/polylog/internal/protocol/rabbit/message"
 	"github.com/polylog-mq/polylog/internal/protocol/rabbit/stats"
@@ -25,6 +26,8 @@ type consumeState struct {
 	turn                int // rotates Channel.Get over a topic's partitions
 	// consumed is set by the first Channel.Subscribe. Any goroutine may read it.
 	consumed atomic.Bool
+	// writable is the function of WhenWritable, or nil. Any goroutine may use it.
+	writable atomicptr.Pointer[func()]
 }
 
 // Subscription is a consumer of a channel. The channel's mu guards its mutable fields.
@@ -81,6 +84,9 @@ func (c *Subscription) freeLocked(unacked int) int {
 	if c.link != nil {
 		return c.linkCreditLocked()
 	}
+	if c.ch.paused {
+		return 0
+	}
 	n := math.MaxInt
 	if c.prefetch > 0 {
 		n = c.prefetch - unacked
@@ -107,6 +113,7 @@ func (s *Client) grantCredit() {
 		return // the writer calls grantCredit again later
 	}
 	s.streamer.resume()
+	s.notifyWritable()
 	for _, c := range s.creditRequests.take() {
 		c.ch.mu.Lock()
 		c.requested = false
@@ -135,8 +142,8 @@ func (s *Client) grantCredit() {
 	}
 }
 
-// fullLocked reports whether the channel's prefetch limit is reached.
-func (ch *Channel) fullLocked() bool { return ch.limit > 0 && ch.counted >= ch.limit }
+// fullLocked reports whether the channel's prefetch limit is reached, or the channel is paused.
+func (ch *Channel) fullLocked() bool { return ch.paused || ch.limit > 0 && ch.counted >= ch.limit }
 
 // deliver takes deliveries from the broker, on a shard's loop.
 func (c *Subscription) deliver(ds []queues.Delivery) {
@@ -161,7 +168,7 @@ func (c *Subscription) deliver(ds []queues.Delivery) {
 		c.current = message.Delivery{} // it would keep the record's read buffer alive
 		return b
 	})
-	c.acceptPresettledLocked()
+	ch.flushAcceptedLocked()
 	c.deliveredLocked()
 	c.requestCreditLocked() // deliveredLocked may have withdrawn credit
 	ch.mu.Unlock()
@@ -198,6 +205,9 @@ func (c *Subscription) appendLocked(b []byte, d *message.Delivery, lease queues.
 	switch {
 	case c.link != nil:
 		return c.offerLocked(b, d, lease)
+	case c.noAck && ch.paused:
+		c.holdLocked(d, lease)
+		return b
 	case c.noAck:
 		return c.sendLocked(b, d, ch.unacked.add(delivery{}))
 	}

@@ -122,6 +122,8 @@ type Principal struct {
 	AccessKey string
 	// Via is the entry point of the request, which decides what the user's tags grant.
 	Via EntryPoint
+	// ClientID is nil for protocols other than MQTT.
+	ClientID *ClientID
 }
 
 // String returns the name, or "anonymous".

@@ -68,7 +68,7 @@ type Permission struct {
 
 // TopicPermission further limits the routing keys that a user may publish to and
 // bind by at a topic exchange. In its patterns {username} and {vhost} stand for the
-// names of the user and the tenant.
+// names of the user and the tenant, and {client_id} for a ClientID.
 type TopicPermission struct {
 	Tenant, Exchange string
 	Write, Read      Pattern
@@ -100,9 +100,9 @@ func NewPattern(text string) (Pattern, error) {
 }
 
 // forUser returns the pattern of a topic permission, in which {username} and {vhost}
-// stand for the names of the user and the tenant.
-func (p Pattern) forUser(user, tenant string) Pattern {
-	names := strings.NewReplacer("{username}", regex.Quote(user), "{vhost}", regex.Quote(shownTenant(tenant)))
+// stand for the names of the user and the tenant. more holds further variables, each followed by its quoted value.
+func (p Pattern) forUser(user, tenant string, more ...string) Pattern {
+	names := strings.NewReplacer(append(more, "{username}", regex.Quote(user), "{vhost}", regex.Quote(shownTenant(tenant)))...)
 	text := names.Replace(p.text)
 	if text == p.text || len(text) > maxExpanded {
 		return p

@@ -220,8 +220,10 @@ func writeSizes(s *scrape, c *stats.Counts) {
 // writeRabbitProtocols tells the protocols apart that the families rabbitmq_global_* add up.
 func writeRabbitProtocols(s *scrape) {
 	connections, published, delivered := map[string]float64{"amqp091": 0}, map[string]float64{"amqp091": 0}, map[string]float64{"amqp091": 0}
+	var skipped int64
 	if x := s.node.AMQP(); x != nil {
 		for name, c := range x.Stats().ByProtocol() {
+			skipped += c.Skipped
 			connections[name], published[name] = float64(c.Connections), float64(c.Received)
 			delivered[name] = float64(c.DeliveredManual + c.DeliveredAuto + c.GotManual + c.GotAuto)
 		}
@@ -229,4 +231,5 @@ func writeRabbitProtocols(s *scrape) {
 	s.by(gauge, "polylog_rabbit_connections", "Open connections of RabbitMQ's protocols, such as amqp091 and amqp10.", "protocol", connections)
 	s.by(counter, "polylog_rabbit_published_total", "Messages published with RabbitMQ's protocols.", "protocol", published)
 	s.by(counter, "polylog_rabbit_delivered_total", "Messages delivered with RabbitMQ's protocols.", "protocol", delivered)
+	s.one(counter, "polylog_mqtt_skipped_total", "Messages that an MQTT subscriber has excluded or cannot receive.", float64(skipped))
 }

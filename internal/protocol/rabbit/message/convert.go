@@ -84,6 +84,9 @@ func (c *Converter) setHeaders(m *Message, p *field.Properties) {
 	if len(m.Sections) > 0 {
 		h.Add(record.HeaderAMQPSections, m.Sections)
 	}
+	if len(m.MQTT) > 0 {
+		h.Add(record.HeaderMQTTPublish, m.MQTT)
+	}
 	h.Add(headerProperties, m.Properties)
 	for _, f := range textProperties(p) {
 		if p.Flags&f.flag != 0 {
@@ -102,7 +105,7 @@ func (c *Converter) setHeaders(m *Message, p *field.Properties) {
 		if record.HiddenHeader(name, v.Raw) { // clients must not forge internal headers
 			continue
 		}
-		c.text = appendText(c.text[:0], v)
+		c.text = AppendText(c.text[:0], v)
 		if string(name) == "BCC" { // for the broker only; the encoded properties omit it
 			name = []byte(deadletter.HeaderBlindCopies)
 		}
@@ -140,6 +143,10 @@ func (c *Converter) fill(m *Message, r *record.Record, topic string) {
 			if record.HiddenHeader(name, value) {
 				m.Sections = value
 			}
+		case record.HeaderMQTTPublish:
+			if record.HiddenHeader(name, value) {
+				m.MQTT = value
+			}
 		case headerProperties:
 			m.Properties = value
 		}
@@ -152,14 +159,14 @@ func (c *Converter) fill(m *Message, r *record.Record, topic string) {
 		if r.Key != nil || !r.Headers.Equal(c.headers) {
 			m.altered = true
 			if changed := c.withChanges(c.parsed, r); changed != nil {
-				m.Properties = changed
+				m.Properties, m.MQTT = changed, nil
 			}
 		}
 		c.parsed = field.Properties{} // it would keep the record's read buffer alive
 		return
 	}
 	m.Exchange, m.Key = nil, append(c.text[:0], topic...)
-	m.Sections, m.altered = nil, true
+	m.Sections, m.MQTT, m.altered = nil, nil, true
 	c.text = m.Key
 	m.Properties = c.foreign(r)
 }

@@ -15,6 +15,8 @@ type Message struct {
 	Body          []byte
 	// Sections is the encoded Envelope of a message that was published with AMQP 1.0; else nil.
 	Sections []byte
+	// MQTT is what only MQTT says about a message that was published with it, and has not been changed; else nil.
+	MQTT []byte
 
 	dead    bool // the record has a dead-letter history
 	altered bool // the record is not exactly what ToRecord returns
@@ -24,13 +26,14 @@ type Message struct {
 func (m *Message) Clone() Message {
 	c := *m
 	c.Exchange, c.Key, c.Properties = slices.Clone(m.Exchange), slices.Clone(m.Key), slices.Clone(m.Properties)
-	c.Body, c.Sections = slices.Clone(m.Body), slices.Clone(m.Sections)
+	c.Body, c.Sections, c.MQTT = slices.Clone(m.Body), slices.Clone(m.Sections), slices.Clone(m.MQTT)
 	return c
 }
 
 // Delivery is a message with what its queue or stream knows about it.
 type Delivery struct {
 	Message
+	Published   int64 // ms since the Unix epoch
 	Redelivered bool
 	// Attempts is the number of failed deliveries. AMQP 0-9-1 shows it only if ShowsAttempts is set.
 	Attempts      int32
@@ -55,7 +58,7 @@ func (d *Delivery) Clone() Delivery {
 // Read sets d to the message of a record of the named queue. The caller adds what the record does not hold.
 func (c *Converter) Read(d *Delivery, r *record.Record, queue string) {
 	*d = Delivery{}
-	d.Offset = r.Offset
+	d.Offset, d.Published = r.Offset, r.Timestamp
 	c.fill(&d.Message, r, queue)
 	if d.dead {
 		d.Deaths, _ = deadletter.Deaths(r) // ignore a foreign header of that name

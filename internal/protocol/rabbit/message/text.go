@@ -8,9 +8,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
 )
 
-// appendText appends a value for people to read: strings and bytes as they are,
+// AppendText appends a value for people to read: strings and bytes as they are,
 // numbers in decimal, tables and arrays as JSON.
-func appendText(dst []byte, v field.Value) []byte {
+func AppendText(dst []byte, v field.Value) []byte {
 	switch v.Tag {
 	case field.TagString, field.TagBytes:
 		return append(dst, v.Raw...)

@@ -21,6 +21,7 @@ const (
 	Redelivered                       // messages sent or fetched again
 	Acknowledged                      // messages that clients have acknowledged
 	Declared                          // successful declarations of queues, also of existing ones
+	Skipped                           // deliveries that the protocol has not passed on
 	receivedBytes                     // body bytes of published messages
 	received                          // published messages; first of one counter per size class
 	counters           = received + Counter(len(SizeClasses)+1)
@@ -63,7 +64,7 @@ func (t *Set) receives() bool {
 type Counts struct {
 	Received, ReceivedConfirm, Routed, Confirmed, Returned, Dropped      int64
 	DeliveredManual, DeliveredAuto, GotManual, GotAuto, GotNothing       int64
-	Redelivered, Acknowledged, Declared                                  int64
+	Redelivered, Acknowledged, Declared, Skipped                         int64
 	ConnectionsOpened, ConnectionsClosed, ChannelsOpened, ChannelsClosed int64
 	// Logins counts login attempts, LoginsFailed the refused ones.
 	Logins, LoginsFailed int64
@@ -92,6 +93,7 @@ func (c *Counts) Add(t *Set) {
 	c.Redelivered += t[Redelivered].Load()
 	c.Acknowledged += t[Acknowledged].Load()
 	c.Declared += t[Declared].Load()
+	c.Skipped += t[Skipped].Load()
 	for i := range c.Sizes {
 		n := t[received+Counter(i)].Load()
 		c.Sizes[i] += n

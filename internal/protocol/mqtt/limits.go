@@ -1,0 +1,33 @@
+package mqtt
+
+import (
+	"time"
+)
+
+const (
+	// maxConnect is the largest packet before the login, in bytes.
+	maxConnect = 128 << 10
+	// maxClientID is the longest client id, in bytes, whose queues' names have at most 255.
+	maxClientID = 233
+	// maxTopic is the longest topic or filter, in bytes: that of a routing key.
+	maxTopic = 255
+	// maxAliases is how many topic aliases a client may define.
+	maxAliases = 16
+	// maxInFlight bounds the unacknowledged deliveries of a connection.
+	maxInFlight = 128
+	// maxSubscriptions bounds the subscriptions of a session, and maxShared the shared ones among them.
+	maxSubscriptions = 10_000
+	maxShared        = 256
+	// maxQoS0Backlog is how many messages wait for a QoS 0 subscriber before the oldest are dropped. A queue
+	// applies that limit before it delivers, so it must be far above the size of a burst.
+	maxQoS0Backlog = 100_000
+	// minSharedExpiry is how long a shared subscription at least outlives its last member, which lets
+	// the members of a failed node return.
+	minSharedExpiry = 10 * time.Second
+	// maxRetaining is how many retained messages a connection stores at a time.
+	maxRetaining = 64
+	// maxReasonString is the longest reason string, and maxKeptBuffer the largest buffer that a connection
+	// keeps between messages, in bytes.
+	maxReasonString = 1 << 10
+	maxKeptBuffer   = 2 << 10
+)

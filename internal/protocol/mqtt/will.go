@@ -1,0 +1,90 @@
+package mqtt
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"github.com/polylog-mq/polylog/internal/broker/mqttstore"
+	"github.com/polylog-mq/polylog/internal/lib/codec"
+	"github.com/polylog-mq/polylog/internal/protocol/mqtt/wire"
+	"github.com/polylog-mq/polylog/internal/protocol/rabbit"
+)
+
+// storedWill is mqttstore.Will.Data (docs/format/mqtt.md). It includes the settings of the client's
+// node, since a node that serves no MQTT clients may publish it.
+type storedWill struct {
+	exchange []byte
+	topics   mapping
+	version  wire.Version
+	message  wire.Publish
+}
+
+func (w *storedWill) fields(f *codec.Fields) {
+	f.Bytes(&w.exchange)
+	f.Bool(&w.topics.dotsSeparate)
+	codec.Uint(f, &w.version)
+	f.Require(w.version >= wire.V31 && w.version <= wire.V5, "version")
+	codec.Uint(f, &w.message.QoS)
+	f.Bool(&w.message.Retain)
+	f.Bytes((*[]byte)(&w.message.Properties))
+	f.Bytes(&w.message.Payload)
+}
+
+// willOf checks and encodes the will of a CONNECT. Rights are checked when it is published.
+func (c *connection) willOf(m *wire.Publish) (*mqttstore.Will, error) {
+	if err := c.checkMessage(m); err != nil {
+		return nil, err
+	}
+	seconds, _ := m.Properties.Number(wire.WillDelay)
+	stored := storedWill{c.server.exchange, c.server.topics, c.version, *m}
+	return &mqttstore.Will{Delay: time.Duration(seconds) * time.Second, Topic: string(m.Topic), Data: codec.AppendFields(nil, stored.fields)}, nil
+}
+
+// publishWill publishes a will with its owner's current rights. After an error it must be tried again.
+func (s *Server) publishWill(due *mqttstore.DueWill) error {
+	w := storedWill{message: wire.Publish{Topic: []byte(due.Topic)}}
+	in, p := codec.NewReader(due.Data), new(willPublisher)
+	if in.Fields(w.fields); in.Err() != nil {
+		return fmt.Errorf("reading a will: %w", in.Err())
+	}
+	s.shared.ActFor(due.Who, due.Tenant, func(client *rabbit.Client) {
+		p.connection = (&Server{opts: s.opts, exchange: w.exchange, topics: w.topics}).newConnection(client)
+		p.version, p.clientID = w.version, due.ClientID
+		client.Speak(p)
+		p.err = p.publishWill(&w.message)
+	})
+	if p.err != nil && isRefusal(p.err) {
+		p.LogRefusal("will", fmt.Sprintf("the will of client '%s': %v", due.ClientID, p.err), p.err)
+		return nil
+	}
+	return p.err
+}
+
+// willPublisher is a connection that keeps the outcome of its only publish, in place of sending it.
+type willPublisher struct {
+	*connection
+	err error
+}
+
+// publishWill submits the message. Subscribers get it even if it cannot be retained.
+func (p *willPublisher) publishWill(m *wire.Publish) (err error) {
+	if err := p.openPublisher(p); err != nil {
+		return err
+	}
+	if m.Retain {
+		if err = p.retain([]wire.Publish{*m})[0]; err != nil && !isRefusal(err) {
+			return err
+		}
+	}
+	return cmp.Or(p.route(m), err)
+}
+
+// AppendConfirm implements rabbit.ChannelProtocol.
+func (p *willPublisher) AppendConfirm(b []byte, c rabbit.Confirm) []byte {
+	p.err = cmp.Or(c.Reason, p.err)
+	return b
+}
+
+// Fail implements rabbit.ChannelProtocol.
+func (p *willPublisher) Fail(_ rabbit.Activity, err error) { p.err = err }
