@@ -45,6 +45,7 @@ func (o *Operator) PeekQueue(ctx context.Context, name string, from record.Offse
 		return nil, err
 	}
 	err = scan(ctx, q, from, log.LastStable(), func(rec *record.Record, _ int64) (more bool) {
+		o.node.Budget().BeforeCopy(len(rec.Value))
 		m := describeMessage(rec, maxPriority, memory)
 		more = memory.Add(rec.MaxSize(), encodedSize(&m))
 		list, offsets, bytes = append(list, m), append(offsets, rec.Offset), bytes+len(rec.Value)

@@ -97,7 +97,9 @@ func (s *Store) read(dst *Result, p *partition, from, limit record.Offset, maxBy
 		if err != nil && !w.endsAt(err) {
 			return err
 		}
-		dst.addRun(&r.Run, dst.Size-before)
+		if dst.addRun(&r.Run, dst.Size-before); dst.Oversize > 0 {
+			dst.OversizeTime = r.LogTime
+		}
 		if err != nil {
 			break
 		}

@@ -58,6 +58,8 @@ type Result struct {
 	// Oversize is the size of the batch that the latest read did not take because it exceeded
 	// MaxBatch, or 0.
 	Oversize int
+	// OversizeTime is when that batch was appended, or 0 if it is not in the local store.
+	OversizeTime record.LogTime
 	// Damaged describes the batch whose checksum ended the latest read; zero if there is none.
 	Damaged DamagedBatch
 	// Runs are the batches' runs, in order. Pos is meaningless, and Len is the bytes
@@ -124,7 +126,7 @@ func (r *Result) Release() {
 	clear(r.Buffers)
 	r.reads, r.Buffers, r.Runs = r.reads[:0], r.Buffers[:0], r.Runs[:0]
 	r.arena, r.open, r.Size, r.Next, r.More = r.small, false, 0, 0, false
-	r.Oversize = 0
+	r.Oversize, r.OversizeTime = 0, 0
 }
 
 // Batches calls yield for every batch, with the run it belongs to, until yield

@@ -1,6 +1,7 @@
 package hostile
 
 import (
+	"context"
 	"io"
 	"net/http"
 	"strings"
@@ -14,11 +15,12 @@ import (
 )
 
 // TestLargestMessages publishes and consumes messages of the default maximum size at once, and
-// then reads one over HTTP. The server has the settings of a 512 MB container.
+// then reads one over HTTP. The server has the settings of a 512 MB container, and is monitored.
 func TestLargestMessages(t *testing.T) {
 	t.Setenv("GOMEMLIMIT", "460MiB")
 	t.Setenv("GOGC", "")
 	s := harness.Start(t, "--memory-refuse-above", "307MiB", "--memory-cache", "64MiB")
+	defer scrape(t, s)()
 	const publishers, each = 2, 3
 	body := make([]byte, 128<<20)
 	body[0] = 0xff // JSON needs base64 for it
@@ -72,6 +74,25 @@ func TestLargestMessages(t *testing.T) {
 		}
 		checkPeak(x[0])
 	}
+}
+
+// scrape keeps asking for the age of each queue's oldest message, as health does now and then.
+func scrape(t *testing.T, s *harness.Server) (stop func()) {
+	ctx, cancel := context.WithCancel(t.Context())
+	r, err := http.NewRequestWithContext(ctx, http.MethodGet, s.HTTP()+"/metrics/per-object", http.NoBody)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var running sync.WaitGroup
+	running.Go(func() {
+		for tick := time.Tick(100 * time.Millisecond); ctx.Err() == nil; <-tick {
+			if answer, err := http.DefaultClient.Do(r); err == nil {
+				_, _ = io.Copy(io.Discard, answer.Body)
+				_ = answer.Body.Close()
+			}
+		}
+	})
+	return func() { cancel(); running.Wait() }
 }
 
 // confirmedChannel opens a connection in confirm mode, and declares a queue.

@@ -107,6 +107,7 @@ func (d *dispatcher) load(w lease.Want, l *readRequest, ahead bool) (more bool) 
 	if ahead && err == nil {
 		d.readAhead.waiting.Add(1)
 	}
+	d.q.all.budget.BeforeCopy(r.res.Size) // the delivery copies the records
 	l.from = r.next
 	more = err == nil && l.size == diskReadBytes && l.from < l.limit && int(d.readAhead.waiting.Load()) < buffersAhead
 	d.q.shard.Post(func() {

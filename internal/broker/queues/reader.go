@@ -34,6 +34,8 @@ type Reader struct {
 	browsing bool
 	// undecided is set if the reader also takes the records of open transactions.
 	undecided bool
+	// oversizeTime is the Result.OversizeTime of the batch that FillWithin has last refused.
+	oversizeTime record.LogTime
 }
 
 // Read returns a reader that starts at an offset, or at the log start offset if that is higher.
@@ -106,7 +108,7 @@ func (r *Reader) FillWithin(limit int) (ok bool, oversize int, err error) {
 			}
 			return false, 0, fmt.Errorf("reading %q at offset %d: %w", r.q.Name(), r.next, err)
 		case r.buffer.res.Oversize > 0:
-			oversize = r.buffer.res.Oversize
+			oversize, r.oversizeTime = r.buffer.res.Oversize, r.buffer.res.OversizeTime
 			r.buffer.res.Release()
 			return false, oversize, nil
 		}
@@ -235,11 +237,25 @@ func (q *Queue) AppendTime(o record.Offset) (int64, error) {
 	r := q.Browse(o)
 	r.NoWait, r.undecided = true, true
 	defer r.Close()
-	if more, err := r.Fill(); !more {
-		return 0, err
+	ms, _, err := r.nextTime()
+	return ms, err
+}
+
+// nextTime returns the append time of the next record, if there is one. Monitoring calls it outside the memory budget,
+// so it reads a large batch only if that is remote, or may be aborted or deleted.
+func (r *Reader) nextTime() (ms int64, found bool, err error) {
+	found, oversize, err := r.FillWithin(largeReadBytes)
+	if oversize > 0 {
+		if p := r.q.part.Replica(); p != nil && r.oversizeTime != 0 && !p.HidesRecords(r.next, r.seen) {
+			return int64(r.oversizeTime), true, nil
+		}
+		found, err = r.Fill()
+	}
+	if !found {
+		return 0, false, err
 	}
 	r.Take()
-	return r.Appended(), nil
+	return r.Appended(), true, nil
 }
 
 // BlockedBy reports whether a reader of committed records gets nothing at offset o because a transaction is open, and
@@ -248,7 +264,7 @@ func (q *Queue) BlockedBy(o record.Offset) (producer int64, blocked bool, _ erro
 	r := q.Browse(o)
 	r.NoWait = true
 	defer r.Close()
-	if more, err := r.Fill(); more || err != nil || o > r.seen || r.seen >= r.log.HighWatermark() {
+	if _, more, err := r.nextTime(); more || err != nil || o > r.seen || r.seen >= r.log.HighWatermark() {
 		return 0, false, err
 	}
 	res := shard.Result{NoWait: true}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/polylog-mq/polylog/internal/lib/atomicptr"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 	"github.com/polylog-mq/polylog/internal/store"
@@ -39,6 +40,11 @@ func (p *Partition) filterDeleted(dst *Result, holes *topic.Holes, since store.M
 		return fmt.Errorf("%w: %w", store.ErrDamaged, err)
 	}
 	return err
+}
+
+// HidesRecords reports whether any record in [from, limit) may be aborted or individually deleted.
+func (p *Replica) HidesRecords(from, limit record.Offset) bool {
+	return atomicptr.Load(&p.holes).Within(from, limit) || len(p.Aborted(nil, from, limit)) > 0
 }
 
 // DeleteEntries deletes single records of a partition for all readers, as a part of the

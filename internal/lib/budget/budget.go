@@ -3,6 +3,7 @@ package budget
 import (
 	"errors"
 	"log/slog"
+	"runtime/debug"
 	"sync"
 	"time"
 )
@@ -47,6 +48,15 @@ func (b *Budget) SetLimit(limit int64) {
 
 // Limit returns the limit in bytes.
 func (b *Budget) Limit() int64 { return b.requests.limit.Load() + b.answers.limit.Load() }
+
+// BeforeCopy returns garbage to the operating system if a message of the given size in bytes exceeds the budget. Such
+// a message is copied faster than the collector frees its earlier copies. BeforeCopy blocks, so a shard's loop must not
+// call it. A nil Budget does nothing.
+func (b *Budget) BeforeCopy(size int) {
+	if b != nil && int64(size) > b.Limit() {
+		debug.FreeOSMemory()
+	}
+}
 
 // AnswersOverdrawn reports whether answers hold more memory than the pool would have granted
 // through Await. Callers that reserve memory for an answer only after it has arrived must then

@@ -44,7 +44,7 @@ func (n *letterCount) grownTo(ready int64, now letterState) letterCount {
 
 // countDeadLetters counts the ready messages of a queue that have failed; clients may also publish to a dead-letter
 // target. Messages beyond the read limit are counted only if all the messages read have failed. Health does not depend
-// on the bucket: if it would have to be read, all messages count.
+// on the bucket: if it would have to be read, all messages count. So they do if the first exceeds the read limit.
 func countDeadLetters(q *queues.Queue, ready int64, failed func(*record.Record) bool) (n letterCount, _ error) {
 	log, err := q.Partition().Log()
 	if err != nil {
@@ -57,15 +57,15 @@ func countDeadLetters(q *queues.Queue, ready int64, failed func(*record.Record) 
 	var records int64
 	whole := false
 	for bytes := 0; bytes < maxCountedBytes && records < maxCountedRecords; {
-		more, err := r.Fill()
-		if errors.Is(err, broker.ErrCold) || errors.Is(err, broker.ErrBucket) {
+		more, oversize, err := r.FillWithin(maxCountedBytes)
+		if oversize > 0 && records == 0 || errors.Is(err, broker.ErrCold) || errors.Is(err, broker.ErrBucket) {
 			return letterCount{failed: ready}, nil
 		}
 		if err != nil && !q.Deleted() {
 			return n, err
 		}
 		if !more {
-			whole = from <= log.LogStartOffset()
+			whole = oversize == 0 && from <= log.LogStartOffset()
 			break
 		}
 		bytes += r.Buffered()

@@ -1,6 +1,7 @@
 package brokertest
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -98,5 +99,24 @@ func TestCacheGrowsForAReaderAtAGateway(t *testing.T) {
 	}
 	if !n.cachesBacklog(func(v string) { n.MustAppend(p.local, Batch(v)) }, read, func() {}) {
 		t.Error("the backlog is not cached")
+	}
+}
+
+func TestTheAgeOfALargeMessageNeedsNoRead(t *testing.T) {
+	n := Start(t, Options{})
+	q := n.CreateQueue("q")
+	mustPublish(t, n, q, "small")
+	n.Advance(time.Second)
+	mustPublish(t, n, q, strings.Repeat("x", 3<<20))
+	read := func() uint64 { return n.Store.Stats().TailReads.Load() + n.Store.Stats().FileReads.Load() }
+	before := read()
+	got, err := q.AppendTime(1)
+	if err != nil || read() != before {
+		t.Errorf("%d bytes were read: %v", read()-before, err)
+	}
+	r := q.Browse(1)
+	defer r.Close()
+	if _, err := r.Fill(); err != nil || r.Take() == nil || r.Appended() != got {
+		t.Errorf("the message was not appended at %d: %v", got, err)
 	}
 }

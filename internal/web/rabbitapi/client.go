@@ -108,6 +108,7 @@ func (a *api) dial(ctx context.Context, q *request, vhost string) (localClient, 
 		return localClient{}, fmt.Errorf("connecting to AMQP: %w", err)
 	}
 	c.Within(clientTime)
+	c.BeforeLargeBody = a.node.Budget().BeforeCopy // the queue's read buffer is garbage by then
 	return localClient{c}, nil
 }
 

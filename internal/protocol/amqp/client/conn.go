@@ -18,6 +18,9 @@ import (
 // it (Next, Buffered, Content, Call, Reopen, Within); Write, Send, Finish and Abort may be
 // called from any.
 type Conn struct {
+	// BeforeLargeBody, if set, is called by Content before it allocates a large body of size bytes.
+	BeforeLargeBody func(size int)
+
 	nc       net.Conn
 	frameMax uint32
 	server   field.Table

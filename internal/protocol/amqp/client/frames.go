@@ -127,7 +127,10 @@ func (c *Conn) Content() (m Content, err error) {
 			m.Body = f.Payload // the usual case: there is nothing to copy
 			return m, nil
 		}
-		if len(c.body) >= maxKept/2 { // enough has arrived to believe the announced size
+		if len(c.body) >= maxKept/2 && cap(c.body) < int(h.Size) { // enough has arrived to believe the announced size
+			if c.BeforeLargeBody != nil {
+				c.BeforeLargeBody(int(h.Size))
+			}
 			c.body = slices.Grow(c.body, int(h.Size)-len(c.body))
 		}
 		c.body = append(c.body, f.Payload...)
