@@ -105,7 +105,8 @@ func (g *Group) mayPool(bytes int) bool {
 	return near
 }
 
-// fillPlaceholders gives the entries that Raft has just appended their data.
+// fillPlaceholders gives the entries that Raft has just appended their data. Raft does not promise to
+// share them with its log and its messages, so TestRaftSharesTheEntriesOfAReady checks that.
 func (p *pooledEntries) fillPlaceholders(entries []*raftpb.Entry) error {
 	if len(p.proposed) == 0 {
 		return nil

@@ -1,8 +1,13 @@
 package replica
 
 import (
+	"log/slog"
+	"slices"
 	"testing"
 	"time"
+
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/polylog-mq/polylog/internal/record"
 )
@@ -78,5 +83,51 @@ func TestALaggingFollowerLimitsPooling(t *testing.T) {
 	}
 	if seen == 0 || seen > maxPooledLag {
 		t.Errorf("%d pooled entries are in flight", seen)
+	}
+}
+
+// Raft documents a Ready as read-only, yet fillPlaceholders changes its entries. That works only while the write to
+// the log, the appends and Raft's own unstable log all point to those very entries.
+func TestRaftSharesTheEntriesOfAReady(t *testing.T) {
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	const leader, current, late = 1, 2, 3
+	log := raft.NewMemoryStorage()
+	must(log.ApplySnapshot(&raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{
+		Index: new(uint64(1)), Term: new(uint64(1)), ConfState: &raftpb.ConfState{Voters: []uint64{leader, current, late}},
+	}}))
+	node, err := raft.NewRawNode(&raft.Config{
+		ID: leader, ElectionTick: electionTicks, HeartbeatTick: heartbeatTicks, Storage: log, AsyncStorageWrites: true,
+		MaxSizePerMsg: maxMessageBytes, MaxInflightMsgs: maxInflightMessages, Logger: raftLogger{slog.New(slog.DiscardHandler)},
+	})
+	must(err)
+	answer := func(kind raftpb.MessageType, from uint64) { // index 2 is the new leader's empty entry
+		must(node.Step(&raftpb.Message{Type: &kind, From: &from, To: new(uint64(leader)), Term: new(uint64(1)), Index: new(uint64(2))}))
+	}
+	must(node.Campaign())
+	answer(raftpb.MsgVoteResp, current)
+	answer(raftpb.MsgVoteResp, late)
+	answer(raftpb.MsgAppResp, current)
+	node.Ready()
+
+	must(node.Propose(placeholder))
+	pooled := pooledEntries{proposed: []*Buffer{NewBuffer(100)}}
+	rd := node.Ready()
+	must(pooled.fillPlaceholders(rd.Entries))
+	answer(raftpb.MsgAppResp, late)
+	shared := map[uint64]bool{}
+	for _, m := range slices.Concat(rd.Messages, node.Ready().Messages) {
+		for _, e := range m.GetEntries() {
+			shared[m.GetTo()] = pooled.find(e) != nil && len(e.GetData()) == 100
+		}
+	}
+	for to, name := range map[uint64]string{raft.LocalAppendThread: "the write to the log", current: "an append of the same Ready", late: "a later append"} {
+		if !shared[to] {
+			t.Errorf("%s lacks the filled entry: this version of Raft cannot be used with placeholders", name)
+		}
 	}
 }
