@@ -184,6 +184,9 @@ func (a *App) welcome(s *server.Server, c *config.Config) error {
 			fmt.Fprintf(&text, "  %-9s %s   TLS\n", l.Protocol+"s", l.Address)
 		}
 	}
+	if b := s.Broker(); b.Gateway() {
+		fmt.Fprintf(&text, "\nNode %d is a gateway: it holds no messages, and Kafka clients can only bootstrap here.\n", b.NodeID())
+	}
 	kafka := s.Address("kafka", false)
 	if kafka != "" && !c.RequireLogin {
 		own := ""

@@ -19,6 +19,7 @@ import (
 // used for the first time pays back twice its size. Above maxMappedDebt no block is loaded.
 type mappings struct {
 	unsupported atomic.Bool
+	logged      atomic.Bool   // a failure to map a file has been logged
 	debt        atomic.Int64  // in bytes
 	ahead       chan blockRef // blocks waiting to be read ahead
 
@@ -110,6 +111,10 @@ func (s *Store) openMapping(f *file) *mapping {
 		err = errors.ErrUnsupported
 	} else if info, statErr := h.Stat(); statErr == nil {
 		m.File, err = mapped.Open(h.Fd(), info.Size())
+		if err != nil && !s.mappings.logged.Swap(true) {
+			s.o.Logger.Info("cannot map a data file: Kafka consumers replay it by ordinary reads, which take more CPU; this is logged once",
+				"file", s.pathOf(f), "error", err)
+		}
 	}
 	if m.File == nil {
 		s.mappings.unsupported.Store(errors.Is(err, errors.ErrUnsupported))

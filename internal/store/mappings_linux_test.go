@@ -3,8 +3,10 @@ package store
 import (
 	"bytes"
 	"errors"
+	"log/slog"
 	"os"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -17,7 +19,12 @@ import (
 // sealedOnDisk returns a store on the real disk, where partition 1 fills two sealed files.
 func sealedOnDisk(t *testing.T) *simple {
 	t.Helper()
-	x := openSimple(t, Options{FS: vfs.Default, Dir: t.TempDir(), WALFileSize: 5 << 20, TailBytes: 1})
+	return sealedIn(t, vfs.Default, nil)
+}
+
+func sealedIn(t *testing.T, fs vfs.FS, log *slog.Logger) *simple {
+	t.Helper()
+	x := openSimple(t, Options{FS: fs, Logger: log, Dir: t.TempDir(), WALFileSize: 5 << 20, TailBytes: 1})
 	t.Cleanup(func() { _ = x.s.Close() })
 	for i := 0; x.s.wal.Active() < 3; i++ {
 		x.put(3, 70_000+100*i, int64(i), 1)
@@ -125,5 +132,42 @@ func TestSparseReadersAreNotMapped(t *testing.T) {
 	x.s.mappings.debt.Store(2 * maxMappedDebt)
 	if _, err := x.readMapped(); err != nil || x.s.Mapped() != 0 {
 		t.Errorf("%d bytes are mapped after much was loaded in vain: %v", x.s.Mapped(), err)
+	}
+}
+
+// unmappableFS opens files whose descriptor is that of a folder, which mmap refuses.
+type unmappableFS struct {
+	vfs.FS
+	folder *os.File
+}
+
+type unmappableFile struct {
+	vfs.File
+	folder *os.File
+}
+
+func (fs unmappableFS) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
+	f, err := fs.FS.Open(name, opts...)
+	if err != nil {
+		return nil, err
+	}
+	return unmappableFile{f, fs.folder}, nil
+}
+
+func (f unmappableFile) Fd() uintptr { return f.folder.Fd() }
+
+func TestAFailureToMapIsLoggedOnce(t *testing.T) {
+	folder, err := os.Open(t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer folder.Close()
+	var log strings.Builder
+	x := sealedIn(t, unmappableFS{vfs.Default, folder}, slog.New(slog.NewTextHandler(&log, nil)))
+	if got, err := x.readMapped(); err != nil || !bytes.Equal(got, x.readAll(t, 1, 1<<20)) {
+		t.Errorf("the replay differs from the file: %v", err)
+	}
+	if strings.Count(log.String(), "cannot map") != 1 || !strings.Contains(log.String(), "mmap: ") {
+		t.Errorf("the log is %q", &log)
 	}
 }

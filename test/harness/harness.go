@@ -83,6 +83,8 @@ type Server struct {
 	log   *tail
 	took  time.Duration
 	ended chan error
+	// Welcome is the latest startup message.
+	Welcome string
 	// dataNode is the node behind a gateway that Start has returned, or nil.
 	dataNode *Server
 }
@@ -200,7 +202,7 @@ func (s *Server) TryRestart() error {
 // rest.
 func (s *Server) watch(out io.Reader, ready chan struct{}) {
 	lines := bufio.NewScanner(out)
-	for lines.Scan() {
+	for s.Welcome = ""; lines.Scan(); s.Welcome += lines.Text() + "\n" {
 		fields := strings.Fields(lines.Text())
 		switch {
 		case len(fields) >= 2 && slices.Contains(protocols, fields[0]):

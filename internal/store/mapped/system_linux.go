@@ -2,6 +2,7 @@ package mapped
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"sync"
 	"unsafe"
@@ -9,26 +10,29 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// pagemap returns a descriptor of this process's page table, or -1 if mapping is unsupported.
-var pagemap = sync.OnceValue(func() int {
+// pagemap returns a descriptor of this process's page table, or the reason why mapping is unsupported.
+var pagemap = sync.OnceValues(func() (int, error) {
+	if unsafe.Sizeof(uintptr(0)) < 8 {
+		return -1, errors.New("32 bits of addresses are too few")
+	}
 	probe, err := unix.Mmap(-1, 0, os.Getpagesize(), unix.PROT_READ, unix.MAP_ANON|unix.MAP_PRIVATE)
 	if err != nil {
-		return -1
+		return -1, os.NewSyscallError("mmap", err)
 	}
 	defer unmap(probe)
-	if populate(probe) != nil {
-		return -1
+	if err := populate(probe); err != nil {
+		return -1, fmt.Errorf("MADV_POPULATE_READ needs Linux 5.14: %w", err)
 	}
 	fd, err := unix.Open("/proc/self/pagemap", unix.O_RDONLY|unix.O_CLOEXEC, 0)
 	if err != nil {
-		return -1
+		return -1, fmt.Errorf("opening /proc/self/pagemap: %w", err)
 	}
-	return fd
+	return fd, nil
 })
 
 func mapFile(fd int, size int64) ([]byte, error) {
-	if pagemap() < 0 || unsafe.Sizeof(uintptr(0)) < 8 { // 32 bits of addresses are too few
-		return nil, errors.ErrUnsupported
+	if _, err := pagemap(); err != nil {
+		return nil, fmt.Errorf("%w: %w", errors.ErrUnsupported, err)
 	}
 	b, err := unix.Mmap(fd, 0, int(size), unix.PROT_READ, unix.MAP_SHARED)
 	if err != nil {
@@ -60,7 +64,8 @@ func present(pages []byte) bool {
 	size := os.Getpagesize()
 	entries := table[:(len(pages)+size-1)/size]
 	at := int64(uintptr(unsafe.Pointer(&pages[0]))/uintptr(size)) * entrySize
-	n, err := unix.Pread(pagemap(), unsafe.Slice((*byte)(unsafe.Pointer(&entries[0])), len(entries)*entrySize), at)
+	fd, _ := pagemap() // mapFile has checked it
+	n, err := unix.Pread(fd, unsafe.Slice((*byte)(unsafe.Pointer(&entries[0])), len(entries)*entrySize), at)
 	if err != nil || n != len(entries)*entrySize {
 		return false
 	}
