@@ -42,7 +42,9 @@ func tierOptions(c *config.Tier) (tiers.Options, error) {
 	}
 	o := tiers.Options{
 		URL: c.URL, UploadRate: int64(c.UploadRate),
-		Open: func(url string) (bucket.Bucket, error) { return bucket.Open(url, keys) },
+		Open: func(url string) (bucket.Bucket, error) {
+			return bucket.Open(url, bucket.Access{Credentials: keys, NoDualStack: !c.DualStack})
+		},
 	}
 	if c.URL == "" {
 		return o, nil

@@ -92,7 +92,7 @@ type openedBucket struct {
 func New(n *shard.Node, s *store.Store, m Metadata, o Options) *Tiers {
 	o.ObjectBytes, o.DeleteDelay = cmp.Or(o.ObjectBytes, defaultObjectBytes), cmp.Or(o.DeleteDelay, deleteDelay)
 	if o.Open == nil {
-		o.Open = func(url string) (bucket.Bucket, error) { return bucket.Open(url, bucket.Credentials{}) }
+		o.Open = func(url string) (bucket.Bucket, error) { return bucket.Open(url, bucket.Access{}) }
 	}
 	t := &Tiers{opts: o, node: n, store: s, metadata: m, watch: bucket.NewWatch(n.Clock.Mono)}
 	t.ctx, t.cancel = context.WithCancel(context.Background())

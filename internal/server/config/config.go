@@ -94,6 +94,7 @@ func Default() Config {
 	c.SQL.Memory = "25%"
 	c.Jobs.Memory = "12.5%"
 	c.Tier.Credentials = CredentialsKeys
+	c.Tier.DualStack = true
 	c.Tier.CacheBytes = "10%"
 	c.Backup.Interval = time.Minute
 	c.Backup.Retention = 24 * time.Hour

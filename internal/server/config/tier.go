@@ -8,6 +8,7 @@ type Tier struct {
 	Credentials, AccessKey, SecretKeyFile string
 	CacheBytes                            Amount
 	UploadRate                            Size
+	DualStack                             bool
 }
 
 // The values of tier.credentials.
@@ -42,6 +43,10 @@ var tierSettings = []setting{
 	{
 		"tier.secret-key-file", "file with the secret of that access key",
 		func(c *Config) any { return &c.Tier.SecretKeyFile }, nil,
+	},
+	{
+		"tier.dual-stack", "use Amazon's hosts for both IPv4 and IPv6, which a private endpoint or a firewall may not know; false: those for IPv4 only",
+		func(c *Config) any { return &c.Tier.DualStack }, nil,
 	},
 	{
 		"tier.cache-bytes", "disk space for records that were read from object storage: a size, or a share of the disk of data.dir",

@@ -59,6 +59,13 @@ type Credentials struct {
 	Role bool
 }
 
+// Access says how a node reaches S3.
+type Access struct {
+	Credentials Credentials
+	// NoDualStack chooses Amazon's hosts that have only IPv4 addresses, as private endpoints may require.
+	NoDualStack bool
+}
+
 // Open returns the bucket at a URL. It does no I/O. Error: ErrInvalid.
 //
 //	file:///mnt/shared/polylog
@@ -67,7 +74,7 @@ type Credentials struct {
 //
 // The folder or the bucket must exist: a folder that is missing may be a volume that is not
 // mounted.
-func Open(rawURL string, c Credentials) (Bucket, error) {
+func Open(rawURL string, a Access) (Bucket, error) {
 	u, err := url.Parse(rawURL)
 	if err != nil { // the message would repeat the URL, which may contain a secret
 		return nil, fmt.Errorf("%w: the URL cannot be parsed: %w", ErrInvalid, errors.Unwrap(err))
@@ -79,7 +86,7 @@ func Open(rawURL string, c Credentials) (Bucket, error) {
 	case "file":
 		return openFolder(u)
 	case "s3":
-		return openS3(u, c, nil)
+		return openS3(u, a, nil)
 	}
 	return nil, fmt.Errorf("%w: the URL must start with file:// or s3://", ErrInvalid)
 }

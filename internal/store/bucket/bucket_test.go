@@ -17,7 +17,7 @@ import (
 
 func openFolder(t *testing.T, dir string) bucket.Bucket {
 	t.Helper()
-	b, err := bucket.Open("file:///"+strings.TrimPrefix(filepath.ToSlash(dir), "/"), bucket.Credentials{})
+	b, err := bucket.Open("file:///"+strings.TrimPrefix(filepath.ToSlash(dir), "/"), bucket.Access{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -101,7 +101,7 @@ func TestOpenRefuses(t *testing.T) {
 		"s3://name/half":                       {AccessKey: "key"},
 		"s3://name/both":                       {AccessKey: "key", SecretKey: "hunter2", Role: true},
 	} {
-		if _, err := bucket.Open(url, c); !errors.Is(err, bucket.ErrInvalid) || strings.Contains(err.Error(), "hunter2") {
+		if _, err := bucket.Open(url, bucket.Access{Credentials: c}); !errors.Is(err, bucket.ErrInvalid) || strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("%q: %v", url, err)
 		}
 	}

@@ -102,7 +102,7 @@ func TestAnS3ListingContinuesAfterABrokenPage(t *testing.T) {
 		fmt.Fprint(w, page)
 	}))
 	defer server.Close()
-	b, err := bucket.Open("s3://name?endpoint="+server.URL, bucket.Credentials{})
+	b, err := bucket.Open("s3://name?endpoint="+server.URL, bucket.Access{})
 	if err != nil {
 		t.Fatal(err)
 	}

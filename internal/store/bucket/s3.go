@@ -33,8 +33,8 @@ type s3 struct {
 
 // openS3 sends all requests through transport, also those for a role's keys. If transport is nil,
 // it uses the library's default.
-func openS3(u *url.URL, c Credentials, transport http.RoundTripper) (Bucket, error) {
-	b, err := newS3(u, c, transport, transport)
+func openS3(u *url.URL, a Access, transport http.RoundTripper) (Bucket, error) {
+	b, err := newS3(u, a, transport, transport)
 	if err != nil {
 		return nil, err
 	}
@@ -42,7 +42,7 @@ func openS3(u *url.URL, c Credentials, transport http.RoundTripper) (Bucket, err
 }
 
 // newS3 is openS3 with a transport of its own for a role's keys.
-func newS3(u *url.URL, c Credentials, transport, roleTransport http.RoundTripper) (*s3, error) {
+func newS3(u *url.URL, a Access, transport, roleTransport http.RoundTripper) (*s3, error) {
 	b := &s3{name: u.Host, prefix: strings.Trim(u.Path, "/")}
 	if err := s3utils.CheckValidBucketName(b.name); err != nil || strings.Contains(b.name, ":") {
 		return nil, fmt.Errorf("%w: %q is not the name of a bucket; write s3://NAME/PREFIX, and add ?endpoint=URL for a store other than Amazon's",
@@ -60,7 +60,7 @@ func newS3(u *url.URL, c Credentials, transport, roleTransport http.RoundTripper
 	}
 	if err == nil {
 		o.Transport = transport
-		o.Creds, err = c.provider(cmp.Or(roleTransport, transport))
+		o.Creds, err = a.Credentials.provider(cmp.Or(roleTransport, transport))
 	}
 	if err == nil {
 		b.client, err = minio.NewCore(host, o)
@@ -68,6 +68,7 @@ func newS3(u *url.URL, c Credentials, transport, roleTransport http.RoundTripper
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
+	b.client.SetS3EnableDualstack(!a.NoDualStack)
 	return b, nil
 }
 
@@ -173,7 +174,7 @@ func (b *s3) upload(ctx context.Context, key string, content *io.SectionReader, 
 			return err
 		}
 		info, err := put("", map[string]string{minio.ChecksumCRC32C.Key(): crc.Encoded()})
-		if err == nil && info.ChecksumCRC32C == crc.Encoded() || err != nil && !mayRefuseHeader(err) {
+		if err == nil && info.ChecksumCRC32C == crc.Encoded() || err != nil && !mayRefuseChecksum(err) {
 			return err
 		}
 		onlyNew = onlyNew && err != nil // after a success, the object that exists is this one
@@ -189,8 +190,9 @@ func (b *s3) upload(ctx context.Context, key string, content *io.SectionReader, 
 	return err
 }
 
-// mayRefuseHeader reports whether an error of the client is one with which stores refuse a header that they do not support.
-func mayRefuseHeader(err error) bool {
+// mayRefuseChecksum reports whether an error of the client is one with which stores refuse a CRC-32C. It may
+// err toward true, because MD5 is as safe.
+func mayRefuseChecksum(err error) bool {
 	status := minio.ToErrorResponse(err).StatusCode
 	return status == http.StatusBadRequest || status == http.StatusNotImplemented
 }

@@ -68,7 +68,7 @@ func (m *mockS3) open(location string, c bucket.Credentials) bucket.Bucket {
 	if err != nil {
 		m.t.Fatal(err)
 	}
-	b, err := bucket.OpenS3(u, c, m)
+	b, err := bucket.OpenS3(u, bucket.Access{Credentials: c}, m)
 	if err != nil {
 		m.t.Fatal(err)
 	}

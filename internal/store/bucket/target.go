@@ -1,11 +1,14 @@
 package bucket
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
+	"log/slog"
 	"net/http"
 	"net/url"
+	"strings"
 	"sync/atomic"
 
 	"github.com/minio/minio-go/v7"
@@ -18,7 +21,8 @@ const tagHeader = "Polylog-Tag"
 // Unlike a Bucket's, its keys may be any text that S3 allows, and its objects need not fit in
 // memory. All methods may be called concurrently, and fail with the package's errors.
 type Target struct {
-	s3 *s3
+	s3  *s3
+	log *slog.Logger
 	// unconditional is set once the store has refused a conditional write.
 	unconditional atomic.Bool
 }
@@ -29,10 +33,12 @@ type TargetOptions struct {
 	// Endpoint is http://HOST[:PORT] or https://HOST[:PORT]; empty means Amazon's. Region may be empty.
 	Endpoint, Region string
 	Credentials      Credentials
-	// NoDualStack chooses Amazon's hosts that have only IPv4 addresses, as private endpoints may require.
+	// NoDualStack is as in Access.
 	NoDualStack bool
 	// Transport carries all requests but those for a role's keys.
 	Transport http.RoundTripper
+	// Logger defaults to discarding.
+	Logger *slog.Logger
 }
 
 // OpenTarget does no I/O. Error: ErrInvalid.
@@ -41,12 +47,11 @@ func OpenTarget(o TargetOptions) (*Target, error) {
 	if o.Endpoint != "" {
 		query.Set("endpoint", o.Endpoint)
 	}
-	b, err := newS3(&url.URL{Host: o.Name, RawQuery: query.Encode()}, o.Credentials, o.Transport, http.DefaultTransport)
+	b, err := newS3(&url.URL{Host: o.Name, RawQuery: query.Encode()}, Access{o.Credentials, o.NoDualStack}, o.Transport, http.DefaultTransport)
 	if err != nil {
 		return nil, err
 	}
-	b.client.SetS3EnableDualstack(!o.NoDualStack)
-	return &Target{s3: b}, nil
+	return &Target{s3: b, log: cmp.Or(o.Logger, slog.New(slog.DiscardHandler))}, nil
 }
 
 // Upload is an object to store.
@@ -63,12 +68,24 @@ type Upload struct {
 func (t *Target) Upload(ctx context.Context, u Upload) error {
 	metadata, conditional := map[string]string{tagHeader: u.Tag}, !t.unconditional.Load()
 	err := t.s3.upload(ctx, u.Key, u.Content, metadata, conditional)
-	if conditional && mayRefuseHeader(err) {
-		if err = t.s3.upload(ctx, u.Key, u.Content, metadata, false); err == nil {
-			t.unconditional.Store(true)
+	if refusal := minio.ToErrorResponse(err); conditional && refusesCondition(&refusal) {
+		if err = t.s3.upload(ctx, u.Key, u.Content, metadata, false); err == nil && !t.unconditional.Swap(true) {
+			t.log.Warn("the store refuses conditional writes, so two uploads of one name at the same moment can replace each other",
+				"bucket", t.s3.name, "code", refusal.Code, "error", refusal.Message)
 		}
 	}
 	return t.s3.explain("writing", u.Key, err)
+}
+
+// refusesCondition reports whether a response can mean that the store does not support If-None-Match. The status 400
+// alone does not: S3 also uses it for a timeout, a damaged body and an expired token.
+func refusesCondition(r *minio.ErrorResponse) bool {
+	switch r.Code {
+	case "NotImplemented", "NotSupported", "UnsupportedHeader", "UnsupportedArgument", "UnsupportedOperation", "InvalidArgument", "InvalidRequest":
+		return true
+	}
+	return r.StatusCode == http.StatusNotImplemented ||
+		r.StatusCode == http.StatusBadRequest && strings.Contains(strings.ToLower(r.Message), "if-none-match")
 }
 
 // Tag returns an object's tag, or "" if it has none or does not exist.

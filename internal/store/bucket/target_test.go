@@ -3,7 +3,9 @@ package bucket_test
 import (
 	"errors"
 	"io"
+	"log/slog"
 	"net/http"
+	"net/url"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -87,6 +89,41 @@ func TestTargetWithoutDualStack(t *testing.T) {
 		}
 		if !errors.Is(err, bucket.ErrDenied) || strings.Contains(got.host, "dualstack") == off {
 			t.Errorf("with NoDualStack=%t, the host is %s: %v", off, got.host, err)
+		}
+	}
+}
+
+func TestBucketWithoutDualStack(t *testing.T) {
+	for _, off := range []bool{false, true} {
+		var got hostOf
+		b, err := bucket.OpenS3(&url.URL{Host: "logs", RawQuery: "region=eu-west-1"}, bucket.Access{Credentials: staticKeys, NoDualStack: off}, &got)
+		if err == nil {
+			err = b.Put(t.Context(), "a", nil)
+		}
+		if !errors.Is(err, bucket.ErrDenied) || strings.Contains(got.host, "dualstack") == off {
+			t.Errorf("with NoDualStack=%t, the host is %s: %v", off, got.host, err)
+		}
+	}
+}
+
+func TestTargetDropsOnlyARefusedCondition(t *testing.T) {
+	for code, dropped := range map[string]bool{"NotImplemented": true, "InvalidArgument": true, "BadDigest": false, "IncompleteBody": false, "InvalidToken": false} {
+		m := startS3(t, func(w http.ResponseWriter, r *http.Request) bool {
+			conditional := r.Header.Get("If-None-Match") != ""
+			if conditional {
+				refuse(w, http.StatusBadRequest, code)
+			}
+			return conditional
+		})
+		var log strings.Builder
+		target, err := bucket.OpenTarget(bucket.TargetOptions{
+			Name: "logs", Endpoint: m.server.URL, Credentials: staticKeys, Transport: m, Logger: slog.New(slog.NewTextHandler(&log, nil)),
+		})
+		for i := 0; i < 2 && err == nil; i++ {
+			err = target.Upload(t.Context(), bucket.Upload{Key: "a", Content: io.NewSectionReader(strings.NewReader("one"), 0, 3)})
+		}
+		if warned := strings.Count(log.String(), "code="+code) == 1; (err == nil) != dropped || warned != dropped {
+			t.Errorf("%s: the upload returned %v, and logged %q", code, err, &log)
 		}
 	}
 }

@@ -114,7 +114,7 @@ func openS3(c *plugin.Config, host *plugin.Host) (Bucket, error) {
 	}
 	target, err := bucket.OpenTarget(bucket.TargetOptions{
 		Name: c.String("s3.bucket.name"), Endpoint: c.String("store.url"), Region: c.String("s3.region"),
-		Credentials: keys, Transport: egress.Transport(dial), NoDualStack: !c.Bool("s3.dualstack.enabled"),
+		Credentials: keys, Transport: egress.Transport(dial), NoDualStack: !c.Bool("s3.dualstack.enabled"), Logger: host.Logger,
 	})
 	if err != nil {
 		return nil, plugin.Invalid("", "check s3.bucket.name, store.url and the keys: %v", err)
