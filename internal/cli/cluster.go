@@ -14,7 +14,8 @@ import (
 
 func (a *App) clusterCommand() *cobra.Command {
 	return noun("cluster", "Add and retire nodes, show their status, and maintain the cluster",
-		a.clusterInvite(), a.clusterStatus(), a.clusterDrain(), a.clusterRetire(), a.clusterMove(), a.clusterSafe(), a.clusterFinishUpgrade(), a.clusterRecover())
+		a.clusterInvite(), a.clusterStatus(), a.clusterDrain(), a.clusterRetire(), a.clusterMove(), a.clusterSafe(), a.clusterWaitReady(),
+		a.clusterFinishUpgrade(), a.clusterRecover())
 }
 
 func (a *App) clusterInvite() *cobra.Command {

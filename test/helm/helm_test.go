@@ -56,7 +56,7 @@ func helm(t *testing.T, args ...string) (string, error) {
 }
 
 func TestLint(t *testing.T) {
-	for _, values := range []string{"replicas=1", "replicas=9,antiAffinity=preferred", everything, everything + ",scaleDownFrom=5"} {
+	for _, values := range []string{"replicas=1", "replicas=9,antiAffinity=preferred", everything, everything + ",scaleDownFrom=5,upgradeWait=always", "global.team=a,enabled=true,zones=null,upgradeWait=null"} {
 		if out, err := helm(t, "lint", "--strict", chart, "--set", values); err != nil {
 			t.Errorf("%s: %s", values, out)
 		}
@@ -65,6 +65,10 @@ func TestLint(t *testing.T) {
 
 func TestRefusedValues(t *testing.T) {
 	for values, want := range map[string]string{
+		"replica=3":                                         "replica",
+		"tls.existingsecret=certificate":                    "existingsecret",
+		"resources.limit.memory=1Gi":                        "limit",
+		"upgradeWait=yes":                                   "upgradeWait",
 		"replicas=2":                                        "1, or 3 and more",
 		"replicas=1,scaleDownFrom=3":                        "cannot shrink below 3",
 		"replicas=3,scaleDownFrom=5,insecure=false":         "must log in as an administrator",

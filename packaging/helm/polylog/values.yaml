@@ -16,6 +16,11 @@ replicas: 1
 # it up: without it, they delete pods that still hold data.
 scaleDownFrom: 0
 
+# Whether an upgrade waits for pods that are down before it restarts another. "auto": if Kubernetes
+# reports one as not ready. "always": also with `helm template` or Argo CD, which cannot look that
+# up; set it after the installation. "never": for an upgrade that repairs those pods.
+upgradeWait: auto
+
 # Size and class of each pod's volume, which holds everything the server keeps.
 storage:
   size: 20Gi

@@ -147,3 +147,28 @@ annotations: {{ $a.annotations | default dict | toJson }}
         password: {name: {{ quote . }}, key: password}
       {{- end }}
 {{- end }}
+
+{{/* The spec of a hook's Job. It ends inside the container, whose name and arguments the caller adds. */}}
+{{- define "polylog.hookSpec" -}}
+spec:
+  backoffLimit: 2
+  template: # without the selector's labels, so that no Service sends clients here
+    spec:
+      restartPolicy: Never
+      enableServiceLinks: false
+      {{- with .Values.imagePullSecrets }}
+      imagePullSecrets: {{- include "polylog.pullSecrets" . | trim | nindent 8 }}
+      {{- end }}
+      securityContext: {runAsNonRoot: true, runAsUser: 65532, runAsGroup: 65532, seccompProfile: {type: RuntimeDefault}}
+      {{- with .Values.nodeSelector }}
+      nodeSelector: {{- toYaml . | nindent 8 }}
+      {{- end }}
+      {{- with .Values.tolerations }}
+      tolerations: {{- toYaml . | nindent 8 }}
+      {{- end }}
+      containers:
+        - image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+          resources: {requests: {cpu: 10m, memory: 64Mi}, limits: {memory: 256Mi}}
+{{- end }}
