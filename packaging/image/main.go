@@ -81,9 +81,12 @@ func settings(version string) v1.Config {
 			"POLYLOG_AWS_LISTEN=0.0.0.0:4566", "POLYLOG_REDIS_LISTEN=0.0.0.0:6379", "POLYLOG_HTTP_LISTEN=0.0.0.0:15672",
 			"POLYLOG_REGISTRY_LISTEN=0.0.0.0:8081", "POLYLOG_SQL_LISTEN=0.0.0.0:8088", "POLYLOG_KAFKA_ADVERTISE=localhost:9092",
 		},
-		ExposedPorts: map[string]struct{}{"9092/tcp": {}, "5672/tcp": {}, "4566/tcp": {}, "6379/tcp": {}, "8081/tcp": {}, "8088/tcp": {}, "15672/tcp": {}},
-		Volumes:      map[string]struct{}{"/data": {}},
-		StopSignal:   "SIGTERM",
+		ExposedPorts: map[string]struct{}{
+			"9092/tcp": {}, "5672/tcp": {}, "4566/tcp": {}, "6379/tcp": {}, "8081/tcp": {}, "8088/tcp": {}, "15672/tcp": {},
+			"1883/tcp": {}, "15675/tcp": {}, "61613/tcp": {}, "15674/tcp": {}, // MQTT and STOMP, once they are turned on
+		},
+		Volumes:    map[string]struct{}{"/data": {}},
+		StopSignal: "SIGTERM",
 		Labels: map[string]string{
 			"org.opencontainers.image.title":    "polylog",
 			"org.opencontainers.image.source":   "https://github.com/polylog-mq/polylog",

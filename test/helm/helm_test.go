@@ -33,7 +33,8 @@ const everything = "replicas=3,insecure=false,firstUser.existingSecret=admin,tls
 	"external.enabled=true,external.domain=mq.example.com,serviceMonitor.enabled=true,serviceMonitor.existingSecret=admin," +
 	"extraEnv[0].name=POLYLOG_AWS_SECRETS_KEY,extraEnv[0].value=/extra/key,settings.data\\.shards=2," +
 	"extraVolumes[0].name=extra,extraVolumes[0].secret.secretName=aws,extraVolumeMounts[0].name=extra,extraVolumeMounts[0].mountPath=/extra," +
-	zoned + ",serviceAccount.annotations.role=arn,podAnnotations.scrape=true,imagePullSecrets[0].name=registry"
+	zoned + ",serviceAccount.annotations.role=arn,podAnnotations.scrape=true,imagePullSecrets[0].name=registry," +
+	"mqtt.enabled=true,mqtt.websocket=true,stomp.enabled=true,stomp.websocket=true"
 
 // zoned makes each pod's zone its rack.
 const zoned = "zones.enabled=true,serviceAccount.create=true"
@@ -69,6 +70,7 @@ func TestRefusedValues(t *testing.T) {
 		"tls.existingsecret=certificate":                    "existingsecret",
 		"resources.limit.memory=1Gi":                        "limit",
 		"upgradeWait=yes":                                   "upgradeWait",
+		`settings.mqtt\.listen=0.0.0.0:1883`:                "set mqtt.enabled",
 		"replicas=2":                                        "1, or 3 and more",
 		"replicas=1,scaleDownFrom=3":                        "cannot shrink below 3",
 		"replicas=3,scaleDownFrom=5,insecure=false":         "must log in as an administrator",
@@ -94,6 +96,24 @@ func TestRenderedValues(t *testing.T) {
 	for text, want := range map[string]bool{"--insecure=false": true, `instance: "123"`: true, "port: 8081": true, "port: 8088": true, "kind: ServiceMonitor": false, "kind: Job": false} {
 		if strings.Contains(out, text) != want {
 			t.Errorf("the manifest contains %q: want %t", text, want)
+		}
+	}
+}
+
+func TestOptionalListeners(t *testing.T) {
+	const external = ",insecure=false,tls.existingSecret=certificate,external.enabled=true,external.domain=example.com"
+	for values, counts := range map[string]map[string]int{
+		"replicas=1":                      {"mqtt": 0, "stomp": 0},
+		"mqtt=null,stomp=null":            {"mqtt": 0, "stomp": 0}, // as after --reuse-values from an older chart
+		"mqtt.enabled=true":               {"--mqtt-listen=0.0.0.0:1883": 1, "containerPort: 1883": 1, "port: 1883": 2, "mqtt-tls": 0, "mqtt-w": 0},
+		"stomp.websocket=true" + external: {"--stomp-websocket-tls-listen=0.0.0.0:15673": 1, "--stomp-tls-key": 1, "port: 15674": 2, "port: 15673": 3, "port: 6161": 0},
+	} {
+		out, err := helm(t, "template", "mq", chart, "--set", values)
+		check(t, err)
+		for text, want := range counts {
+			if got := strings.Count(out, text); got != want {
+				t.Errorf("%s: the manifest has %q %d times, want %d", values, text, got, want)
+			}
 		}
 	}
 }

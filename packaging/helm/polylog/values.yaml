@@ -49,6 +49,18 @@ tls:
   # A Secret with the keys tls.crt and tls.key. It adds a TLS listener for each protocol.
   existingSecret: ""
 
+mqtt:
+  # Opens port 1883, and 8883 with tls.existingSecret.
+  enabled: false
+  # MQTT over WebSocket, independently of enabled: port 15675, and 15676 with TLS.
+  websocket: false
+
+stomp:
+  # Opens port 61613, and 61614 with tls.existingSecret.
+  enabled: false
+  # STOMP over WebSocket, independently of enabled: port 15674, and 15673 with TLS.
+  websocket: false
+
 # The address advertised to Kafka clients. Empty: the pod's name within the cluster. $(POD) stands
 # for the pod's name, and is required with several replicas.
 kafkaAdvertise: ""

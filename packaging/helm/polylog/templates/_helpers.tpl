@@ -23,14 +23,40 @@ redis: 6379
 http: 15672
 registry: 8081
 sql: 8088
+{{- range include "polylog.optionalListeners" . | fromYamlArray }}
+{{ .name }}: {{ .port }}
+{{- end }}
 {{- end }}
 
-{{- define "polylog.tlsPorts" -}}
+{{- define "polylog.standardTLSPorts" -}}
 kafka-tls: 9093
 amqp-tls: 5671
 aws-tls: 4567
 redis-tls: 6380
 http-tls: 15671
+{{- end }}
+
+{{- define "polylog.tlsPorts" -}}
+{{ include "polylog.standardTLSPorts" . }}
+{{- range include "polylog.optionalListeners" . | fromYamlArray }}
+{{ .name }}-tls: {{ .tlsPort }}
+{{- end }}
+{{- end }}
+
+{{/* The listeners that the values turn on, as a YAML list. A port's name has at most 15 characters. */}}
+{{- define "polylog.optionalListeners" -}}
+{{- if eq (toString (.Values.mqtt).enabled) "true" }}
+- {protocol: mqtt, name: mqtt, flag: mqtt, port: 1883, tlsPort: 8883}
+{{- end }}
+{{- if eq (toString (.Values.mqtt).websocket) "true" }}
+- {protocol: mqtt, name: mqtt-ws, flag: mqtt-websocket, port: 15675, tlsPort: 15676}
+{{- end }}
+{{- if eq (toString (.Values.stomp).enabled) "true" }}
+- {protocol: stomp, name: stomp, flag: stomp, port: 61613, tlsPort: 61614}
+{{- end }}
+{{- if eq (toString (.Values.stomp).websocket) "true" }}
+- {protocol: stomp, name: stomp-ws, flag: stomp-websocket, port: 15674, tlsPort: 15673}
+{{- end }}
 {{- end }}
 
 {{- define "polylog.ports" -}}
@@ -101,6 +127,11 @@ annotations: {{ $a.annotations | default dict | toJson }}
 {{- range $name := list "data.dir" "kafka.listen" "amqp.listen" "aws.listen" "redis.listen" "http.listen" "registry.listen" "sql.listen" }}
 {{- if hasKey ($v.settings | default dict) $name }}
 {{- fail (printf "remove %s from settings: the chart sets it to match its volumes, Services and probes" $name) }}
+{{- end }}
+{{- end }}
+{{- range $name, $value := dict "mqtt.listen" "mqtt.enabled" "mqtt.websocket-listen" "mqtt.websocket" "stomp.listen" "stomp.enabled" "stomp.websocket-listen" "stomp.websocket" }}
+{{- if hasKey ($v.settings | default dict) $name }}
+{{- fail (printf "remove %s from settings, and set %s=true, which also adds the port to the Services" $name $value) }}
 {{- end }}
 {{- end }}
 {{- $zones := include "polylog.zones" . | fromYaml }}

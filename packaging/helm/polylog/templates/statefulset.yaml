@@ -51,11 +51,23 @@ spec:
             - --kafka-advertise={{ .Values.kafkaAdvertise | default (printf "$(POD).%s:9092" (ternary $outside $domain (empty $tls))) }}
             {{- if $tls }}
             - --kafka-tls-advertise=$(POD).{{ $outside }}:9093
-            {{- range $listener, $port := include "polylog.tlsPorts" . | fromYaml }}
+            {{- range $listener, $port := include "polylog.standardTLSPorts" . | fromYaml }}
             - --{{ $listener }}-listen=0.0.0.0:{{ $port }}
             - --{{ $listener }}-cert=/secrets/tls/tls.crt
             - --{{ $listener }}-key=/secrets/tls/tls.key
             {{- end }}
+            {{- end }}
+            {{- $secured := list }}
+            {{- range include "polylog.optionalListeners" . | fromYamlArray }}
+            - --{{ .flag }}-listen=0.0.0.0:{{ .port }}
+            {{- if $tls }}
+            - --{{ .flag }}-tls-listen=0.0.0.0:{{ .tlsPort }}
+            {{- $secured = append $secured .protocol }}
+            {{- end }}
+            {{- end }}
+            {{- range uniq $secured }}
+            - --{{ . }}-tls-cert=/secrets/tls/tls.crt
+            - --{{ . }}-tls-key=/secrets/tls/tls.key
             {{- end }}
             {{- if $clustered }}
             - --cluster-listen=0.0.0.0:7633
