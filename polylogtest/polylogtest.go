@@ -39,6 +39,10 @@ type Server struct {
 	SQL string
 	// HTTP is the base URL of /readyz, /metrics, /v1/ and RabbitMQ's management API.
 	HTTP string
+	// MQTT is a URL with the scheme mqtt, and STOMP is a host:port. Clients need no login.
+	MQTT, STOMP string
+	// MQTTWebSocket and STOMPWebSocket are URLs with the scheme ws.
+	MQTTWebSocket, STOMPWebSocket string
 }
 
 // Start runs a server until the test and its subtests have ended. Server warnings and errors go
@@ -62,5 +66,10 @@ func Start(t testing.TB) *Server {
 		Registry: "http://" + s.Address("registry", false),
 		SQL:      "http://" + s.Address("sql", false),
 		HTTP:     "http://" + s.Address("http", false),
+		MQTT:     "mqtt://" + s.Address("mqtt", false),
+		STOMP:    s.Address("stomp", false),
+
+		MQTTWebSocket:  "ws://" + s.WebSocketAddress("mqtt", false) + "/ws",
+		STOMPWebSocket: "ws://" + s.WebSocketAddress("stomp", false) + "/ws",
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"io"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -21,12 +22,12 @@ func (a *App) connectionCommand() *cobra.Command {
 func (a *App) connectionList() *cobra.Command {
 	var c adminClient
 	var protocol string
-	protocols := []string{"kafka", "amqp", "redis", "aws"}
+	protocols := []string{"kafka", "amqp", "mqtt", "stomp", "redis", "aws"}
 	cmd := &cobra.Command{
 		Use: "list", Short: "List the connections of all protocols and nodes", Args: arguments(0, 0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if protocol != "" && !slices.Contains(protocols, protocol) {
-				return usageError{fmt.Errorf("there is no protocol %q: kafka, amqp, redis or aws", protocol), cmd.CommandPath()}
+				return usageError{fmt.Errorf("there is no protocol %q: kafka, amqp, mqtt, stomp, redis or aws", protocol), cmd.CommandPath()}
 			}
 			connections := []apitypes.Connection{}
 			if err := c.ask(cmd.Context(), "GET", "/v1/connections", nil, &connections); err != nil {
@@ -36,7 +37,7 @@ func (a *App) connectionList() *cobra.Command {
 			return a.show(connections, func(w io.Writer, wide bool) error { return writeConnections(w, connections, wide) })
 		},
 	}
-	cmd.Flags().StringVar(&protocol, "protocol", "", "list only kafka, amqp, redis or aws (SQS and Kinesis) connections")
+	cmd.Flags().StringVar(&protocol, "protocol", "", "list only kafka, amqp, mqtt, stomp, redis or aws (SQS and Kinesis) connections")
 	offers(cmd, "protocol", protocols...)
 	return a.formatFlag(a.adminFlags(cmd, &c))
 }
@@ -54,12 +55,12 @@ func writeConnections(w io.Writer, connections []apitypes.Connection, wide bool)
 	t := newTable(w, columns...)
 	for i := range connections {
 		x := &connections[i]
-		ifAMQP := func(n int64) string { return yes(strconv.FormatInt(n, 10), x.Protocol == "amqp") }
+		ifAMQP := func(n int64) string { return yes(strconv.FormatInt(n, 10), x.Deliveries != nil) }
 		cells := []any{x.Name, x.User, x.Vhost, ifAMQP(int64(x.Channels)), time.UnixMilli(x.Connected).UTC().Format(time.RFC3339), cmp.Or(x.GivenName, x.Client)}
 		if wide {
 			cells = append(cells, x.State, ifAMQP(x.Received), ifAMQP(x.Sent), x.Software)
 		}
-		cells = append(cells, x.Protocol+yes("1.0", x.ProtocolVersion == "AMQP 1-0")+yes("+tls", x.TLS), x.Node)
+		cells = append(cells, x.Protocol+yes("1.0", x.ProtocolVersion == "AMQP 1-0")+yes("+ws", strings.HasPrefix(x.ProtocolVersion, "Web "))+yes("+tls", x.TLS), x.Node)
 		if racks {
 			cells = append(cells, x.Rack, yes(strconv.FormatInt(x.CrossRack, 10), x.Rack != ""))
 		}

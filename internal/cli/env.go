@@ -90,5 +90,18 @@ func variables(listeners map[string]string, host string) (all []variable) {
 	if amqp := at("amqp"); amqp != "" { // some clients of AMQP 1.0 would take a path for an address
 		all = append(all, variable{"AMQP10_URL", "amqp://guest:guest@" + amqp})
 	}
+	for _, v := range pluginVariables {
+		if address := at(v.listener); address != "" {
+			all = append(all, variable{v.name, v.scheme + address + v.path})
+		}
+	}
 	return all
+}
+
+// pluginVariables are the URLs of MQTT and STOMP. They need no login, since a client without one is guest.
+var pluginVariables = []struct{ name, listener, scheme, path string }{
+	{"MQTT_URL", "mqtt", "mqtt://", ""},
+	{"MQTT_WEBSOCKET_URL", "mqttWebSocket", "ws://", "/ws"},
+	{"STOMP_URL", "stomp", "stomp://", ""},
+	{"STOMP_WEBSOCKET_URL", "stompWebSocket", "ws://", "/ws"},
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/polylog-mq/polylog/internal/cli/supervisor"
+	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/server"
 	"github.com/polylog-mq/polylog/internal/server/config"
 )
@@ -94,12 +95,8 @@ func (a *App) runWithServer(ctx context.Context, opts server.Options, args []str
 	if err != nil {
 		return 0, err
 	}
-	listeners := map[string]string{}
-	for _, l := range s.Listening() {
-		listeners[l.Protocol] = l.Address
-	}
 	command := supervisor.Command{
-		Args: args, Environ: a.commandEnviron(variables(listeners, "")), In: a.In, Out: unescaped(a.Out), Err: unescaped(a.Err),
+		Args: args, Environ: a.commandEnviron(variables(ops.Addresses(s.Listening()), "")), In: a.In, Out: unescaped(a.Out), Err: unescaped(a.Err),
 	}
 	return runUntilFailure(context.WithoutCancel(ctx), command, signals, s.Wait)
 }

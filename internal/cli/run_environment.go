@@ -17,6 +17,10 @@ var awsAccountVariables = []string{
 func (a *App) commandEnviron(own []variable) []string {
 	// If this is true, also in ~/.aws/config, the SDKs call Amazon instead of the endpoint.
 	own = slices.Concat(own, []variable{{"AWS_IGNORE_CONFIGURED_ENDPOINT_URLS", "false"}}, a.proxyExceptions())
+	// A suite that was written for version 1.0 may use these names for a second broker.
+	for _, p := range pluginVariables {
+		own = slices.DeleteFunc(own, func(v variable) bool { return v.Name == p.name && a.env(p.name, "") != "" })
+	}
 	removed := slices.Concat(slices.Collect(maps.Values(profileSettings)), []string{profileEnv}, awsAccountVariables)
 	var added []string
 	for _, v := range own {

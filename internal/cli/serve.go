@@ -169,8 +169,12 @@ func (a *App) logger(c *config.Config) *slog.Logger {
 func (a *App) welcome(s *server.Server, c *config.Config) error {
 	var text strings.Builder
 	fmt.Fprintf(&text, "Polylog %s, data in %s\n\n", s.Version(), c.Data.Dir)
+	listeners := s.Listening()
+	for i, l := range listeners {
+		listeners[i].Protocol += yes("-ws", l.WebSocket)
+	}
 	// localhost is bound to two addresses; the first is shown.
-	listeners := slices.CompactFunc(s.Listening(), func(a, b ops.Listener) bool { return a.Protocol == b.Protocol && a.TLS == b.TLS })
+	listeners = slices.CompactFunc(listeners, func(a, b ops.Listener) bool { return a.Protocol == b.Protocol && a.TLS == b.TLS })
 	for _, l := range listeners {
 		if l.Protocol == "amqp" && c.RequireLogin {
 			l.Hint = "" // it names the user guest

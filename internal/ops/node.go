@@ -136,9 +136,28 @@ type Listener struct {
 	Protocol string // the prefix of the protocol's settings, such as "kafka"
 	Title    string // the protocol's name for people, such as "Kafka"
 	// Hint is a few words for a new user, such as the default login. It may be empty.
-	Hint    string
-	Address string // host:port
-	TLS     bool
+	Hint           string
+	Address        string // host:port
+	TLS, WebSocket bool
 	// Expires is the certificate's expiry, zero without TLS.
 	Expires time.Time
+}
+
+// Addresses returns the first address of each listener, under keys such as mqtt, mqttTLS, mqttWebSocket
+// and mqttWebSocketTLS.
+func Addresses(listeners []Listener) map[string]string {
+	all := map[string]string{}
+	for _, l := range listeners {
+		key := l.Protocol
+		if l.WebSocket {
+			key += "WebSocket"
+		}
+		if l.TLS {
+			key += "TLS"
+		}
+		if all[key] == "" {
+			all[key] = l.Address
+		}
+	}
+	return all
 }

@@ -81,7 +81,11 @@ func localSetup(n Node) nodeSetup {
 func plaintextSettings(listeners []Listener) (settings []string) {
 	for _, l := range listeners {
 		if at, _ := netip.ParseAddrPort(l.Address); !l.TLS && !at.Addr().IsLoopback() { // the zero address is not loopback
-			settings = append(settings, l.Protocol+".listen")
+			name := ".listen"
+			if l.WebSocket {
+				name = ".websocket-listen"
+			}
+			settings = append(settings, l.Protocol+name)
 		}
 	}
 	return settings

@@ -58,9 +58,12 @@ type Histogram interface {
 	Read() (count uint64, sum float64, buckets map[float64]uint64)
 }
 
-// AMQPClientName returns the name that an AMQP client has given itself, or else its user or
+// AMQPClientName returns the name that a client of RabbitMQ's protocols has given itself, or else its user or
 // its address.
 func AMQPClientName(c *rabbit.ConnectionInfo) string {
+	if c.ClientID != "" {
+		return c.ClientID
+	}
 	for _, name := range []string{"connection_name", "product"} {
 		if v, ok := c.Properties.Get(name); ok {
 			if text, ok := v.Str(); ok && len(text) > 0 {
@@ -76,7 +79,7 @@ func DescribeAMQPConnection(c *rabbit.ConnectionInfo) apitypes.Connection {
 	out := apitypes.Connection{
 		Name: c.Name, Protocol: c.Listener, ProtocolVersion: c.Protocol, Address: c.Client, User: c.User, Client: AMQPClientName(c), Software: amqpSoftware(c),
 		State: apitypes.ConnectionRunning, TLS: c.TLS != nil, Connected: c.Since.UnixMilli(), Vhost: c.Vhost, Channels: len(c.Channels),
-		Received: c.Traffic.Received, Sent: c.Traffic.Sent, Deliveries: new(apitypes.Deliveries),
+		Received: c.Traffic.Received, Sent: c.Traffic.Sent, ClientID: c.ClientID, Deliveries: new(apitypes.Deliveries),
 	}
 	if c.Blocked {
 		out.State = apitypes.ConnectionBlocked

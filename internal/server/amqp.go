@@ -25,15 +25,15 @@ func startAMQP(s *Server) (service, error) {
 	c := &s.opts.Config.AMQP
 	shared := rabbit.New(rabbit.Options{
 		Broker: s.Broker(), Cluster: &s.calls, Access: s.Broker(), Clock: s.opts.Clock, Logger: s.log,
-		LoginFrom: rabbit.LoginFrom(c.LoginFrom), MaxMessage: int64(c.MaxMessageSize), Audit: s.audit, Budget: s.Budget(),
+		MaxMessage: int64(c.MaxMessageSize), Audit: s.audit, Budget: s.Budget(),
 		RequireLogin: s.opts.Config.RequireLogin,
 	})
 	software := "Polylog " + s.opts.Version
 	s.amqp = amqp.New(shared, amqp.Options{
-		Logger: s.log, Product: c.Product, Version: c.ProductVersion, Software: software,
+		Logger: s.log, LoginFrom: rabbit.LoginFrom(c.LoginFrom), Product: c.Product, Version: c.ProductVersion, Software: software,
 		AMQP10: (&amqp10.Options{Product: c.Product, Version: c.AMQP10Version, Software: software}).Speak,
 	})
-	return amqpService{s.amqp}, nil
+	return rabbitService{s.amqp, shared, s.amqp.Listener}, nil
 }
 
 // AMQP returns the AMQP server. It returns nil before the node serves, and after the node has
@@ -45,16 +45,25 @@ func (s *Server) AMQP() *amqp.Server {
 	return s.amqp
 }
 
-// amqpService adapts the AMQP server to ops.Clients.
-type amqpService struct{ *amqp.Server }
+// rabbitService adapts one of RabbitMQ's protocols to ops.Clients.
+type rabbitService struct {
+	service
+	shared   *rabbit.Server
+	listener *rabbit.Listener
+}
 
 // Connections implements ops.Clients.
-func (a amqpService) Connections(ctx context.Context) (all []apitypes.Connection) {
-	for _, c := range a.Server.Connections(ctx) {
+func (r rabbitService) Connections(ctx context.Context) (all []apitypes.Connection) {
+	for _, c := range r.listener.Clients(ctx) {
 		all = append(all, ops.DescribeAMQPConnection(&c))
 	}
 	return all
 }
 
 // CountConnections implements ops.Clients.
-func (a amqpService) CountConnections() int { return int(a.Stats().Counts().Connections) }
+func (r rabbitService) CountConnections() int { return r.listener.CountClients() }
+
+// CloseConnection implements ops.Clients.
+func (r rabbitService) CloseConnection(name, reason string) bool {
+	return r.shared.CloseConnection(name, reason)
+}

@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"slices"
+	"strings"
 	"syscall"
 
 	"github.com/polylog-mq/polylog/internal/lib/mismatch"
@@ -19,16 +20,21 @@ import (
 // listener is an address that is bound.
 type listener struct {
 	net.Listener
-	protocol *protocol
-	secured  *tls.Config // nil without TLS
+	protocol  *protocol
+	secured   *tls.Config // nil without TLS
+	webSocket bool
 }
 
 // Listening returns the addresses that are bound, in the order of the table of protocols.
 func (s *Server) Listening() []ops.Listener {
 	var all []ops.Listener
 	for _, l := range s.listeners {
+		title, hint := l.protocol.title, l.protocol.hint
+		if l.webSocket {
+			title, hint = title+" over WebSocket", "WebSocket, path "+l.protocol.webSocket.Paths[0]
+		}
 		all = append(all, ops.Listener{
-			Protocol: l.protocol.name, Title: l.protocol.title, Hint: l.protocol.hint,
+			Protocol: l.protocol.name, Title: title, Hint: hint, WebSocket: l.webSocket,
 			Address: l.Addr().String(), TLS: l.secured != nil, Expires: listen.Expires(l.secured),
 		})
 	}
@@ -61,7 +67,8 @@ func (s *Server) listenAll(ctx context.Context) (errs []error) {
 	for _, p := range protocols() {
 		at := p.endpoint(&s.opts.Config)
 		bind(p, "listen", at.Listen, nil)
-		if at.TLS.Listen == "" {
+		bind(p, "websocket-listen", at.WebSocket.Listen, nil)
+		if at.TLS.Listen == "" && at.WebSocket.TLSListen == "" {
 			continue
 		}
 		secured, err := listen.TLS(osfs.New(), listen.Files{
@@ -72,6 +79,7 @@ func (s *Server) listenAll(ctx context.Context) (errs []error) {
 			continue
 		}
 		bind(p, "tls-listen", at.TLS.Listen, secured)
+		bind(p, "websocket-tls-listen", at.WebSocket.TLSListen, secured)
 	}
 	return errs
 }
@@ -90,8 +98,14 @@ func (s *Server) bind(ctx context.Context, p *protocol, setting, address string,
 	if err != nil {
 		return refuseListen(p.name+"."+setting, "--"+p.name+"-"+setting, address, err)
 	}
+	webSocket := strings.HasPrefix(setting, "websocket-")
 	for _, l := range ls {
-		s.listeners = append(s.listeners, listener{s.screened(l, p, secured), p, secured})
+		if l = s.screened(l, p, secured); webSocket {
+			web := p.webSocket
+			web.LocalHosts, web.Screen = s.localHosts(), mismatch.NewScreen(mismatch.WebSocket, s.log.With("protocol", p.name))
+			l = web.Listener(l)
+		}
+		s.listeners = append(s.listeners, listener{l, p, secured, webSocket})
 	}
 	return nil
 }
@@ -176,8 +190,17 @@ func (s *Server) closeListeners(ofHTTP bool) {
 // Address returns the address of the named protocol's TLS or plaintext listener. It returns ""
 // if that listener is disabled, and the first address if the listener has two.
 func (s *Server) Address(protocol string, secure bool) string {
+	return s.address(protocol, secure, false)
+}
+
+// WebSocketAddress is Address for the protocol's WebSocket listeners.
+func (s *Server) WebSocketAddress(protocol string, secure bool) string {
+	return s.address(protocol, secure, true)
+}
+
+func (s *Server) address(protocol string, secure, webSocket bool) string {
 	for _, l := range s.of(protocol) {
-		if (l.secured != nil) == secure {
+		if (l.secured != nil) == secure && l.webSocket == webSocket {
 			return l.Addr().String()
 		}
 	}

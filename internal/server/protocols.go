@@ -6,6 +6,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/checkup"
+	"github.com/polylog-mq/polylog/internal/protocol/listen"
 	"github.com/polylog-mq/polylog/internal/protocol/sns"
 	"github.com/polylog-mq/polylog/internal/server/config"
 )
@@ -13,7 +14,7 @@ import (
 // protocols is the table of protocols, in the order in which they are started and shown. Each
 // is described in the file of its name.
 func protocols() []*protocol {
-	return []*protocol{kafkaProtocol(), amqpProtocol(), awsProtocol(), redisProtocol(), registryProtocol(), sqlProtocol(), connectProtocol(), httpProtocol()}
+	return []*protocol{kafkaProtocol(), amqpProtocol(), mqttProtocol(), awsProtocol(), redisProtocol(), registryProtocol(), sqlProtocol(), connectProtocol(), httpProtocol()}
 }
 
 // protocol describes how to bind and start one protocol.
@@ -35,6 +36,8 @@ type protocol struct {
 	optionalClientCert bool
 	// alpn lists the application protocols that TLS offers.
 	alpn []string
+	// webSocket applies to the WebSocket listeners, if the protocol has any.
+	webSocket listen.WebSocket
 
 	// start creates the protocol's server, once the broker is ready. It is called only if the
 	// protocol has a listener, or if inProcess is set. It is nil for HTTP, which starts earlier.

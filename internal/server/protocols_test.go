@@ -26,6 +26,9 @@ func TestEveryProtocolWithSettingsListens(t *testing.T) {
 		}
 	})
 	for _, l := range s.Listening() {
+		if l.WebSocket {
+			l.Protocol += "-websocket"
+		}
 		bound = append(bound, l.Protocol)
 	}
 	slices.Sort(configured)
@@ -57,6 +60,8 @@ func TestConnectionsOfEveryProtocolAreListedAndClosed(t *testing.T) {
 	connect := map[string]func(string) func(){
 		"kafka": raw("\x00\x00\x00\x0d\x00\x12\x00\x00\x00\x00\x00\x01\x00\x03app"), // ApiVersions v0
 		"redis": raw("CLIENT SETNAME app\r\n"),
+		"mqtt":  raw("\x10\x0f\x00\x04MQTT\x04\x02\x00\x00\x00\x03app"),
+		"stomp": raw("CONNECT\n\n\x00"),
 		"aws":   raw("GET / HTTP/1.1\r\nHost: localhost\r\n\r\n"),
 		"amqp": func(string) func() {
 			conn, err := s.AMQP().Connect(t.Context(), &client.Login{Vhost: "/", User: "guest", Password: "guest"})
@@ -72,7 +77,7 @@ func TestConnectionsOfEveryProtocolAreListedAndClosed(t *testing.T) {
 	for _, p := range s.Protocols() {
 		awaitEnd := connect[p.Name](p.Name)
 		open := p.Connections(t.Context())
-		if len(open) != 1 || p.CountConnections() != 1 || (open[0].Client == "") != (p.Name == "aws") || (open[0].Deliveries != nil) != (p.Name == "amqp") {
+		if len(open) != 1 || p.CountConnections() != 1 || (open[0].Client == "") != (p.Name == "aws") || (open[0].Deliveries != nil) != slices.Contains([]string{"amqp", "mqtt", "stomp"}, p.Name) {
 			t.Fatalf("%s counts %d connections and lists %+v", p.Name, p.CountConnections(), open)
 		}
 		if p.CloseConnection("unknown", "test") || !p.CloseConnection(open[0].Name, "test") {

@@ -163,6 +163,11 @@ func (s *Server) TryRestart() error {
 		"serve", "--data-dir", filepath.Join(s.dir, "data"),
 		"--kafka-listen", address("kafka"), "--amqp-listen", address("amqp"), "--aws-listen", address("aws"), "--redis-listen", address("redis"), "--http-listen", address("http"),
 	}, s.args...)
+	for option, name := range map[string]string{WithMQTT: "mqtt", WithSTOMP: "stomp"} {
+		if i := slices.Index(args, option); i >= 0 {
+			args = slices.Replace(args, i, i+1, "--"+name+"-listen", address(name), "--"+name+"-websocket-listen", address(name+"-ws"))
+		}
+	}
 	s.cmd = s.command(args)
 	// Releases without a schema registry or SQL would refuse the flags, but ignore the variables.
 	s.cmd.Env = append(s.cmd.Environ(), "POLYLOG_REGISTRY_LISTEN="+address("registry"), "POLYLOG_SQL_LISTEN="+address("sql"))
@@ -214,7 +219,17 @@ func (s *Server) watch(out io.Reader, ready chan struct{}) {
 }
 
 // protocols are the listener names in the server's startup output.
-var protocols = []string{"kafka", "amqp", "http", "aws", "redis", "kafkas", "amqps", "awss", "rediss", "https", "registry", "registrys", "sql", "sqls", "connect"}
+var protocols = []string{
+	"kafka", "amqp", "http", "aws", "redis", "kafkas", "amqps", "awss", "rediss", "https", "registry", "registrys", "sql", "sqls", "connect",
+	"mqtt", "mqtts", "mqtt-ws", "mqtt-wss", "stomp", "stomps", "stomp-ws", "stomp-wss",
+}
+
+// WithMQTT and WithSTOMP, among a server's flags, turn on the protocol's plain and WebSocket listeners.
+// Address knows them as "mqtt" and "mqtt-ws", or "stomp" and "stomp-ws".
+const (
+	WithMQTT  = "--with-mqtt"
+	WithSTOMP = "--with-stomp"
+)
 
 // Address returns the address of a listener, such as "kafka" or "http". Append "s" for the TLS
 // listener.

@@ -11,12 +11,15 @@ type Protocol string
 
 // The protocols of listeners. TLS stands for a listener's TLS layer, whatever it carries.
 const (
-	Kafka Protocol = "Kafka"
-	AMQP  Protocol = "AMQP 0-9-1"
-	Redis Protocol = "Redis"
-	HTTP  Protocol = "HTTP"
-	Peer  Protocol = "Polylog's node protocol"
-	TLS   Protocol = "TLS"
+	Kafka     Protocol = "Kafka"
+	AMQP      Protocol = "AMQP 0-9-1"
+	Redis     Protocol = "Redis"
+	MQTT      Protocol = "MQTT"
+	STOMP     Protocol = "STOMP"
+	HTTP      Protocol = "HTTP"
+	WebSocket Protocol = "WebSocket"
+	Peer      Protocol = "Polylog's node protocol"
+	TLS       Protocol = "TLS"
 )
 
 // The protocols that only clients speak.
@@ -24,8 +27,6 @@ const (
 	amqp10    Protocol = "AMQP 1.0"
 	otherAMQP Protocol = "an old version of AMQP"
 	stream    Protocol = "RabbitMQ's stream protocol"
-	mqtt      Protocol = "MQTT"
-	stomp     Protocol = "STOMP"
 	unknown   Protocol = "an unknown protocol"
 )
 
@@ -40,8 +41,9 @@ var advice = map[Protocol]string{
 	amqp10:    "connect to the AMQP port (amqp.listen or amqp.tls-listen)",
 	otherAMQP: "use an AMQP 0-9-1 client at the AMQP port",
 	stream:    "the stream protocol is not supported: use a stream queue with an AMQP 0-9-1 client, or a Kafka client",
-	mqtt:      "MQTT is not supported: use an AMQP 0-9-1, Kafka or Redis client",
-	stomp:     "STOMP is not supported: use an AMQP 0-9-1 client at the AMQP port",
+	MQTT:      "connect to the MQTT port (mqtt.listen or mqtt.tls-listen), which is off by default",
+	STOMP:     "connect to the STOMP port (stomp.listen or stomp.tls-listen), which is off by default",
+	WebSocket: "connect to a WebSocket port (mqtt.websocket-listen or stomp.websocket-listen, or their websocket-tls-listen), which are off by default",
 }
 
 const (
@@ -54,7 +56,8 @@ const (
 
 var (
 	// A request line needs its version, because "GET /a" is also an inline command of Redis.
-	httpRequest = regexp.MustCompile(`^[A-Z]{3,7} (?:\*|/\S*|https?://\S+|\S+:\d+) HTTP/[12]\.[01]\r?\n`)
+	httpRequest      = regexp.MustCompile(`^[A-Z]{3,7} (?:\*|/\S*|https?://\S+|\S+:\d+) HTTP/[12]\.[01]\r?\n`)
+	webSocketUpgrade = regexp.MustCompile(`(?i)\nupgrade: *websocket\r?\n`)
 	// Health checks send PING as an inline command.
 	redisCommand = regexp.MustCompile(`^(?:\*[1-9][0-9]{0,6}\r\n\$|PING\r?\n)`)
 	stompConnect = regexp.MustCompile(`^(?:CONNECT|STOMP)\r?\n[a-z-]+:`)
@@ -67,7 +70,7 @@ func identify(head []byte) Protocol {
 		return identifyFrame(head)
 	case 0x10: // CONNECT, with a length of one to four bytes before the protocol's name
 		if start := head[:min(len(head), 13)]; bytes.Contains(start, []byte("\x00\x04MQTT")) || bytes.Contains(start, []byte("\x00\x06MQIsdp")) {
-			return mqtt
+			return MQTT
 		}
 	case tlsHandshake:
 		return identifyHello(head)
@@ -76,11 +79,14 @@ func identify(head []byte) Protocol {
 	case len(head) >= len(amqpHeader) && bytes.HasPrefix(head, []byte("AMQP")):
 		return identifyAMQP(head)
 	case httpRequest.Match(head):
+		if webSocketUpgrade.Match(head) {
+			return WebSocket
+		}
 		return HTTP
 	case redisCommand.Match(head):
 		return Redis
 	case stompConnect.Match(head):
-		return stomp
+		return STOMP
 	}
 	return unknown
 }

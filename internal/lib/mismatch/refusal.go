@@ -17,20 +17,20 @@ func refusal(spoken, served Protocol, head []byte, reason string) []byte {
 		return []byte(amqpHeader)
 	case Redis:
 		return []byte("-ERR " + reason + "\r\n")
-	case HTTP:
+	case HTTP, WebSocket:
 		if served == TLS { // clients know this sentence from other servers
 			reason = "Client sent an HTTP request to an HTTPS server."
 		}
 		return httpRefusal(reason)
 	case TLS:
-		if served == HTTP { // HTTPS clients recognise and report an answer in plain HTTP
+		if isHTTP(served) { // HTTPS clients recognise and report an answer in plain HTTP
 			return httpRefusal(reason)
 		}
 	case stream: // the response to PeerProperties: its correlation id, the code "unknown frame", and no properties
 		return slices.Concat([]byte{0, 0, 0, 14, 0x80, 0x11, 0, 1}, head[8:12], []byte{0, 0x0d, 0, 0, 0, 0})
-	case mqtt: // CONNACK: unacceptable protocol version
+	case MQTT: // CONNACK: unacceptable protocol version
 		return []byte{0x20, 2, 0, 1}
-	case stomp:
+	case STOMP:
 		return []byte("ERROR\nmessage:wrong protocol\n\n" + reason + "\x00")
 	default:
 	}

@@ -35,8 +35,11 @@ func (s *Screen) foreign(head []byte) (spoken Protocol, ok bool) {
 	if spoken = identify(head); s.served == TLS || s.served == Peer {
 		return spoken, head[0] != tlsHandshake
 	}
-	return spoken, spoken != unknown && spoken != s.served
+	return spoken, spoken != unknown && spoken != s.served && !(isHTTP(spoken) && isHTTP(s.served))
 }
+
+// isHTTP reports whether a protocol starts with an HTTP request, which the listener itself can answer best.
+func isHTTP(p Protocol) bool { return p == HTTP || p == WebSocket }
 
 // Foreign reports whether Refuse would refuse a client. It never blocks.
 func (s *Screen) Foreign(head []byte) bool {
@@ -102,7 +105,7 @@ func (s *Screen) advise(spoken Protocol) string {
 	case s.served == Peer && (spoken == TLS || spoken == unknown):
 		return "this port is only for other nodes: connect to the port of the client's protocol"
 	case s.served != TLS:
-	case spoken == Kafka, spoken == AMQP, spoken == Redis, spoken == HTTP, spoken == unknown:
+	case spoken == Kafka, spoken == AMQP, spoken == Redis, spoken == MQTT, spoken == STOMP, isHTTP(spoken), spoken == unknown:
 		return "turn TLS on in the client, or connect to its protocol's port without TLS"
 	}
 	return advice[spoken]

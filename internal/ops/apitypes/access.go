@@ -18,7 +18,7 @@ const (
 type Connection struct {
 	// Name is "client -> server".
 	Name string `json:"name" yaml:"name"`
-	// Protocol is kafka, amqp, redis or aws.
+	// Protocol is kafka, amqp, mqtt, stomp, redis or aws.
 	Protocol string `json:"protocol" yaml:"protocol"`
 	// Node is the id of the node that the client is connected to.
 	Node    uint64 `json:"node" yaml:"node"`
@@ -35,11 +35,13 @@ type Connection struct {
 	Rack      string `json:"rack,omitempty" yaml:"rack,omitempty"`
 	CrossRack int64  `json:"cross_rack_bytes,omitempty" yaml:"cross_rack_bytes,omitempty"`
 
-	// The remaining fields are set only for AMQP.
+	// The remaining fields are set only for AMQP, MQTT and STOMP.
 	Vhost    string `json:"vhost" yaml:"vhost"`
 	Channels int    `json:"channels" yaml:"channels"`
 	// ProtocolVersion is in RabbitMQ's spelling, such as "AMQP 0-9-1" or "AMQP 1-0".
 	ProtocolVersion string `json:"protocol_version,omitempty" yaml:"protocol_version,omitempty"`
+	// ClientID identifies the session of an MQTT client.
+	ClientID string `json:"client_id,omitempty" yaml:"client_id,omitempty"`
 	// GivenName is the client property connection_name.
 	GivenName  string      `json:"user_provided_name,omitempty" yaml:"user_provided_name,omitempty"`
 	Received   int64       `json:"recv_oct" yaml:"recv_oct"` // bytes from the client

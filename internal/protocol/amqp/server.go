@@ -14,6 +14,8 @@ import (
 type Options struct {
 	// Logger; default slog.Default().
 	Logger *slog.Logger
+	// LoginFrom selects the certificate field that names the user; default rabbit.FromNothing.
+	LoginFrom rabbit.LoginFrom
 	// Product and Version are reported to clients. Several clients adapt their behaviour to
 	// these values, so the defaults name the RabbitMQ release that the server imitates.
 	Product, Version string
@@ -46,7 +48,7 @@ func New(shared *rabbit.Server, opts Options) *Server {
 	opts.Product, opts.Version = cmp.Or(opts.Product, DefaultProduct), cmp.Or(opts.Version, DefaultVersion)
 	log := cmp.Or(opts.Logger, slog.Default()).With("protocol", protocolName)
 	s := &Server{Server: shared, opts: opts, table: newTable(methods), screen: mismatch.NewScreen(mismatch.AMQP, log)}
-	s.Listener = shared.NewListener(log, s.newSession)
+	s.Listener = shared.NewListener(log, opts.LoginFrom, s.newSession)
 	return s
 }
 

@@ -26,7 +26,7 @@ type node struct {
 func start(tb testing.TB) *node {
 	tb.Helper()
 	b, log := brokertest.Running(tb), slog.New(slog.DiscardHandler)
-	l := rabbit.New(rabbit.Options{Broker: b, Access: b, Logger: log, MaxMessage: 1 << 20}).NewListener(log, new(Options).Speak)
+	l := rabbit.New(rabbit.Options{Broker: b, Access: b, Logger: log, MaxMessage: 1 << 20}).NewListener(log, rabbit.FromNothing, new(Options).Speak)
 	socket, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		tb.Fatal(err)

@@ -98,18 +98,37 @@ func (g *Gate[C]) serve(nc net.Conn, leave func()) {
 	defer g.running.Done()
 	defer leave()
 	defer g.unregister(nc)
-	if err := handshake(nc); err != nil {
+	ready, lacking, err := establish(nc)
+	if err != nil {
 		if !g.stopping() && !errors.Is(err, io.EOF) { // do not log port probes
-			g.log.Info("refusing a client: no TLS", "client", nc.RemoteAddr().String(), "error", err)
+			g.log.Info("refusing a client: no "+lacking, "client", nc.RemoteAddr().String(), "error", err)
 		}
 		_ = nc.Close()
 		return
 	}
-	if c, ok := g.register(nc); ok {
+	if c, ok := g.register(nc, ready); ok {
 		c.Serve()
 		return
 	}
-	_ = nc.Close()
+	_ = ready.Close()
+}
+
+// establish runs the handshakes, and returns the connection for the protocol. With an error it
+// names the layer that has failed.
+func establish(nc net.Conn) (ready net.Conn, layer string, err error) {
+	web, isWeb := nc.(*awaitingUpgrade)
+	if isWeb {
+		nc = web.Conn
+	}
+	if err := handshake(nc); err != nil {
+		return nil, "TLS", err
+	}
+	if ready = established(nc); isWeb {
+		if ready, err = web.opts.upgrade(ready); err != nil {
+			return nil, "WebSocket", err
+		}
+	}
+	return ready, "", nil
 }
 
 // handshake runs the handshake if nc is a TLS connection.
@@ -124,8 +143,8 @@ func handshake(nc net.Conn) error {
 }
 
 // register creates and registers the Conn for a socket, unless Shutdown has begun.
-func (g *Gate[C]) register(nc net.Conn) (c C, ok bool) {
-	c = g.open(established(nc))
+func (g *Gate[C]) register(nc, ready net.Conn) (c C, ok bool) {
+	c = g.open(ready)
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.closing {

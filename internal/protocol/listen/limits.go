@@ -17,10 +17,21 @@ const (
 	maxHTTP = 10_000
 	// acceptPause is how long nothing is accepted after the sockets have run out.
 	acceptPause = 100 * time.Millisecond
-	// handshakeTime is how long a client may take for the TLS handshake.
+	// handshakeTime is how long a client may take for the TLS handshake, and again for that of WebSocket.
 	handshakeTime = 10 * time.Second
 	// maxPEM bounds a file of certificates or keys, in bytes.
 	maxPEM = 4 << 20
+
+	// maxUpgradeRequest bounds the HTTP request that opens a WebSocket, in bytes. Browsers add the host's cookies.
+	maxUpgradeRequest = 32 << 10
+	// webSocketBuffer is how many bytes of a WebSocket are read and decoded at a time.
+	webSocketBuffer = 4 << 10
+	// maxGathered is how many bytes of WebSocket messages are gathered for one system call.
+	maxGathered = 64 << 10
+	// maxControlFrame is the size of the largest pong or close frame, and controlTime is how long a
+	// client may take to accept one.
+	maxControlFrame = 127
+	controlTime     = 5 * time.Second
 
 	// pollBuffer is how much a Poller reads from a socket at a time, in bytes. A connection
 	// may have to keep that much while it waits for the memory budget.

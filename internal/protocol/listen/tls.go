@@ -93,8 +93,12 @@ func Secure(l net.Listener, config *tls.Config) net.Listener {
 	return tls.NewListener(belowTLSListener{l}, config)
 }
 
-// Certificate returns the client's verified certificate, or nil.
+// Certificate returns the client's verified certificate, or nil. A browser's certificate does not
+// identify a page of another origin.
 func Certificate(nc net.Conn) *x509.Certificate {
+	if web, ok := nc.(*WebSocketConn); ok && web.otherOrigin {
+		return nil
+	}
 	if s, _ := TLSState(nc); len(s.VerifiedChains) > 0 {
 		return s.PeerCertificates[0]
 	}

@@ -121,6 +121,9 @@ func established(nc net.Conn) net.Conn {
 
 // TLSState returns the state of a client's TLS connection, and false for a plain one.
 func TLSState(nc net.Conn) (tls.ConnectionState, bool) {
+	if web, ok := nc.(*WebSocketConn); ok {
+		nc = web.Conn
+	}
 	if t, ok := nc.(interface{ ConnectionState() tls.ConnectionState }); ok {
 		return t.ConnectionState(), true
 	}

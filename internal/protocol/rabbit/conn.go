@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/lib/mismatch"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
 	"github.com/polylog-mq/polylog/internal/protocol/rabbit/refusal"
 )
@@ -18,10 +19,14 @@ import (
 func (l *Listener) newConn(nc net.Conn) *conn {
 	s := l.server
 	c := &conn{
-		nc: nc, server: s, since: s.opts.Clock.Now(), wakeReader: make(chan struct{}, 1), aborted: make(chan struct{}), finished: make(chan struct{}),
+		nc: nc, server: s, screen: l.screen, since: s.opts.Clock.Now(), wakeReader: make(chan struct{}, 1), aborted: make(chan struct{}), finished: make(chan struct{}),
 	}
 	c.client = newClient(s, nc.RemoteAddr().String(), isLoopback(nc.RemoteAddr()))
 	c.client.certificate, c.client.inProcess = listen.Certificate(nc), isInProcess(nc.RemoteAddr())
+	c.client.loginFrom = l.loginFrom
+	if web, ok := nc.(*listen.WebSocketConn); ok {
+		c.client.principal, c.client.webSocket = web.Caller(), true
+	}
 	if s.opts.RequireLogin && !c.client.inProcess {
 		c.client.principal = listen.AsRemote(c.client.principal)
 	}
@@ -63,6 +68,7 @@ type conn struct {
 
 	// The following fields belong to whichever goroutine reads the socket: the connection's own
 	// goroutine or the shared poller.
+	screen     *mismatch.Screen // checks the first read, and is nil afterwards
 	buf        []byte
 	start, end int    // bounds of the unparsed bytes in buf
 	idle       int    // reads in a row that needed little of the buffer
@@ -111,8 +117,9 @@ func (c *conn) Serve() {
 	c.wakeWriter()
 	<-c.finished
 	c.client.run.Close()
+	c.client.opened.Store(false)
 	c.client.end() // release the client's resources before lingering
-	c.linger(errors.Is(err, ErrClosed) && c.client.phase != Closing && c.client.phase != Greeting)
+	c.linger(errors.Is(err, ErrClosed) && c.client.phase != Closing && c.client.phase != Greeting && !c.client.webSocket)
 	c.Abort()
 }
 
@@ -120,7 +127,7 @@ func (c *conn) Serve() {
 // discard. If the client said goodbye, the server waits for the client to close
 // the socket: some clients report a failure if the server closes it first.
 func (c *conn) linger(closed bool) {
-	t, ok := c.nc.(interface{ CloseWrite() error }) // TCP, or TLS over it
+	t, ok := c.nc.(interface{ CloseWrite() error }) // TCP, or TLS or WebSocket over it
 	if !ok || !closed && t.CloseWrite() != nil || c.nc.SetReadDeadline(time.Now().Add(c.server.times.linger)) != nil {
 		return
 	}
@@ -212,6 +219,12 @@ func (c *conn) interruptRead() {
 func (c *conn) readLoop() error {
 	c.deadline = time.Now().Add(c.server.times.handshake)
 	for was := c.client.phase; ; {
+		if c.screen != nil && c.end > 0 {
+			if c.screen.Refuse(c.nc, c.buf[:c.end]) {
+				return errAborted
+			}
+			c.screen = nil
+		}
 		n, need, err := c.client.feed(c.buf[c.start:c.end])
 		c.start += n
 		c.client.endBurst()
@@ -442,137 +455,4 @@ func (c *conn) waitForAlarm() bool {
 		}
 		return c.client.phase == Running
 	}
-}
-
-// The writer goroutine drains the outbox. It starts on demand and stays for a while,
-// since starting a goroutine costs more than waking one; idle connections have none.
-
-// wakeWriter wakes the writer, or starts one. Any goroutine may call it.
-func (c *conn) wakeWriter() {
-	signal(c.client.out.wake)
-	c.startWriter()
-}
-
-func (c *conn) startWriter() {
-	if !c.writer.Load() && c.writer.CompareAndSwap(false, true) {
-		go c.runWriter()
-	}
-}
-
-func (c *conn) runWriter() {
-	idle, err := c.writeLoop()
-	if idle {
-		c.client.creditMemory.release() // the next grant of credit starts a new writer
-		return
-	}
-	c.writing.Lock()
-	c.writerDone = true
-	c.writing.Unlock()
-	if err != nil {
-		c.logEnd("writing", err)
-		if errors.Is(err, os.ErrDeadlineExceeded) {
-			listen.Reset(c.nc)
-		}
-		c.Abort()
-	}
-	close(c.finished)
-}
-
-// writeLoop writes the outbox until the reader has ended and the outbox is empty. After an idle
-// period it returns early, with true as its first result.
-func (c *conn) writeLoop() (idle bool, err error) {
-	tick := time.NewTicker(c.server.times.idle)
-	defer tick.Stop()
-	out, worked := c.client.out, true
-	for {
-		last := c.ending.Load()
-		some, err := c.writeAll(out)
-		if err != nil {
-			return false, err
-		}
-		c.client.grantCredit()
-		switch {
-		case some:
-			worked = true
-		case last:
-			return false, nil
-		default:
-			select {
-			case <-out.wake:
-			case <-tick.C:
-				if c.releaseOutput(!worked); !worked && c.writerMayExit() {
-					return true, nil
-				}
-				worked = false
-			}
-		}
-		select {
-		case <-c.aborted:
-			return false, errAborted
-		default:
-		}
-	}
-}
-
-// writerMayExit reports whether the idle writer may exit. It must stay if it was signalled
-// concurrently.
-func (c *conn) writerMayExit() bool {
-	c.writer.Store(false)
-	select {
-	case <-c.client.out.wake:
-		return !c.writer.CompareAndSwap(false, true) // unless a new writer has started
-	default:
-		return true
-	}
-}
-
-// writeAll writes all pending output, and reports whether there was any.
-func (c *conn) writeAll(out *outbox) (some bool, err error) {
-	c.writing.Lock()
-	defer c.writing.Unlock()
-	if some = len(c.unwritten) > 0; some {
-		if err := c.write(c.unwritten); err != nil {
-			return true, err
-		}
-		c.unwritten = c.unwritten[:0]
-	}
-	b := out.take(c.spare)
-	c.spare = nil
-	err = c.write(b)
-	c.spare = out.recycle(b, false)
-	return some || len(b) > 0, err
-}
-
-// write writes b in chunks of at most maxWrite bytes.
-func (c *conn) write(b []byte) error {
-	for len(b) > 0 {
-		part := b[:min(len(b), maxWrite)]
-		if err := c.extendWriteDeadline(); err != nil {
-			return err
-		}
-		c.client.memory.Answers.BeginTransfer()
-		n, err := c.nc.Write(part)
-		if c.client.memory.Answers.EndTransfer(n); err != nil {
-			return err
-		}
-		c.written(len(part))
-		b = b[len(part):]
-	}
-	return nil
-}
-
-// written counts a write of n bytes.
-func (c *conn) written(n int) {
-	c.sent.Add(int64(n))
-	c.writes.Add(1)
-}
-
-// extendWriteDeadline keeps the write deadline between one and two write timeouts away.
-func (c *conn) extendWriteDeadline() error {
-	now, limit := time.Now(), c.server.times.write
-	if c.writeDeadline.Sub(now) >= limit {
-		return nil
-	}
-	c.writeDeadline = now.Add(2 * limit)
-	return c.nc.SetWriteDeadline(c.writeDeadline)
 }

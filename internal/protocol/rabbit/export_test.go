@@ -132,3 +132,5 @@ func (c *conn) Buffered() int             { return c.end }
 func (c *conn) SkipBuffered()             { c.start = c.end }
 func (c *conn) Lendable() bool            { return c.lendable() }
 func (c *conn) Lend() error               { return c.lend() }
+
+func (s *Client) SetLoginFrom(from LoginFrom) { s.loginFrom = from }

@@ -145,8 +145,8 @@ func TestLoginByCertificate(t *testing.T) {
 		{"not offered", rabbit.FromNothing, bob, false, ""},
 	} {
 		s := server(t, b, nil)
-		s.Options().LoginFrom = c.from
 		p := connect(t, s)
+		p.s.SetLoginFrom(c.from)
 		p.s.SetLoopback(!c.remote)
 		p.s.SetCertificate(subject(t, c.cert))
 		p.raw([]byte(wire.ProtocolHeader))

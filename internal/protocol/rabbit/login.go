@@ -2,7 +2,9 @@ package rabbit
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/x509"
+	"sync/atomic"
 
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
@@ -29,12 +31,15 @@ type identity struct {
 	address     string            // host:port
 	inProcess   bool              // it is part of this process
 	certificate *x509.Certificate // the verified client certificate, or nil
+	loginFrom   LoginFrom
+	webSocket   bool
 
 	mechanism string // SASL mechanism used to log in
 	trusted   bool   // that mechanism is Trusted
 	principal access.Principal
-	tenant    string // the virtual host
-	counted   bool   // the server's stats have counted the connection
+	tenant    string      // the virtual host
+	counted   bool        // the server's stats have counted the connection
+	opened    atomic.Bool // set from Open until the connection ends; any goroutine may read it
 }
 
 // Address returns the client's host and port.
@@ -64,11 +69,20 @@ func (s *Client) Login(name string, check Mechanism, response []byte) error {
 	}
 	if !ok {
 		s.failLogin(name, user)
-		return refusal.New(refusal.AccessRefused, "Login was refused using authentication mechanism %s. "+
-			"For details see the broker logfile.", name)
+		return refusal.New(refusal.AccessRefused, "Login was refused using authentication mechanism %s. %s",
+			name, cmp.Or(s.whyNotGuest(user), "For details see the broker logfile."))
 	}
 	s.principal, s.mechanism = s.Broker().Metadata.AccessSnapshot().LoggedIn(s.principal, user), name
 	return nil
+}
+
+// whyNotGuest explains why a WebSocket client cannot be guest, if that is the user. Such a client may
+// well be on this machine.
+func (s *Client) whyNotGuest(user string) string {
+	if !s.webSocket || user != access.GuestName || s.principal.NotLocal == "" {
+		return ""
+	}
+	return "The user guest may log in from this machine only, and " + s.principal.NotLocal + "."
 }
 
 // Open admits a client that has logged in to a virtual host, which is a tenant.
@@ -97,6 +111,7 @@ func (s *Client) Open(vhost string) error {
 		s.principal.Tenant = vhost
 	}
 	s.phase, s.counted = Running, true
+	s.opened.Store(true)
 	return nil
 }
 
@@ -122,7 +137,7 @@ func (s *Client) isInternal() bool { return s.trusted && s.principal.Name == "" 
 
 // OffersExternal reports whether the client may log in with a verified certificate.
 func (s *Client) OffersExternal() bool {
-	return s.certificate != nil && s.server.opts.LoginFrom != FromNothing
+	return s.certificate != nil && s.loginFrom != FromNothing
 }
 
 // Plain is RFC 4616: [authorization id] NUL user NUL password.
@@ -135,7 +150,7 @@ func (s *Client) Plain(response []byte) (user string, ok bool) {
 // External is RFC 4422, appendix A: the certificate identifies the user. As in
 // RabbitMQ, the response is ignored.
 func (s *Client) External([]byte) (user string, ok bool) {
-	switch s.server.opts.LoginFrom {
+	switch s.loginFrom {
 	case FromCommonName:
 		user = s.certificate.Subject.CommonName
 	default:

@@ -25,12 +25,14 @@ type ConnectionInfo struct {
 	User   string
 	Vhost  string
 	Since  time.Time
-	// Protocol is Traits.Title, and Listener is Traits.Name.
+	// Protocol is Traits.Title, after "Web " for a WebSocket, and Listener is Traits.Name.
 	Protocol, Listener string
 	// Mechanism is how the client has logged in.
 	Mechanism string
 	// ContainerID is the name that an AMQP 1.0 client has given itself.
 	ContainerID string
+	// ClientID identifies the session of an MQTT client.
+	ClientID string
 	// TLS is nil for a plaintext connection.
 	TLS *TLSInfo
 	// Properties are what the client has said about itself.
@@ -89,8 +91,19 @@ type ConsumerInfo struct {
 
 // Connections describes the open connections, sorted by name. It omits any whose reader
 // does not respond before ctx is done.
-func (s *Server) Connections(ctx context.Context) []ConnectionInfo {
-	asked := s.open()
+func (s *Server) Connections(ctx context.Context) []ConnectionInfo { return describeAll(ctx, s.open()) }
+
+// Clients is Server.Connections for this listener's protocol.
+func (l *Listener) Clients(ctx context.Context) []ConnectionInfo {
+	return describeAll(ctx, l.gate.Open())
+}
+
+// CountClients returns the number of the listener's connections that have completed their handshake.
+func (l *Listener) CountClients() int {
+	return len(slices.DeleteFunc(l.gate.Open(), func(c *conn) bool { return !c.client.opened.Load() }))
+}
+
+func describeAll(ctx context.Context, asked []*conn) []ConnectionInfo {
 	answers := make(chan ConnectionInfo, len(asked))
 	for _, c := range asked {
 		c.client.Post(func() {
@@ -194,6 +207,9 @@ func (c *conn) describe() ConnectionInfo {
 	}
 	slices.SortFunc(info.Channels, func(a, b ChannelInfo) int { return int(a.Number) - int(b.Number) })
 	s.protocol.Describe(&info)
+	if s.webSocket {
+		info.Protocol = "Web " + info.Protocol
+	}
 	return info
 }
 

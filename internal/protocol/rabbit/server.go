@@ -1,6 +1,7 @@
 package rabbit
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"net"
@@ -14,6 +15,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/lib/budget"
 	"github.com/polylog-mq/polylog/internal/lib/clock"
+	"github.com/polylog-mq/polylog/internal/lib/mismatch"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
 	"github.com/polylog-mq/polylog/internal/protocol/rabbit/stats"
 	"github.com/polylog-mq/polylog/internal/security/audit"
@@ -43,8 +45,6 @@ type Options struct {
 	Audit *audit.Log
 	// Logger; default slog.Default().
 	Logger *slog.Logger
-	// LoginFrom selects the certificate field that names the user; default FromNothing.
-	LoginFrom LoginFrom
 	// MaxMessage is the body size limit in bytes. DefaultMaxMessage is its default and
 	// maximum.
 	MaxMessage int64
@@ -87,9 +87,6 @@ func New(opts Options) *Server {
 	if opts.Clock == nil {
 		opts.Clock = clock.System()
 	}
-	if opts.LoginFrom == "" {
-		opts.LoginFrom = FromNothing
-	}
 	if opts.MaxMessage == 0 {
 		opts.MaxMessage = DefaultMaxMessage
 	}
@@ -115,19 +112,28 @@ func (s *Server) Stats() *stats.Registry { return s.stats }
 
 // Listener serves the connections of one protocol. All methods may be called from any goroutine.
 type Listener struct {
-	server *Server
-	speak  func(*Client) Protocol
-	gate   *listen.Gate[*conn]
+	server    *Server
+	speak     func(*Client) Protocol
+	gate      *listen.Gate[*conn]
+	log       *slog.Logger
+	loginFrom LoginFrom
+	screen    *mismatch.Screen // nil if the protocol checks its first bytes itself
 }
 
 // NewListener returns a listener whose connections start with the Protocol that speak returns.
-func (s *Server) NewListener(log *slog.Logger, speak func(*Client) Protocol) *Listener {
-	l := &Listener{server: s, speak: speak}
+// from selects the certificate field that names the user; default FromNothing.
+func (s *Server) NewListener(log *slog.Logger, from LoginFrom, speak func(*Client) Protocol) *Listener {
+	l := &Listener{server: s, speak: speak, log: log, loginFrom: cmp.Or(from, FromNothing)}
 	l.gate = listen.New(listen.Clients(), log, l.newConn)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.listeners = append(s.listeners, l)
 	return l
+}
+
+// RefuseOthers makes the listener refuse clients that start with another protocol. It must precede Serve.
+func (l *Listener) RefuseOthers(served mismatch.Protocol) {
+	l.screen = mismatch.NewScreen(served, l.log)
 }
 
 // open returns the connections of all listeners.

@@ -2,6 +2,7 @@ package config
 
 import (
 	"errors"
+	"fmt"
 	"time"
 )
 
@@ -27,11 +28,17 @@ func (a *AMQP) setDefaults() {
 }
 
 func (a *AMQP) check() error {
-	errs := []error{a.TLS.check("amqp")}
-	if a.LoginFrom != "none" && a.TLS.ClientCA == "" {
-		errs = append(errs, errors.New("amqp.tls-login-from: the listener does not request client certificates; name the certificate authorities with --amqp-tls-client-ca"))
+	return errors.Join(a.TLS.check("amqp"), a.TLS.checkLoginFrom("amqp", a.LoginFrom))
+}
+
+// certificatePart validates a setting tls-login-from.
+func certificatePart(v any) error { return oneOf("none", "distinguished_name", "common_name")(v) }
+
+func (t *TLS) checkLoginFrom(protocol, from string) error {
+	if from == "none" || t.ClientCA != "" {
+		return nil
 	}
-	return errors.Join(errs...)
+	return fmt.Errorf("%s.tls-login-from: the listener does not request client certificates; name the certificate authorities with --%[1]s-tls-client-ca", protocol)
 }
 
 func (*AMQP) settings() []setting {
@@ -78,7 +85,7 @@ func (*AMQP) settings() []setting {
 		},
 		{
 			"amqp.tls-login-from", "offer EXTERNAL, with this part of a client's certificate as the user's name: distinguished_name, common_name or none (RabbitMQ: ssl_cert_login_from)",
-			func(c *Config) any { return &c.AMQP.LoginFrom }, oneOf("none", "distinguished_name", "common_name"),
+			func(c *Config) any { return &c.AMQP.LoginFrom }, certificatePart,
 		},
 	}
 }

@@ -17,6 +17,8 @@ type Config struct {
 	}
 	Kafka    Kafka
 	AMQP     AMQP
+	MQTT     MQTT
+	STOMP    STOMP
 	AWS      AWS
 	Redis    Redis
 	Registry Registry

@@ -86,6 +86,12 @@ func TestOneMechanicalName(t *testing.T) {
 		"restore.mode":    "take-over", "restore.at": "2026-01-02T15:04:05Z", "restore.timeline": "00000000000000a1", "restore.ignore-timeline": "00000000000000a2",
 		"tracing.endpoint": "http://localhost:7", "cluster.balance": "off", "connect.listen": "localhost:7", "connect.tls-listen": "127.0.0.1:8", "sql.listen": "localhost:7", "sql.tls-listen": "127.0.0.1:8", "registry.listen": "localhost:7", "registry.tls-listen": "127.0.0.1:8", "http.oidc-issuer": "https://a", "http.oidc-console-url": "https://b", "http.oidc-group-users": "a=b",
 	}
+	for _, p := range []string{"mqtt.", "stomp."} {
+		for _, prefix := range []string{"", "tls-", "websocket-", "websocket-tls-"} {
+			special[p+prefix+"listen"] = "localhost:7"
+		}
+		special[p+"tls-login-from"] = "common_name"
+	}
 	seen := map[string]string{}
 	for _, s := range settings {
 		var c Config
@@ -123,7 +129,7 @@ func TestOneMechanicalName(t *testing.T) {
 func requiredFlags(key string) (needs []string) {
 	for _, other := range []string{"tls-listen=localhost:1", "tls-cert=x", "tls-key=x", "tls-client-ca=x"} {
 		protocol, name, _ := strings.Cut(key, ".")
-		if strings.HasPrefix(name, "tls-") && !strings.HasPrefix(other, name+"=") {
+		if strings.Contains(name, "tls-") && !strings.HasPrefix(other, name+"=") {
 			needs = append(needs, "--"+protocol+"-"+other)
 		}
 	}

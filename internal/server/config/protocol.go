@@ -21,6 +21,8 @@ type protocol interface {
 type Endpoint struct {
 	Listen string // without TLS; "" for none
 	TLS    TLS
+	// WebSocket has the further addresses of a Plugin. TLSListen uses the files of TLS.
+	WebSocket struct{ Listen, TLSListen string }
 }
 
 func (e *Endpoint) endpoint() *Endpoint { return e }
@@ -53,5 +55,8 @@ func protocolSettings() (all []setting) {
 func (c *Config) ListenOn(address string) {
 	for _, p := range c.protocols() {
 		p.endpoint().Listen = address
+		if web, ok := p.(interface{ plugin() *Plugin }); ok {
+			web.plugin().WebSocket.Listen = address
+		}
 	}
 }

@@ -63,7 +63,7 @@ func describeUsage(u budget.Usage) budgetUsage {
 func describe(s ops.Node) node {
 	n := node{
 		Version: s.Version(), State: s.State().String(), Started: s.Started().UTC(),
-		Listeners: addresses(s.Listening()),
+		Listeners: ops.Addresses(s.Listening()),
 	}
 	b := s.Broker()
 	if b == nil {
@@ -82,19 +82,4 @@ func describe(s ops.Node) node {
 
 var diskStates = map[store.HealthState]string{
 	store.Healthy: "ok", store.DiskWarn: "warn", store.DiskFull: "full", store.Dead: "dead",
-}
-
-// addresses returns the first address of each listener, by keys such as "kafka" and "kafkaTLS".
-func addresses(listeners []ops.Listener) map[string]string {
-	all := map[string]string{}
-	for _, l := range listeners {
-		key := l.Protocol
-		if l.TLS {
-			key += "TLS"
-		}
-		if all[key] == "" {
-			all[key] = l.Address
-		}
-	}
-	return all
 }

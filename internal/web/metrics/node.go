@@ -92,7 +92,7 @@ func (s *scrape) connections() map[string]float64 {
 }
 
 func writeClients(s *scrape) {
-	s.by(gauge, "polylog_connections", "Open connections of Kafka, AMQP, Redis and the AWS APIs.", "protocol", s.connections())
+	s.by(gauge, "polylog_connections", "Open connections of Kafka, AMQP, MQTT, STOMP, Redis and the AWS APIs.", "protocol", s.connections())
 	s.one(gauge, "polylog_connections_limit", "Maximum number of connections of all protocols together.", float64(listen.Clients().Limit()))
 	writeRabbitProtocols(s)
 	expiry := map[string]float64{}

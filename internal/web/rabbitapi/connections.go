@@ -38,6 +38,7 @@ type connectionInfo struct {
 	Properties map[string]any `json:"client_properties"`
 	Given      any            `json:"user_provided_name,omitempty"`
 	Container  string         `json:"container_id,omitempty"`
+	ClientID   string         `json:"client_id,omitempty"`
 	Received   int64          `json:"recv_oct"`
 	ReceivedBy detail         `json:"recv_oct_details"`
 	Reads      int64          `json:"recv_cnt"`
@@ -85,7 +86,10 @@ func (a *api) describeConnection(q *request, c *rabbit.ConnectionInfo) connectio
 	info := connectionInfo{
 		Name: c.Name, Node: c.Node, Vhost: c.Vhost, User: c.User, Who: c.User, Protocol: c.Protocol, Mechanism: c.Mechanism,
 		Kind: "network", State: "running", Channels: len(c.Channels), ChannelMax: c.ChannelMax, FrameMax: c.FrameMax, Timeout: c.Heartbeat,
-		Since: c.Since.UnixMilli(), Properties: definitions.ObjectOf(c.Properties), Container: c.ContainerID,
+		Since: c.Since.UnixMilli(), Properties: definitions.ObjectOf(c.Properties), Container: c.ContainerID, ClientID: c.ClientID,
+	}
+	if c.ClientID != "" {
+		info.Properties["client_id"] = c.ClientID
 	}
 	info.secure(c.TLS)
 	past := a.rates.ofPeer(c.Name, trafficNumbers(c))

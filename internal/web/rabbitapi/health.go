@@ -127,7 +127,7 @@ func (a *api) checkCertificates(q *request) {
 		if l.TLS && l.Expires.Before(soon) {
 			host, port := hostPort(l.Address)
 			expired = append(expired, map[string]any{
-				"node": rabbit.NodeName(q.broker), "protocol": secured[l.Protocol], "interface": host, "port": port,
+				"node": rabbit.NodeName(q.broker), "protocol": protocolOf(l), "interface": host, "port": port,
 				"cert_expires_on": l.Expires.UTC().Format(time.RFC3339),
 			})
 		}
@@ -160,6 +160,8 @@ func (a *api) checkPort(q *request) {
 var protocolNames = map[string]string{
 	"amqp091": "amqp", "amqp0.9.1": "amqp", "amqp-0-9-1": "amqp", "amqps": "amqp/ssl", "amqp/tls": "amqp/ssl", "http/ssl": "https",
 	"amqp10": "amqp", "amqp1.0": "amqp", "amqp-1.0": "amqp",
+	"mqtts": "mqtt/ssl", "mqtt/tls": "mqtt/ssl", "web-mqtt": "http/web-mqtt", "web-mqtt/tls": "https/web-mqtt", "web-mqtt/ssl": "https/web-mqtt",
+	"stomps": "stomp/ssl", "stomp/tls": "stomp/ssl", "web-stomp": "http/web-stomp", "web-stomp/tls": "https/web-stomp", "web-stomp/ssl": "https/web-stomp",
 }
 
 func (a *api) checkProtocol(q *request) {

@@ -116,17 +116,26 @@ type listener struct {
 	Port     int    `json:"port"`
 }
 
-// secured maps protocol names to those of their TLS variants.
-var secured = map[string]string{"amqp": "amqp/ssl", "http": "https", "kafka": "kafka/ssl"}
+// protocolOf names a listener's protocol as RabbitMQ does.
+func protocolOf(l ops.Listener) string {
+	switch {
+	case l.WebSocket && l.TLS:
+		return "https/web-" + l.Protocol
+	case l.WebSocket:
+		return "http/web-" + l.Protocol
+	case !l.TLS:
+		return l.Protocol
+	case l.Protocol == "http":
+		return "https"
+	}
+	return l.Protocol + "/ssl"
+}
 
 func (a *api) listeners(b *broker.Broker) []listener {
 	all := []listener{}
 	for _, l := range a.node.Listening() {
-		if l.TLS {
-			l.Protocol = secured[l.Protocol]
-		}
 		host, port := hostPort(l.Address)
-		all = append(all, listener{rabbit.NodeName(b), l.Protocol, host, port})
+		all = append(all, listener{rabbit.NodeName(b), protocolOf(l), host, port})
 	}
 	return all
 }
