@@ -127,7 +127,7 @@ func (a *App) root() *cobra.Command {
 		a.queueCommand(), a.exchangeCommand(), a.bindingCommand(), a.snsCommand(), a.vhostCommand(), a.userCommand(), a.permissionCommand(), a.accessKeyCommand(), a.tokenCommand(),
 		a.sortedSetCommand(), a.messageCommand(), a.quotaCommand(), a.profileCommand(),
 		a.scheduleCommand(), a.operationCommand(), a.policyCommand(), a.shovelCommand(), a.federationCommand(), a.definitionsCommand(), a.connectionCommand(), a.channelCommand(), a.clusterCommand(),
-		a.connectorCommand(), a.mirrorCommand(), a.tierCommand(), a.backupCommand(), a.trashCommand(), a.schemaCommand(), a.sqlCommand(), a.healthCommand(), a.checkCommand(), a.generateCommand(),
+		a.connectorCommand(), a.mirrorCommand(), a.tierCommand(), a.backupCommand(), a.trashCommand(), a.mqttCommand(), a.schemaCommand(), a.sqlCommand(), a.healthCommand(), a.checkCommand(), a.generateCommand(),
 		a.clockCommand(), a.configCommand(), a.envCommand(), a.debugCommand(), a.versionCommand(),
 	)
 	acceptDays(root)

@@ -13,7 +13,7 @@ var helpGroups = []struct {
 }{
 	{"Get started", []string{"serve", "run", "produce", "consume", "env"}},
 	{"Topics and streams", []string{"topic", "stream", "group", "schema", "channel", "sorted-set"}},
-	{"Queues and routing", []string{"queue", "exchange", "binding", "sns", "policy", "schedule", "operation"}},
+	{"Queues and routing", []string{"queue", "exchange", "binding", "sns", "mqtt", "policy", "schedule", "operation"}},
 	{"Process and move data", []string{"sql", "connector", "mirror", "shovel", "federation"}},
 	{"Control access", []string{"user", "permission", "token", "access-key", "vhost", "quota"}},
 	{"Monitor and troubleshoot", []string{"health", "check", "message", "connection", "generate", "bench", "debug"}},

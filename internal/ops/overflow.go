@@ -38,14 +38,15 @@ func OverflowOf(ctx context.Context, b *broker.Broker, q *queues.Queue, stats qu
 }
 
 // AsksForDropHead reports whether a queue's arguments or policies name drop-head. Since that is the default,
-// naming it says that the drops are expected.
+// naming it says that the drops are expected. So are those of an MQTT subscription with QoS 0.
 func AsksForDropHead(ctx context.Context, b *broker.Broker, q *queues.Queue) bool {
 	const dropHead = "drop-head"
 	t := q.Topic()
 	if t == nil || t.Definition == nil {
 		return false
 	}
-	if t.Definition.Arguments.Text("x-overflow") == dropHead {
+	_, bounded := t.Definition.Arguments.Lookup("x-max-length")
+	if t.Definition.Arguments.Text("x-overflow") == dropHead || bounded && isMQTTQueue(t.Name) {
 		return true
 	}
 	policies, _ := broker.AwaitValueContext(ctx, func(done func([]*metadata.Policy, error)) { // without an answer the queue is reported

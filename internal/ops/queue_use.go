@@ -12,7 +12,7 @@ import (
 func QueueUse(q *queues.Queue, a *removal.Account) health.Use {
 	s := q.Settings()
 	return health.Use{
-		Paused:   q.IsMirror(),
+		Paused:   q.IsMirror() || isMQTTQueue(q.Name()) && q.Stats().Consumers == 0,
 		Consumed: q.Usage().Subscribed || q.Stats().Unacked+Settled(a)+a.Removed.Of(removal.DeliveryLimit) > 0,
 		Discards: expires(q, a) || s != nil && s.Overflow == lease.DropHead && (s.MaxLength >= 0 || s.MaxBytes >= 0),
 	}

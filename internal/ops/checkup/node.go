@@ -95,7 +95,7 @@ func (c *round) memory(m shard.Memory, jobs *job.Runtime) (summary string) {
 // items adds each limit of items that is 90 % reached. Sizes are in bytes; a limit of 0 is none.
 func (c *round) items(used, limit, largestSet int64) {
 	if limit > 0 && used >= limit-limit/10 {
-		c.add(health.ItemsNearLimit, c.self, "Redis strings, sorted sets and DynamoDB items take %s of their %s", display.Size(uint64(used)), display.Size(uint64(limit)))
+		c.add(health.ItemsNearLimit, c.self, "Redis strings, sorted sets, DynamoDB items and MQTT state take %s of their %s", display.Size(uint64(used)), display.Size(uint64(limit)))
 	}
 	if largestSet >= item.MaxSetBytes-item.MaxSetBytes/10 {
 		c.add(health.ItemsNearLimit, c.self, "a sorted set takes %s of its %s (see 'polylog sorted-set list')", display.Size(uint64(largestSet)), display.Size(item.MaxSetBytes))

@@ -27,7 +27,7 @@ func TestHealthyQueuesAndStreams(t *testing.T) {
 	everywhere(t, map[string]func(*node){
 		"workers": healthyWorkers, "retry loop": healthyRetryLoop, "delay queues": healthyDelayQueues, "buffer": healthyBuffer,
 		"SNS filter": healthyFilter, "one SQS receive from a topic": healthyTopicReceive, "Kinesis polling": healthyPolling,
-		"capped stream": healthyCappedStream, "NOACK": healthyNoAck, "XDEL": healthyCancellation,
+		"capped stream": healthyCappedStream, "NOACK": healthyNoAck, "XDEL": healthyCancellation, "sleeping device": healthySleepingDevice,
 	})
 }
 

@@ -38,7 +38,7 @@ func allRoutes() []endpoint {
 		tenantRoutes(),
 		tokenRoutes(),
 		topicRoutes(),
-		trashRoutes(),
+		trashRoutes(), mqttRoutes(),
 		userRoutes(),
 		webhookRoutes(),
 	)

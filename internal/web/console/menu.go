@@ -16,7 +16,7 @@ var menuEntryOf = map[string]string{
 	"overview": "", "group": "groups", "queue": "queues", "topic": "topics", "stream": "streams",
 	"places": "messages", "exchange": "exchanges", "subject": "schemas",
 	"sql-relation": "sql", "sql-query": "sql-queries", "mirror": "mirrors",
-	"connector": "connectors", "connector-form": "connectors",
+	"connector": "connectors", "connector-form": "connectors", "mqtt-retained": "mqtt-sessions",
 }
 
 // navigation lists the pages that the user may open, grouped by task, each with the number of its
@@ -46,6 +46,7 @@ func (q *request) navigation(page string) (all []link) {
 	add(true, "dead-letters", "Dead letters", len(dead))
 	add(true, "exchanges", "Exchanges", q.troubled(health.Exchange))
 	add(q.all, "policies", "Policies", 0)
+	add(q.all, "mqtt-sessions", "MQTT", 0)
 
 	heading = "Topics and streams"
 	add(true, "topics", "Topics", q.troubled(health.Topic))

@@ -217,6 +217,10 @@ var routes = []pageRoute{
 	{pattern: "POST /reset-clock", need: administrator, handle: resetClock},
 
 	{pattern: "GET /deletion", need: deleteQueue, handle: deletionView},
+	{pattern: "GET /mqtt-sessions", need: administrator, handle: mqttSessionsView, live: true},
+	{pattern: "GET /mqtt-retained", need: administrator, handle: retainedView, live: true},
+	{pattern: "POST /delete-mqtt-session", need: administrator, handle: deleteMQTTSession},
+	{pattern: "POST /delete-retained", need: administrator, handle: deleteRetained},
 	{pattern: "GET /trash", need: administrator, handle: trashView, live: true},
 	{pattern: "POST /restore-trashed", need: administrator, handle: restoreTrashed},
 	{pattern: "POST /erase-trashed", need: administrator, handle: eraseTrashed},

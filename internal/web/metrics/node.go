@@ -35,6 +35,7 @@ func writeNode(s *scrape) {
 	writeClock(s)
 	writeTier(s)
 	writeTrash(s)
+	writeMQTT(s)
 	writeBackup(s)
 	writeRegistry(s)
 	writeSQL(s)
