@@ -80,7 +80,7 @@ func (x *Store) Connect(client shard.Client, c *Claim, done func(*Session, error
 // connect replaces the former connection's entry with next. After an error s.entry is still the former one.
 func (s *Session) connect(client shard.Client, next entry, done func(error)) {
 	x, former := s.store, &s.entry
-	if s.Present = len(s.queues.kept) > 0 || !former.expired(x.now()) && !former.hadQueues; s.Present {
+	if s.Present = len(s.queues.kept) > 0 || !former.expired(x.now()); s.Present {
 		s.State = former.state
 	}
 	next.owner, next.since, next.state = s.id, x.now(), s.State

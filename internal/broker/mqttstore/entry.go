@@ -19,9 +19,7 @@ type entry struct {
 	// since is when the latest connection began or, if it is over, ended, in Unix ms.
 	since  int64
 	expiry time.Duration
-	// hadQueues means that the session is incomplete without a queue.
-	hadQueues bool
-	who       access.Principal
+	who    access.Principal
 	// login is the fingerprint of a stored user.
 	login uint64
 	will  *Will
@@ -39,7 +37,6 @@ func (e *entry) fields(f *codec.Fields) {
 	f.Bool(&e.connected)
 	codec.Int(f, &e.since)
 	codec.Int(f, &e.expiry)
-	f.Bool(&e.hadQueues)
 	f.String(&e.who.Tenant)
 	f.String(&e.who.Name)
 	f.String(&e.who.Host)

@@ -15,7 +15,7 @@ import (
 
 // Session is the ownership of a session by one connection. The sweep and DeleteSession also own sessions briefly.
 type Session struct {
-	// Present reports whether an earlier session was resumed.
+	// Present reports whether an earlier session was resumed. Its queues may have been deleted meanwhile.
 	Present bool
 	// State is what an earlier connection has saved. It is read only.
 	State []byte
@@ -81,7 +81,7 @@ func (s *Session) End(expiry time.Duration, publishWill bool, done func()) {
 	s.writes.run(func(done func(error)) {
 		e := &s.entry
 		s.queues = x.queuesOf(s.key, expiry == 0)
-		if e.hadQueues = len(s.queues.kept) > 0; expiry == e.expiry {
+		if expiry == e.expiry {
 			s.queues.kept = nil // they have this expiry
 		}
 		if e.connected, e.since, e.expiry = false, x.now(), expiry; !publishWill {

@@ -234,6 +234,30 @@ func TestDeleteSession(t *testing.T) {
 	n.expectWills(1)
 }
 
+// The sessions are so large that each shard's page ends at another one.
+func TestListSessions(t *testing.T) {
+	n := start(t)
+	var want, got []string
+	for i := range 60 {
+		want = append(want, fmt.Sprintf("%02d", i))
+		n.connect(mqttstore.Claim{ClientID: want[i], Will: &mqttstore.Will{Data: make([]byte, mqttstore.PageBytes/3)}})
+	}
+	for from, more := "", true; more; more = from != "" {
+		n.must(n.Await(func(done func(error)) {
+			n.MQTT.ListSessions("/", from, func(page []mqttstore.SessionInfo, next string, err error) {
+				for _, s := range page {
+					got = append(got, s.ClientID)
+				}
+				from = next
+				done(err)
+			})
+		}))
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("listed %q", got)
+	}
+}
+
 // BenchmarkReconnect takes over one of 10,000 sessions with a will, on a node whose disk is in memory.
 func BenchmarkReconnect(b *testing.B) {
 	n := brokertest.Start(b, brokertest.Options{})

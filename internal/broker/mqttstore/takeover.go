@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/record"
@@ -119,8 +118,7 @@ func (x *Store) newOwner(k item.Key, f *found, incarnation uint64) *Session {
 	s.writes.limit = 1
 	e := &s.entry
 	if e.connected {
-		// After a short expiry, the queues may have gone while the owner's node was silent.
-		e.connected, e.since, e.hadQueues = false, x.now(), len(f.queues.kept) > 0 || e.expiry <= metadata.IncarnationTimeout
+		e.connected, e.since = false, x.now()
 		if fault.On(fault.TakeoverDropsWill) && !f.orphaned {
 			e.will = nil
 		}
