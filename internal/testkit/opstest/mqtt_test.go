@@ -75,7 +75,7 @@ func manageRetained(n *node) {
 	}); err != nil {
 		n.t.Fatal(err)
 	}
-	n.contains(n.page("/mqtt-retained"), "$app/state", "&lt;warm&gt;", "Next")
+	n.contains(n.page("/mqtt-retained"), "$app/state", "<warm>", "Next")
 	if status, _ := n.tryAPI("DELETE", "/v1/mqtt/retained/plant%2F%23", ""); status != http.StatusNotFound {
 		n.t.Errorf("deleting by a filter: %d", status)
 	}
