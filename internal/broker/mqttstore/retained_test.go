@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/mqttstore"
+	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
 // retain starts a write that must succeed.
@@ -82,7 +82,7 @@ func TestDeletedVhostKeepsNothing(t *testing.T) {
 	}
 	n.must(n.Await(func(done func(error)) { n.DeleteTenant(nil, "v", done) }))
 	c.end(time.Hour, true)
-	n.expectError(broker.ErrUnknownTenant, n.Await(func(done func(error)) { n.MQTT.Retain(nil, "v", m, done) }))
+	n.expectError(route.ErrUnknownTenant, n.Await(func(done func(error)) { n.MQTT.Retain(nil, "v", m, done) }))
 	if s := n.MQTT.Stats(); s != (mqttstore.Stats{}) {
 		t.Errorf("left: %+v", s)
 	}

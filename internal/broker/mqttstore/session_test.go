@@ -9,10 +9,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/mqttstore"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
+	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/testkit/brokertest"
@@ -187,7 +187,7 @@ func TestConnectAwaitsTheWill(t *testing.T) {
 	n, attempts, published := start(t), 0, false
 	n.MQTT.PublishWillsWith(func(_ *mqttstore.DueWill, done func(error)) {
 		if attempts++; attempts == 1 {
-			done(broker.ErrBusy)
+			done(replica.ErrBusy)
 			return
 		}
 		n.Clock.AfterFunc(4*time.Second, func() { published = true; done(nil) })
