@@ -84,6 +84,10 @@ func (q *shardQueues) keepBuffers(d *dispatcher) {
 func (d *dispatcher) releaseBuffers() {
 	for i := range d.reads {
 		d.reads[i].release()
+		d.reads[i].res.Release() // also after a failed read, since another queue gets the buffer
+	}
+	if d.reads != nil {
+		d.q.spareReads, d.reads = d.reads, nil
 	}
 	d.redelivery.release()
 	d.readAhead.release()
@@ -101,6 +105,9 @@ func (d *dispatcher) releaseSpent(w lease.Want, f *bufferedRecord) {
 func (d *dispatcher) bufferFor(w lease.Want) *readBuffer {
 	if w.Exact {
 		return &d.redelivery
+	}
+	if d.reads == nil {
+		d.reads, d.q.spareReads = d.q.spareReads, nil
 	}
 	for len(d.reads) <= int(w.Priority) {
 		d.reads = append(d.reads, readBuffer{})

@@ -84,6 +84,8 @@ type shardQueues struct {
 	timeOffset record.LogTime
 	heldTTL    int64
 	due        expiries
+	// spareReads are empty buffers for dispatcher.reads. They have 4 KB, which is too much for each idle queue.
+	spareReads []readBuffer
 	// buffered are the dispatchers that have kept their read buffers, the oldest
 	// first.
 	buffered []*dispatcher

@@ -36,10 +36,10 @@ func MaxHTTP() int64 {
 }
 
 // splitLimits computes the limits for protocol clients and for HTTP connections. It starts from
-// the open-file limit, less reservedFiles, and from the memory limit in bytes, of which idle
-// clients may use half.
+// the open-file limit, less reservedFiles, and from the collector's limit in bytes. That is nine
+// tenths of a container's memory, of which idle clients may use half.
 func splitLimits(files, memory int64) (clients, web int64) {
-	most := min(maxClients, memory/2/idleBytes)
+	most := min(maxClients, memory/9*5/idleBytes)
 	if files == 0 {
 		return min(unknownClients, most), maxHTTP
 	}

@@ -15,7 +15,7 @@ func TestShareOfOpenFiles(t *testing.T) {
 		{1024, math.MaxInt64, 546, 78},
 		{20_000, math.MaxInt64, 17_150, 2450},
 		{1 << 20, math.MaxInt64, 100_000, 10_000},
-		{1 << 20, 512 << 20, 10_485, 10_000},
+		{1 << 20, 512 << 20 / 10 * 9, 10_485, 10_000},
 	} {
 		clients, web := splitLimits(c.files, c.memory)
 		if clients != c.clients || web != c.web {

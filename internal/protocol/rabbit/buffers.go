@@ -63,3 +63,13 @@ func (c *conn) releaseOutput(idle bool) {
 		c.writing.Unlock()
 	}
 }
+
+// holdsLittleOutput reports whether releaseOutput would find nothing to release.
+func (s *Client) holdsLittleOutput() bool {
+	s.creditMemory.mu.Lock()
+	credited := s.creditMemory.reserved.Size() > 0
+	s.creditMemory.mu.Unlock()
+	s.out.mu.Lock()
+	defer s.out.mu.Unlock()
+	return !credited && s.out.memory.Size() <= smallOutput
+}

@@ -30,6 +30,9 @@ const (
 	// maxPolledRead is the largest read, in bytes, that the poller handles. Larger ones go to
 	// the connection's goroutine.
 	maxPolledRead = 16 << 10
+	// maxIdleWriters is how many connections keep a goroutine that waits for further output. A broadcast
+	// would otherwise leave one for each subscriber.
+	maxIdleWriters = 1024
 	// idleTime is how long a connection is idle before its socket is handed to the poller.
 	idleTime = time.Second
 

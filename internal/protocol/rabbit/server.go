@@ -70,6 +70,7 @@ type Server struct {
 	// exchanges holds the per-exchange counters.
 	exchanges exchangeCounters
 	stats     *stats.Registry
+	writers   atomic.Int32  // goroutines that write, or wait for output
 	pipes     atomic.Uint64 // in-process connections opened so far
 }
 

@@ -24,8 +24,9 @@ func (c *conn) startWriter() {
 }
 
 func (c *conn) runWriter() {
+	c.server.writers.Add(1)
 	idle, err := c.writeLoop()
-	if idle {
+	if c.server.writers.Add(-1); idle {
 		c.client.creditMemory.release() // the next grant of credit starts a new writer
 		return
 	}
@@ -60,6 +61,10 @@ func (c *conn) writeLoop() (idle bool, err error) {
 			worked = true
 		case last:
 			return false, nil
+		case c.server.writers.Load() > maxIdleWriters && c.client.holdsLittleOutput():
+			if c.writerMayExit() {
+				return true, nil
+			}
 		default:
 			select {
 			case <-out.wake:
