@@ -55,7 +55,7 @@ func (u *unacked) take(tag uint64, multiple bool, fn func(tag uint64, d delivery
 		return true
 	case tag == 0:
 		tag = u.next() - 1
-	case tag < u.base || tag >= u.next() || !u.ring[tag-u.base].live:
+	case !u.has(tag):
 		return false
 	}
 	at := int(tag - u.base)
@@ -72,6 +72,11 @@ func (u *unacked) take(tag uint64, multiple bool, fn func(tag uint64, d delivery
 	}
 	u.trim()
 	return true
+}
+
+// has reports whether a tag is outstanding.
+func (u *unacked) has(tag uint64) bool {
+	return tag < u.next() && tag >= u.base && u.ring[tag-u.base].live
 }
 
 // restore puts back a delivery that was removed while u.keep was set.

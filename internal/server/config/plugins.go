@@ -41,7 +41,7 @@ func pluginSettings(name, title string, ports [4]int, of func(*Config) *Plugin) 
 			func(c *Config) any { return &of(c).TLS.ClientCA }, nil,
 		},
 		{
-			name + ".tls-login-from", "the part of a certificate that names the user, for " + title + " clients that send no name: distinguished_name, common_name or none (RabbitMQ: ssl_cert_login_from)",
+			name + ".tls-login-from", "the part of a certificate that names the user, for " + title + " clients that send no password: distinguished_name, common_name or none (RabbitMQ: ssl_cert_login_from)",
 			func(c *Config) any { return &of(c).LoginFrom }, certificatePart,
 		},
 	}

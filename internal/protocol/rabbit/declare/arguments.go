@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
@@ -17,7 +19,7 @@ import (
 type argument struct {
 	name string
 	// The fields values and means hold the allowed values and the meaning, for the generated
-	// documentation.
+	// documentation. values starts with "string" if any text is allowed; AppendTextArgument relies on that.
 	values, means string
 	// apply validates the value and stores it in the settings.
 	apply func(d *declaration, v field.Value) error
@@ -147,6 +149,25 @@ var arguments = []argument{
 		"x-quorum-initial-group-size", "integer, at least 1", "ignored: the number of replicas is the cluster's",
 		integer(1, math.MaxInt32, nil),
 	},
+}
+
+// AppendTextArgument appends an argument of a protocol that has only strings, with the type that its
+// row names. It skips unknown names. An invalid value stays a string, which the declaration refuses.
+func AppendTextArgument(args field.Table, name, value string) field.Table {
+	i := slices.IndexFunc(arguments, func(a argument) bool { return a.name == name })
+	if i < 0 && (!strings.HasPrefix(name, shard.DelayedRetryArguments) || len(name) > field.MaxName) {
+		return args
+	}
+	if i >= 0 && strings.HasPrefix(arguments[i].values, "string") {
+		return args.AppendString(name, value)
+	}
+	if n, err := strconv.ParseInt(value, 10, 64); err == nil {
+		return args.AppendInt(name, n)
+	}
+	if on, err := strconv.ParseBool(value); err == nil {
+		return args.AppendBool(name, on)
+	}
+	return args.AppendString(name, value)
 }
 
 // leaderLocators are the valid values of x-queue-leader-locator.
