@@ -16,6 +16,11 @@ replicas: 1
 # it up: without it, they delete pods that still hold data.
 scaleDownFrom: 0
 
+# Whether an upgrade waits for pods that are down before it restarts another. "auto": if Kubernetes
+# reports one as not ready. "always": also with `helm template` or Argo CD, which cannot look that
+# up; set it after the installation. "never": for an upgrade that repairs those pods.
+upgradeWait: auto
+
 # Size and class of each pod's volume, which holds everything the server keeps.
 storage:
   size: 20Gi
@@ -43,6 +48,18 @@ cluster:
 tls:
   # A Secret with the keys tls.crt and tls.key. It adds a TLS listener for each protocol.
   existingSecret: ""
+
+mqtt:
+  # Opens port 1883, and 8883 with tls.existingSecret.
+  enabled: false
+  # MQTT over WebSocket, independently of enabled: port 15675, and 15676 with TLS.
+  websocket: false
+
+stomp:
+  # Opens port 61613, and 61614 with tls.existingSecret.
+  enabled: false
+  # STOMP over WebSocket, independently of enabled: port 15674, and 15673 with TLS.
+  websocket: false
 
 # The address advertised to Kafka clients. Empty: the pod's name within the cluster. $(POD) stands
 # for the pod's name, and is required with several replicas.

@@ -23,14 +23,40 @@ redis: 6379
 http: 15672
 registry: 8081
 sql: 8088
+{{- range include "polylog.optionalListeners" . | fromYamlArray }}
+{{ .name }}: {{ .port }}
+{{- end }}
 {{- end }}
 
-{{- define "polylog.tlsPorts" -}}
+{{- define "polylog.standardTLSPorts" -}}
 kafka-tls: 9093
 amqp-tls: 5671
 aws-tls: 4567
 redis-tls: 6380
 http-tls: 15671
+{{- end }}
+
+{{- define "polylog.tlsPorts" -}}
+{{ include "polylog.standardTLSPorts" . }}
+{{- range include "polylog.optionalListeners" . | fromYamlArray }}
+{{ .name }}-tls: {{ .tlsPort }}
+{{- end }}
+{{- end }}
+
+{{/* The listeners that the values turn on, as a YAML list. A port's name has at most 15 characters. */}}
+{{- define "polylog.optionalListeners" -}}
+{{- if eq (toString (.Values.mqtt).enabled) "true" }}
+- {protocol: mqtt, name: mqtt, flag: mqtt, port: 1883, tlsPort: 8883}
+{{- end }}
+{{- if eq (toString (.Values.mqtt).websocket) "true" }}
+- {protocol: mqtt, name: mqtt-ws, flag: mqtt-websocket, port: 15675, tlsPort: 15676}
+{{- end }}
+{{- if eq (toString (.Values.stomp).enabled) "true" }}
+- {protocol: stomp, name: stomp, flag: stomp, port: 61613, tlsPort: 61614}
+{{- end }}
+{{- if eq (toString (.Values.stomp).websocket) "true" }}
+- {protocol: stomp, name: stomp-ws, flag: stomp-websocket, port: 15674, tlsPort: 15673}
+{{- end }}
 {{- end }}
 
 {{- define "polylog.ports" -}}
@@ -103,6 +129,11 @@ annotations: {{ $a.annotations | default dict | toJson }}
 {{- fail (printf "remove %s from settings: the chart sets it to match its volumes, Services and probes" $name) }}
 {{- end }}
 {{- end }}
+{{- range $name, $value := dict "mqtt.listen" "mqtt.enabled" "mqtt.websocket-listen" "mqtt.websocket" "stomp.listen" "stomp.enabled" "stomp.websocket-listen" "stomp.websocket" }}
+{{- if hasKey ($v.settings | default dict) $name }}
+{{- fail (printf "remove %s from settings, and set %s=true, which also adds the port to the Services" $name $value) }}
+{{- end }}
+{{- end }}
 {{- $zones := include "polylog.zones" . | fromYaml }}
 {{- $account := include "polylog.serviceAccount" . | fromYaml }}
 {{- if not (has $zones.spread (list "required" "preferred")) }}
@@ -146,4 +177,29 @@ annotations: {{ $a.annotations | default dict | toJson }}
         username: {name: {{ quote . }}, key: username}
         password: {name: {{ quote . }}, key: password}
       {{- end }}
+{{- end }}
+
+{{/* The spec of a hook's Job. It ends inside the container, whose name and arguments the caller adds. */}}
+{{- define "polylog.hookSpec" -}}
+spec:
+  backoffLimit: 2
+  template: # without the selector's labels, so that no Service sends clients here
+    spec:
+      restartPolicy: Never
+      enableServiceLinks: false
+      {{- with .Values.imagePullSecrets }}
+      imagePullSecrets: {{- include "polylog.pullSecrets" . | trim | nindent 8 }}
+      {{- end }}
+      securityContext: {runAsNonRoot: true, runAsUser: 65532, runAsGroup: 65532, seccompProfile: {type: RuntimeDefault}}
+      {{- with .Values.nodeSelector }}
+      nodeSelector: {{- toYaml . | nindent 8 }}
+      {{- end }}
+      {{- with .Values.tolerations }}
+      tolerations: {{- toYaml . | nindent 8 }}
+      {{- end }}
+      containers:
+        - image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+          resources: {requests: {cpu: 10m, memory: 64Mi}, limits: {memory: 256Mi}}
 {{- end }}
