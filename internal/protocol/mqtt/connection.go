@@ -173,6 +173,12 @@ func (c *connection) leave(m *wire.Control) error {
 	}
 	c.saidGoodbye = m.Reason == wire.Success
 	c.Leave()
+	for queue, from := range c.sources {
+		if from.member != nil {
+			_ = c.prolongShared(queue) // DISCONNECT has no answer that could report an error
+			c.endShared(queue)
+		}
+	}
 	c.BeginClose()
 	return nil
 }

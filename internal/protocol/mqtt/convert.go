@@ -72,7 +72,7 @@ type decoder struct {
 }
 
 // convert returns the message without its destination. It is valid until the next call.
-func (d *decoder) convert(m *wire.Publish, clientID string, topics mapping) message.Message {
+func (d *decoder) convert(m *wire.Publish, clientID string, topics mapping, clock interface{ Now() int64 }) message.Message {
 	if len(m.Properties) > maxKeptBuffer {
 		d = new(decoder)
 	}
@@ -80,6 +80,9 @@ func (d *decoder) convert(m *wire.Publish, clientID string, topics mapping) mess
 	d.table = d.table[:0]
 	for x := range m.Properties.All() {
 		d.add(&p, x, topics)
+	}
+	if p.Flags&field.HasExpiration != 0 { // so that consumers can tell the time that is left
+		p.Flags, p.Timestamp = p.Flags|field.HasTimestamp, uint64(clock.Now()/1000)
 	}
 	// A table has each name once. Like RabbitMQ, keep the first value, and sort.
 	slices.SortStableFunc(d.headers, func(a, b wire.Property) int { return bytes.Compare(a.Name, b.Name) })

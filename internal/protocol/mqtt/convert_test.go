@@ -32,7 +32,7 @@ func TestPropertiesThroughAMQP(t *testing.T) {
 	fixed := wire.Properties(nil).Append(wire.Property{ID: wire.ContentType, Value: []byte("text/plain")}).
 		Append(wire.Property{ID: wire.CorrelationData, Value: []byte{0xff}}).Append(wire.Property{ID: wire.ResponseTopic, Value: []byte("re/v1.2")})
 	m.Properties = slices.Concat(userProperty("z", "1"), userProperty("a", "2"), userProperty("z", "3"), fixed)
-	stored := new(decoder).convert(&m, "d", mapping{})
+	stored := new(decoder).convert(&m, "d", mapping{}, nil)
 	var p field.Properties
 	p.Parse(stored.Properties)
 	if v, _ := p.Headers.Get(headerResponseTopic); string(v.Raw) != "re.v1/2" || p.DeliveryMode != persistent {
@@ -51,7 +51,7 @@ func TestPropertiesThroughAMQP(t *testing.T) {
 
 // FuzzStoredHeaders checks that a subscriber gets valid properties, whatever a Kafka client has written.
 func FuzzStoredHeaders(f *testing.F) {
-	stored := new(decoder).convert(&wire.Publish{Properties: userProperty("a", "b").Append(wire.Property{ID: wire.ResponseTopic, Value: []byte("t")})}, "d", mapping{})
+	stored := new(decoder).convert(&wire.Publish{Properties: userProperty("a", "b").Append(wire.Property{ID: wire.ResponseTopic, Value: []byte("t")})}, "d", mapping{}, nil)
 	f.Add(stored.MQTT, stored.Properties)
 	f.Fuzz(func(t *testing.T, header, properties []byte) {
 		var p field.Properties

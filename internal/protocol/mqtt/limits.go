@@ -21,9 +21,11 @@ const (
 	// maxQoS0Backlog is how many messages wait for a QoS 0 subscriber before the oldest are dropped. A queue
 	// applies that limit before it delivers, so it must be far above the size of a burst.
 	maxQoS0Backlog = 100_000
-	// minSharedExpiry is how long a shared subscription at least outlives its last member, which lets
+	// sharedGrace is how long a shared subscription outlives the session of a member that was cut off, which lets
 	// the members of a failed node return.
-	minSharedExpiry = 10 * time.Second
+	sharedGrace = 10 * time.Second
+	// maxJoinTries is how often a new member creates a shared queue that others delete at the same time.
+	maxJoinTries = 5
 	// maxRetaining is how many retained messages a connection stores at a time.
 	maxRetaining = 64
 	// maxReasonString is the longest reason string, and maxKeptBuffer the largest buffer that a connection

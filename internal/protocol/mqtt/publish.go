@@ -150,7 +150,7 @@ func (c *connection) aim(topic []byte) *rabbit.Channel {
 }
 
 func (c *connection) route(m *wire.Publish) error {
-	converted := c.decoder.convert(m, c.clientID, c.server.topics)
+	converted := c.decoder.convert(m, c.clientID, c.server.topics, c)
 	return c.aim(m.Topic).Publish(&converted)
 }
 

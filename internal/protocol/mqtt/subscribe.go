@@ -12,6 +12,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/rabbit"
 	"github.com/polylog-mq/polylog/internal/protocol/rabbit/declare"
 	"github.com/polylog-mq/polylog/internal/state/access"
+	"github.com/polylog-mq/polylog/internal/state/lease"
 )
 
 // changeSubscriptions handles SUBSCRIBE and UNSUBSCRIBE.
@@ -133,36 +134,6 @@ func (c *connection) checkRoom(s *subscription) error {
 	return nil
 }
 
-// join adds or replaces a shared subscription. Its queue expires like the longest session that has joined it.
-func (c *connection) join(s *subscription) (err error) {
-	if s.noLocal {
-		return wire.Errorf(wire.ProtocolError, "a shared subscription cannot have the option No Local")
-	}
-	name, expiry := sharedQueueName(s.group, s.filter), max(c.expiry, minSharedExpiry)
-	if err := cmp.Or(c.CheckBinding(c.binding(name, s)), c.checkRoom(s)); err != nil {
-		return err
-	}
-	if err := c.declare(name, expiry, false); err != nil {
-		return err
-	}
-	if q := c.Broker().Queue(c.Vhost(), name); q != nil && q.OwnSettings().Expires > 0 && q.OwnSettings().Expires < expiry.Milliseconds() {
-		if err := broker.Await(func(done func(error)) { c.Broker().MQTT.SetQueueExpiry(c.Client, c.Vhost(), name, expiry, done) }); err != nil {
-			return err
-		}
-	}
-	if err := c.Bind(c.binding(name, s)); err != nil {
-		return err
-	}
-	from := c.sources[name]
-	if from == nil {
-		if from, err = c.consume(name, 1, true); err != nil {
-			return err
-		}
-	}
-	c.remember(from, s)
-	return nil
-}
-
 // declare creates a queue, which is exclusive if expiry is 0. An existing one keeps its arguments.
 func (c *connection) declare(name string, expiry time.Duration, bounded bool) error {
 	if err := c.AllowsQueue(access.Consume, name); err != nil { // else the queue would fill without a consumer
@@ -170,7 +141,7 @@ func (c *connection) declare(name string, expiry time.Duration, bounded bool) er
 	}
 	m := declare.Queue{Name: name, Durable: expiry > 0, Exclusive: expiry == 0}
 	if m.Durable { // a vhost's default type may be a stream, or have a delivery limit
-		m.Arguments = m.Arguments.AppendInt("x-expires", expiry.Milliseconds()).AppendString("x-queue-type", declare.Classic)
+		m.Arguments = m.Arguments.AppendInt("x-expires", min(expiry.Milliseconds(), lease.MaxTime)).AppendString("x-queue-type", declare.Classic)
 	}
 	if bounded {
 		m.Arguments = m.Arguments.AppendInt("x-max-length", maxQoS0Backlog)
@@ -214,23 +185,14 @@ func (c *connection) remember(from *source, s *subscription) {
 	from.put(s)
 }
 
-// unsubscribe removes the subscription with the group and filter of s. A shared one keeps its binding,
-// since other members may be offline.
+// unsubscribe removes the subscription with the group and filter of s.
 func (c *connection) unsubscribe(s *subscription) (existed bool, err error) {
 	if s.group == "" {
 		had0, err0 := c.unbind(c.ownSource(0), s.filter)
 		had1, err1 := c.unbind(c.ownSource(1), s.filter)
 		return had0 || had1, cmp.Or(err0, err1)
 	}
-	name := sharedQueueName(s.group, s.filter)
-	if c.sources[name] == nil {
-		return false, nil
-	}
-	c.channels[1].Cancel(name)
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	delete(c.sources, name)
-	return true, nil
+	return c.leaveShared(sharedQueueName(s.group, s.filter)), nil
 }
 
 // unbind removes a filter from one of the session's own queues, which may be nil.

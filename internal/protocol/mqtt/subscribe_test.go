@@ -84,7 +84,7 @@ func TestSharedSubscription(t *testing.T) {
 	if m := n.connect("b", lasting()).receive("1"); !m.Dup {
 		t.Error("the other member's message is not marked")
 	}
-	if got := n.broker.Queue("/", "mqtt-share-g/jobs/+").Settings().Expires; got != 3600_000 {
+	if got := n.broker.Queue("/", "mqtt-share-g/jobs/+").Settings().Expires; got != 3610_000 {
 		t.Errorf("the queue expires after %d ms", got)
 	}
 }
@@ -125,4 +125,15 @@ func TestAnUnacknowledgedRetainedMessageIsSentAgain(t *testing.T) {
 	s.ack(s.receive("v1"))
 	s.leave()
 	n.connect("s", lasting()).ping()
+}
+
+func TestASharedSubscriptionEndsWithItsLastMember(t *testing.T) {
+	n := start(t)
+	a, b, p := n.connect("a").subscribe("$share/g/t", 1), n.connect("b").subscribe("$share/g/t", 1), n.connect("p")
+	a.Ask(mqttpackets.Unsubscribe(wire.V5, "$share/g/t"))
+	p.publish(msg("t", "1", 1))
+	b.receive("1")
+	b.leave()
+	p.send(msg("t", "2", 1))
+	p.expect(wire.TypePuback, wire.NoSubscribers)
 }
