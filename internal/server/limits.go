@@ -105,4 +105,8 @@ const (
 	mostGarbage  = 200
 	// garbageDivisor bounds the garbage of a large heap to a part of the memory limit.
 	garbageDivisor = 10
+	// After a collection, the live heap is measured again at intervals that double from firstPaceRecheck up to
+	// lastPaceRecheck.
+	firstPaceRecheck = 25 * time.Millisecond
+	lastPaceRecheck  = time.Second
 )

@@ -7,6 +7,7 @@ import (
 	"runtime/metrics"
 	"sync"
 	"sync/atomic"
+	"time"
 )
 
 // limitMemory sets the garbage collector's memory limit from the container's limit, so that it
@@ -38,21 +39,40 @@ var pacer = sync.OnceFunc(func() { afterCollection(&pacing{percent: 100}) })
 var pacedLimit atomic.Uint64
 
 // pacing holds the current GC percentage.
-type pacing struct{ percent int }
+type pacing struct {
+	mu      sync.Mutex
+	percent int
+	recheck *time.Timer
+}
 
 // afterCollection adjusts the GC percentage after every collection, through the cleanup
 // of an unreachable object that it allocates each time.
 func afterCollection(p *pacing) {
 	type mark struct{ _ [64]byte }
 	runtime.AddCleanup(new(mark), func(p *pacing) {
-		live, scan := inUse()
-		scan = max(scan, garbageBytes*uint64(runtime.GOMAXPROCS(0)/2)) // more cores make garbage faster
-		if limit := pacedLimit.Load(); limit > 0 {
-			scan = min(scan, limit/garbageDivisor)
-		}
-		p.adjust(percentFor(live, scan))
 		afterCollection(p)
+		p.measure(firstPaceRecheck)
 	}, p)
+}
+
+// measure adjusts the percentage to the live heap, now and after delays that double. An object that is allocated
+// during a collection survives it, so afterCollection misses that one. If a large message has started it, the
+// percentage of the small heap would allow twice the message's size in garbage.
+func (p *pacing) measure(delay time.Duration) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	live, scan := inUse()
+	scan = max(scan, garbageBytes*uint64(runtime.GOMAXPROCS(0)/2)) // more cores make garbage faster
+	if limit := pacedLimit.Load(); limit > 0 {
+		scan = min(scan, limit/garbageDivisor)
+	}
+	p.adjust(percentFor(live, scan))
+	if p.recheck != nil {
+		p.recheck.Stop()
+	}
+	if delay <= lastPaceRecheck {
+		p.recheck = time.AfterFunc(delay, func() { p.measure(2 * delay) })
+	}
 }
 
 // adjust sets the percentage anew if it is off by more than an eighth.
