@@ -57,8 +57,8 @@ func helm(t *testing.T, args ...string) (string, error) {
 }
 
 func TestLint(t *testing.T) {
-	for _, values := range []string{"replicas=1", "replicas=9,antiAffinity=preferred", everything, everything + ",scaleDownFrom=5,upgradeWait=always", "global.team=a,enabled=true,zones=null,upgradeWait=null"} {
-		if out, err := helm(t, "lint", "--strict", chart, "--set", values); err != nil {
+	for _, values := range []string{"replicas=1", "replicas=9,antiAffinity=preferred", everything, everything + ",scaleDownFrom=5,upgradeWait=always", "global.team=a,enabled=true,zones=null,upgradeWait=null", "strictValues=false,stray=1"} {
+		if out, err := helm(t, "lint", "--strict", chart, "--set", "strictValues=true,"+values); err != nil {
 			t.Errorf("%s: %s", values, out)
 		}
 	}
@@ -66,9 +66,9 @@ func TestLint(t *testing.T) {
 
 func TestRefusedValues(t *testing.T) {
 	for values, want := range map[string]string{
-		"replica=3":                                         "replica",
-		"tls.existingsecret=certificate":                    "existingsecret",
-		"resources.limit.memory=1Gi":                        "limit",
+		"strictValues=true,replica=3":                       "replica",
+		"strictValues=true,tls.existingsecret=c":            "existingsecret",
+		"strictValues=true,resources.limit.memory=1Gi":      "limit",
 		"upgradeWait=yes":                                   "upgradeWait",
 		`settings.mqtt\.listen=0.0.0.0:1883`:                "set mqtt.enabled",
 		"replicas=2":                                        "1, or 3 and more",

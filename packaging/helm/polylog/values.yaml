@@ -16,6 +16,9 @@ replicas: 1
 # it up: without it, they delete pods that still hold data.
 scaleDownFrom: 0
 
+# Refuses keys that the chart does not know. It is off so that values which worked with 1.0.0 still do.
+strictValues: false
+
 # Whether an upgrade waits for pods that are down before it restarts another. "auto": if Kubernetes
 # reports one as not ready. "always": also with `helm template` or Argo CD, which cannot look that
 # up; set it after the installation. "never": for an upgrade that repairs those pods.
