@@ -26,7 +26,7 @@ COVERSEEDS ?= 100
 SIMARGS  ?= -seeds 25 -safety 5m
 
 # Packages with goroutines of their own, or called from several.
-RACED := $(addprefix ./internal/,lib/budget store/... replica cluster/membership cluster/backup cluster/transport broker/... protocol/amqp protocol/rabbit/... protocol/amqp10/... protocol/aws/... protocol/sqs protocol/kinesis protocol/dynamodb protocol/redis protocol/amqp/client protocol/kafka protocol/listen bridge/... server)
+RACED := $(addprefix ./internal/,lib/budget store/... replica cluster/membership cluster/backup cluster/transport broker/... protocol/amqp protocol/rabbit/... protocol/amqp10/... protocol/mqtt/... protocol/stomp protocol/aws/... protocol/sqs protocol/kinesis protocol/dynamodb protocol/redis protocol/amqp/client protocol/kafka protocol/listen bridge/... server)
 # The race detector needs cgo. The tag keeps Pebble on the zstd in Go that the product uses.
 RACEFLAGS := -race -tags pebblegozstd
 

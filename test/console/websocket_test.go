@@ -25,7 +25,7 @@ ask('ann', %[2]q, 'mqtt', '\x10\x19\0\x04MQTT\x04\xc2\0\0\0\0\0\x03ann\0\x06secr
 </script>`
 
 func TestPageOfAnotherOriginNeedsAPassword(t *testing.T) {
-	s := harness.StartOn(t, harness.Machine{Env: []string{"POLYLOG_BOOTSTRAP_USER=ann:secret"}}, t.TempDir(), harness.WithSTOMP, harness.WithMQTT)
+	s := harness.StartOn(t, harness.Machine{Env: []string{"POLYLOG_FIRST_USER=ann:secret"}}, t.TempDir(), harness.WithSTOMP, harness.WithMQTT)
 	site := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		fmt.Fprintf(w, loginPage, s.Address("stomp-ws"), s.Address("mqtt-ws"))
 	}))

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/coder/websocket"
 	amqp "github.com/rabbitmq/amqp091-go"
 	"github.com/redis/go-redis/v9"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -71,15 +72,25 @@ var clients = []client{
 		}
 		return nil
 	}},
+	{"WebSocket", func(ctx context.Context, dial dialFunc) error {
+		c, _, err := websocket.Dial(ctx, "ws://localhost/ws?"+password, &websocket.DialOptions{ //nolint:bodyclose // the library closes it
+			HTTPClient: &http.Client{Transport: &http.Transport{DialContext: dial}},
+		})
+		if err != nil {
+			return err
+		}
+		return c.CloseNow()
+	}},
 	// These protocols have no client in this module.
 	{"AMQP 1.0", greeting("AMQP\x03\x01\x00\x00")},
 	{"RabbitMQ's stream protocol", greeting("\x00\x00\x00\x1e\x00\x11\x00\x01\x00\x00\x00\x01\x00\x00\x00\x01\x00\x07product\x00\x07" + password)},
-	{"MQTT", greeting("\x10\x13\x00\x04MQTT\x04\x02\x00\x3c\x00\x07" + password)},
-	{"STOMP", greeting("STOMP\naccept-version:1.1\npasscode:" + password + "\n\n\x00")},
+	{"MQTT", greeting("\x10\x13\x00\x04MQTT\x04\x02\x00\x3c\x00\x07"+password, "\x20\x02\x00\x00")},
+	{"STOMP", greeting("STOMP\naccept-version:1.1\ntoken:"+password+"\n\n\x00", "CONN")},
 }
 
-// greeting returns a client that sends its first bytes, and waits for the server to close.
-func greeting(text string) func(context.Context, dialFunc) error {
+// greeting returns a client that sends its first bytes, and waits for the server to close unless
+// the first four bytes of the answer are a welcome.
+func greeting(text string, welcome ...string) func(context.Context, dialFunc) error {
 	return func(ctx context.Context, dial dialFunc) error {
 		nc, err := dial(ctx, "", "")
 		if err != nil {
@@ -87,8 +98,12 @@ func greeting(text string) func(context.Context, dialFunc) error {
 		}
 		defer nc.Close()
 		_, _ = io.WriteString(nc, text)
-		answer, _ := io.ReadAll(nc)
-		return fmt.Errorf("closed after %q", answer)
+		start, _ := io.ReadAll(io.LimitReader(nc, 4))
+		if slices.Contains(welcome, string(start)) {
+			return nil
+		}
+		rest, _ := io.ReadAll(nc)
+		return fmt.Errorf("closed after %q", slices.Concat(start, rest))
 	}
 }
 
@@ -119,14 +134,17 @@ func (p port) logged(t *testing.T, s *harness.Server, spoken string) {
 	})
 }
 
+// understoodAt names the port of another protocol that answers a client itself.
+var understoodAt = map[string]string{"AMQP 1.0": "AMQP 0-9-1", "HTTP": "WebSocket", "WebSocket": "HTTP"}
+
 func TestClientsOfAnotherProtocol(t *testing.T) {
 	ca, err := pki.New(t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}
-	served := map[string]string{"kafka": "Kafka", "amqp": "AMQP 0-9-1", "redis": "Redis", "http": "HTTP"}
+	served := map[string]string{"kafka": "Kafka", "amqp": "AMQP 0-9-1", "redis": "Redis", "http": "HTTP", "mqtt": "MQTT", "stomp": "STOMP"}
 	nodes := harness.Reserve(t)
-	flags := []string{"--cluster-listen", nodes}
+	flags := []string{"--cluster-listen", nodes, harness.WithMQTT, harness.WithSTOMP, "--stomp-websocket-tls-listen", "127.0.0.1:0"}
 	for name := range served {
 		flags = append(flags, ca.Flags(name, false)...)
 	}
@@ -135,7 +153,11 @@ func TestClientsOfAnotherProtocol(t *testing.T) {
 	if _, errs, code := plain.CLI("", "cluster", "invite"); code != 0 {
 		t.Fatal(errs)
 	}
-	ports := map[port]*harness.Server{{"", nodes, "Polylog's node protocol", nil}: plain}
+	ports := map[port]*harness.Server{
+		{"", nodes, "Polylog's node protocol", nil}:                                plain,
+		{"protocol=mqtt", plain.Address("mqtt-ws"), "WebSocket", nil}:              plain,
+		{"protocol=stomp", secured.Address("stomp-wss"), "WebSocket", ca.Client()}: secured,
+	}
 	for name, protocol := range served {
 		listener := "protocol=" + name
 		ports[port{listener, plain.Address(name), protocol, nil}] = plain
@@ -146,8 +168,8 @@ func TestClientsOfAnotherProtocol(t *testing.T) {
 	defer cancel()
 	for p, s := range ports {
 		for _, c := range slices.Concat(clients, clients) {
-			if c.protocol == "AMQP 1.0" && p.expected == "AMQP 0-9-1" {
-				continue // both share the port
+			if understoodAt[c.protocol] == p.expected {
+				continue
 			}
 			err := c.connect(ctx, p.dial)
 			if c.protocol == p.expected {

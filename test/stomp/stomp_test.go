@@ -93,7 +93,7 @@ func TestLogins(t *testing.T) {
 	const page, guest, ann, accepted = "https://shop.example", "|login:guest|passcode:guest", "|login:ann|passcode:se:c\\ret", "CONNECTED"
 	const otherOrigin = "ERROR||*another origin*"
 	for option, local := range map[string]string{"--insecure": accepted, "--require-login": "ERROR||*require-login*"} {
-		s := harness.StartOn(t, harness.Machine{Env: []string{`POLYLOG_BOOTSTRAP_USER=ann:se:c\ret`}}, t.TempDir(), append(flags, option)...)
+		s := harness.StartOn(t, harness.Machine{Env: []string{`POLYLOG_FIRST_USER=ann:se:c\ret`}}, t.TempDir(), append(flags, option)...)
 		plain, secure := "ws://"+s.Address("stomp-ws"), "wss://"+s.Address("stomp-wss")
 		for _, c := range []struct{ url, host, origin, login, want string }{
 			{plain, "", "", "", local},

@@ -27,6 +27,7 @@ func TestFailedLoginsAreDelayedAndAudited(t *testing.T) {
 		{&kafkaProtocol, "PLAIN", "ErrorCode:58 ", kafkaLogIn},
 		{&amqpProtocol, "PLAIN", "ACCESS_REFUSED", amqpLogIn},
 		{&amqp10Protocol, "PLAIN", "sasl-outcome 1", amqp10LogIn},
+		{&stompProtocol, "PLAIN", "Bad CONNECT", stompLogIn},
 		{&redisProtocol, "AUTH", "-WRONGPASS", redisLogIn},
 		{&awsProtocol, "signature", "InvalidSignature", asking(awsRequest(&service, "ListQueues", "{}", root, guess))},
 		{&httpProtocol, "Basic", "401", asking(httpRequest("GET /v1/users", basic(root, guess), ""))},
@@ -66,6 +67,7 @@ func creations() []creation {
 		{&awsProtocol, awsRequest(&service, "CreateQueue", `{"QueueName":"new-s"}`, root, password), `"sqs:CreateQueue","target":"topic 'new-s'"}`},
 		{&httpProtocol, httpRequest("PUT /api/queues/%2F/new-h", basic(root, password), `{"durable":true}`), `"PUT /api/queues/%2F/new-h"}`},
 		{&amqp10Protocol, amqp10Manage("PUT /queues/new-m", nil), `"queue.declare","target":"queue 'new-m'"}`},
+		{&stompProtocol, stompRequest("SUBSCRIBE|destination:/queue/new-t"), `"queue.declare","target":"queue 'new-t'"}`},
 	}
 }
 

@@ -68,7 +68,8 @@ var sparesRecords = map[string]string{
 		POST+/v1/mirrors/{name}/pause POST+/v1/mirrors/{name}/promote POST+/v1/mirrors/{name}/failover`,
 	"connect": `DELETE+/connectors/{name} PUT+/connectors/{name}/pause PUT+/connectors/{name}/stop PUT+/connectors/{name}/topics/reset
 		PATCH+/connectors/{name}/offsets DELETE+/connectors/{name}/offsets PUT+/connector-plugins/{name}/config/validate`,
-	"sql": `POST+/query POST+/query-stream POST+/close-query`,
+	"stomp": `CONNECT STOMP BEGIN ABORT DISCONNECT`,
+	"sql":   `POST+/query POST+/query-stream POST+/close-query`,
 	"registry": `POST+/subjects/{subject} POST+/subjects/{subject}/versions DELETE+/subjects/{subject} DELETE+/subjects/{subject}/versions/{version}
 		POST+/compatibility/subjects/{subject}/versions POST+/compatibility/subjects/{subject}/versions/{version}
 		POST+/associations PUT+/associations/resources/{id} DELETE+/associations/resources/{id}
@@ -86,6 +87,8 @@ var sparingRoutes = regexp.MustCompile(`^http (\w+ /(v1|api)/(access-keys|auth|b
 var testedElsewhere = map[string]string{
 	"kafka ShareFetch":                                   "acknowledges, and so dead-letters: TestShareDeadLetterIsChecked of package kafka",
 	"kafka ShareAcknowledge":                             "as ShareFetch",
+	"stomp ACK":                                          "settles as basic.ack does",
+	"stomp NACK":                                         "settles as basic.nack does",
 	"http DELETE /v1/tenants/{name}":                     "deletes everything in the tenant, of every kind",
 	"http DELETE /api/vhosts/{vhost}":                    "as /v1/tenants",
 	"http PUT /v1/policies/{name}":                       "limits queues and streams, and of a topic only its queue consumers: package brokertest",

@@ -51,6 +51,10 @@ func viaAMQP(frames []byte) sent {
 	return sent{via: "AMQP", protocol: &amqpProtocol, refusal: amqpRefused, bytes: func(string) []byte { return slices.Concat(frames, amqpEnd) }}
 }
 
+func viaSTOMP(frame string) sent {
+	return sent{via: "STOMP", protocol: &stompProtocol, refusal: stompProtocol.refusal, bytes: func(string) []byte { return stompRequest(frame) }}
+}
+
 func viaAMQP10(request []byte) sent {
 	return sent{via: "AMQP 1.0", protocol: &amqp10Protocol, refusal: amqp10Protocol.refusal, bytes: func(string) []byte { return request }}
 }
@@ -179,6 +183,7 @@ const apiMessage = `{"properties":{"headers":{"CC":[%q]}},"routing_key":%q,"payl
 
 func publishToExchange(r *rand.Rand, q, x, _ string) modelRequest {
 	return needing("publish", pick(r, viaAMQP(amqpPublish(x, q)), viaHTTP("POST /api/exchanges/%2F/"+x+"/publish", apiMessage, q, q),
+		viaSTOMP("SEND|destination:/exchange/"+x+"/"+q),
 		viaAMQP10(amqp10Publish("/exchanges/"+x+"/"+q, nil)),
 		viaSNS("Publish", access.OpWrite, x, q)), need{access.OpWrite, access.Exchange, x})
 }

@@ -48,6 +48,9 @@ func TestLengthLimitsHoldForEveryWriter(t *testing.T) {
 		"amqp": func(target string) bool {
 			return n.acknowledged(n.publishConfirmed(amqpMessages(target, r.Value), 1), "confirmed", "basic.nack")
 		},
+		"stomp": func(target string) bool {
+			return n.acknowledged(n.askSTOMP(stompSend(target, "", r.Value)), stompDone, "precondition_failed")
+		},
 		"amqp10": func(target string) bool {
 			return n.acknowledged(n.askAMQP10(amqp10Publish("/queues/"+target, r.Value)), amqp10Accepted, "amqp:resource-limit-exceeded")
 		},

@@ -38,6 +38,7 @@ var waitingOperations = map[*protocol]func(n *node) []string{
 		}
 		return names
 	},
+	&stompProtocol:  func(*node) []string { return []string{"SUBSCRIBE"} },
 	&amqp10Protocol: func(*node) []string { return []string{"attach"} }, // only links deliver
 	&redisProtocol: func(n *node) (names []string) {
 		for _, name := range n.promised("redis") {
@@ -90,6 +91,8 @@ var readers = []*reader{
 	{&kafkaProtocol, "ShareFetch", logs, waitInShareFetch, regexp.MustCompile(`ErrorCode:(29|30) `)}, // code 30 if the request began after the revocation
 	{&amqpProtocol, "basic.consume", []func(string) named{namedQueue, namedTopic, namedStream}, waitAsConsumer(false), amqpClosed},
 	{&amqpProtocol, "basic.consume, no-ack", queues, waitAsConsumer(true), amqpClosed},
+	{&stompProtocol, "SUBSCRIBE", []func(string) named{namedQueue, namedTopic, namedStream}, waitInSTOMP("client"), amqpClosed},
+	{&stompProtocol, "SUBSCRIBE, auto", queues, waitInSTOMP("auto"), amqpClosed},
 	{&amqp10Protocol, "attach", []func(string) named{namedQueue, namedTopic, namedStream}, waitOnLink(false), amqp10Closed},
 	{&amqp10Protocol, "attach, presettled", queues, waitOnLink(true), amqp10Closed},
 	{&redisProtocol, "XREAD", logs, waitBlocked("XREAD BLOCK 0 STREAMS %s 0"), noPerm},

@@ -86,6 +86,10 @@ var removals = []removal{
 	amqpRemoval(0, func(q []byte) []wire.Method { // a queue that would be deleted with the connection
 		return []wire.Method{&wire.QueueDeclare{Queue: q, Exclusive: true, AutoDelete: true}}
 	}, "amqp queue.declare"),
+	{[]string{"stomp SUBSCRIBE", "stomp SUBSCRIBE, queue", "stomp SUBSCRIBE, reply"}, aQueue, func(n *node, name string) string {
+		return n.askSTOMP("SUBSCRIBE|destination:/amq/queue/" + name)
+	}},
+	{[]string{"stomp SUBSCRIBE, topic", "stomp UNSUBSCRIBE"}, aQueue, (*node).unsubscribeDurably},
 	amqp10Removal(aQueue|aStream, "DELETE /queues/*"),
 	amqp10Removal(aQueue, "DELETE /queues/*/messages"),
 	amqp10Removal(0, "PUT /queues/*"),

@@ -92,6 +92,12 @@ var writeWays = []writeWay{
 		frames := append(amqpMethods(&wire.TxSelect{}), amqpMessages(target, r.Value)...)
 		return n.acknowledged(n.askAMQP(append(frames, amqpMethods(&wire.TxCommit{})...)), "basic.qos-ok")
 	}},
+	{"STOMP", []string{"stomp SEND", "stomp SEND, queue", "stomp SEND, reply", "stomp SEND, topic"}, allObjects, false, false, func(n *node, target string, r record.Record) bool {
+		return n.acknowledged(n.askSTOMP(stompSend(target, "", r.Value)), stompDone)
+	}},
+	{"STOMP transaction", []string{"stomp COMMIT"}, allObjects, false, false, func(n *node, target string, r record.Record) bool {
+		return n.acknowledged(n.askSTOMP("BEGIN|transaction:t", stompSend(target, "|transaction:t", r.Value), "COMMIT|transaction:t"), stompDone)
+	}},
 	{"AMQP 1.0", []string{"amqp10 attach, sender", "amqp10 transfer"}, allObjects, false, false, func(n *node, target string, r record.Record) bool {
 		return n.acknowledged(n.askAMQP10(amqp10Publish("/queues/"+target, r.Value)), amqp10Accepted)
 	}},
