@@ -19,23 +19,24 @@ type Claim struct {
 	Expiry time.Duration
 	// Will may be nil.
 	Will *Will
-	// Authorize is asked before anything is taken over: for Consume on each queue that would be resumed, and for
-	// Delete on each that would be deleted, now or with the connection. It must not block.
+	// Authorize is asked before anything is taken over. It must not block.
 	Authorize func(a access.Action, queue string) error
 	// Evict tells the connection to release its consumers and exclusive queues, and then to call End. It is called at
 	// most once, after Connect's callback has returned, with ErrTakenOver or ErrDeleted. It must not block.
 	Evict func(reason error)
 }
 
-// authorize checks the claim's rights on the session's queues.
-func (c *Claim) authorize(q sessionQueues) (err error) {
-	for _, t := range q.obsolete {
+// authorize checks the claim's rights on the session's queues. An owner decides when they expire, so resuming
+// needs Delete too. Another user's session is protected by its queue's name even if it has no queue.
+func (c *Claim) authorize(f *found) (err error) {
+	if f.version != 0 && f.who.Name != c.Who.Name {
+		err = c.Authorize(access.Delete, QueueName(c.ClientID, 1))
+	}
+	for _, t := range f.queues.obsolete {
 		err = cmp.Or(err, c.Authorize(access.Delete, t.Name))
 	}
-	for _, t := range q.kept {
-		if err = cmp.Or(err, c.Authorize(access.Consume, t.Name)); err == nil && c.Expiry == 0 {
-			err = c.Authorize(access.Delete, t.Name)
-		}
+	for _, t := range f.queues.kept {
+		err = cmp.Or(err, c.Authorize(access.Consume, t.Name), c.Authorize(access.Delete, t.Name))
 	}
 	return err
 }
@@ -58,7 +59,7 @@ func (x *Store) Connect(client shard.Client, c *Claim, done func(*Session, error
 	}
 	t := x.newTakeover(client, sessionKey(c.Tenant, c.ClientID), func(err error) { done(nil, err) })
 	t.discard = c.CleanStart
-	t.check = func(f *found) error { return c.authorize(f.queues) }
+	t.check = c.authorize
 	t.proceed = func(s *Session) {
 		s.connect(client, next, func(err error) {
 			switch {

@@ -104,6 +104,12 @@ func (x *Queues) publish(p *Publish, quiet bool) {
 	(*publisher)(p).Finish(err)
 }
 
+// Check returns the error with which a target's settings would refuse the batch. It blocks like Queues.Publish.
+func (p *Publish) Check() error {
+	_, _, err := p.addTargets()
+	return err
+}
+
 // addTargets checks the batch against all targets before any of them gets it. It adds the
 // targets in the first target's shard to p.one, and returns a publication for each other shard.
 func (p *Publish) addTargets() (some bool, others map[record.ShardID]*shard.Publication, err error) {

@@ -1,8 +1,9 @@
 package mqtt
 
 import (
+	"crypto/rand"
+	"encoding/binary"
 	"fmt"
-	"math/rand/v2"
 	"strconv"
 
 	"github.com/polylog-mq/polylog/internal/broker/queues"
@@ -29,7 +30,9 @@ const retainedTag = 0
 // PUBACK for its previous connection is unlikely to accept another message.
 func (o *outbound) track(tag uint64) uint16 {
 	if o.inFlight == nil {
-		o.inFlight, o.lastID = map[uint16]uint64{}, uint16(rand.Uint32())
+		var first [2]byte
+		_, _ = rand.Read(first[:]) // never fails
+		o.inFlight, o.lastID = map[uint16]uint64{}, binary.BigEndian.Uint16(first[:])
 	}
 	for {
 		o.lastID++

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/polylog-mq/polylog/internal/broker/ignored"
+	"github.com/polylog-mq/polylog/internal/broker/mqttstore"
 	"github.com/polylog-mq/polylog/internal/protocol/mqtt/wire"
 	"github.com/polylog-mq/polylog/internal/protocol/rabbit"
 )
@@ -170,27 +171,31 @@ func (c *connection) flushRetaining() {
 	}
 }
 
-// retain stores messages and returns the error of each. Different topics are written at the same
-// time, and the messages of one topic in order.
+// retain stores messages and returns the error of each.
 func (c *connection) retain(all []wire.Publish) []error {
-	errs, writing := make([]error, len(all)), map[string]bool{}
+	errs := make([]error, len(all))
 	var writes sync.WaitGroup
 	for i := range all {
 		m := &all[i]
-		if errs[i] = cmp.Or(c.Request(false, c.aim(m.Topic).CheckRoute), c.CheckSize(len(m.Payload))); errs[i] != nil {
-			continue
+		if errs[i] = c.Request(false, func() error { return c.checkRetained(m) }); errs[i] == nil {
+			writes.Add(1)
+			c.Broker().MQTT.Retain(c.Client, c.Vhost(), retainedOf(m, c.clientID, c.Now()), func(err error) { errs[i] = err; writes.Done() })
 		}
-		r := retainedOf(m, c.clientID, c.Now())
-		if writing[r.Topic] {
-			writes.Wait()
-			clear(writing)
-		}
-		writing[r.Topic] = true
-		writes.Add(1)
-		c.Broker().MQTT.Retain(c.Client, c.Vhost(), r, func(err error) { errs[i] = err; writes.Done() })
 	}
 	writes.Wait()
 	return errs
+}
+
+// checkRetained refuses to retain a message that no queue would get. No schema prevents a deletion.
+func (c *connection) checkRetained(m *wire.Publish) error {
+	switch ch := c.aim(m.Topic); {
+	case len(m.Payload) == 0:
+		return ch.CheckRoute()
+	case len(m.Payload) > mqttstore.MaxBytes: // before Check copies it
+		return cmp.Or(ch.CheckRoute(), mqttstore.ErrRetainedTooLarge)
+	default:
+		return ch.Check(new(c.decoder.convert(m, c.clientID, c.server.topics, c)))
+	}
 }
 
 // AppendConfirm implements rabbit.ChannelProtocol.

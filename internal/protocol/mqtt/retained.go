@@ -125,6 +125,9 @@ func (c *connection) continueRetained() {
 
 // sendPage sends the current or next page, as far as the client's Receive Maximum allows.
 func (c *connection) sendPage(s *subscription) error {
+	if err := c.CheckBinding(c.binding(mqttstore.QueueName(c.clientID, s.qos), s)); err != nil { // it may have been revoked
+		return err
+	}
 	at := &c.cursor
 	if len(at.page) == 0 {
 		if err := c.readPage(at, s); err != nil {

@@ -1,6 +1,9 @@
 package rabbit
 
 import (
+	"cmp"
+
+	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/lib/budget"
 	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
 	"github.com/polylog-mq/polylog/internal/protocol/rabbit/message"
@@ -65,6 +68,26 @@ func (ch *Channel) CheckRoute() error {
 	}
 	_, err := ch.route(&ch.props)
 	return err
+}
+
+// Check is CheckRoute, and also applies the size limits and schemas of the message's queues. It may block.
+func (ch *Channel) Check(m *message.Message) error {
+	if err := cmp.Or(ch.CheckRoute(), ch.CheckSize(len(m.Body)), ch.props.Parse(m.Properties)); err != nil {
+		return err
+	}
+	routes, err := ch.route(&ch.props)
+	if err != nil || len(routes.Queues) == 0 {
+		return err
+	}
+	routed, p := *m, queues.Publish{Targets: routes.Queues, Schemas: ch.schemaCheck()}
+	routed.Exchange, routed.Key = ch.content.Exchange, ch.content.Key
+	var builder record.Builder
+	builder.Reset(record.Template(record.None))
+	builder.Add(ch.convert.ToRecord(&routed, &ch.props, ch.now()))
+	if p.Batch, err = builder.Batch(); err != nil {
+		return err
+	}
+	return p.Check()
 }
 
 // Routable reports whether a message without headers would reach a queue. It checks no permission.
