@@ -1,6 +1,8 @@
 package ops
 
 import (
+	"strings"
+
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/ops/health"
 	"github.com/polylog-mq/polylog/internal/record/removal"
@@ -12,10 +14,15 @@ import (
 func QueueUse(q *queues.Queue, a *removal.Account) health.Use {
 	s := q.Settings()
 	return health.Use{
-		Paused:   q.IsMirror() || isMQTTQueue(q.Name()) && q.Stats().Consumers == 0,
+		Paused:   q.IsMirror() || sleeps(q),
 		Consumed: q.Usage().Subscribed || q.Stats().Unacked+Settled(a)+a.Removed.Of(removal.DeliveryLimit) > 0,
 		Discards: expires(q, a) || s != nil && s.Overflow == lease.DropHead && (s.MaxLength >= 0 || s.MaxBytes >= 0),
 	}
+}
+
+// sleeps reports whether a queue keeps messages for an absent MQTT or STOMP subscriber.
+func sleeps(q *queues.Queue) bool {
+	return (isMQTTQueue(q.Name()) || strings.HasPrefix(q.Name(), "stomp-subscription-")) && q.Stats().Consumers == 0
 }
 
 // expires reports whether the messages of a queue have a TTL, their own or the queue's.

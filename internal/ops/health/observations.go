@@ -24,7 +24,7 @@ type Use struct {
 	// Consumed is set if a queue has or has had a consumer, or if a topic's workers are connected or have acknowledged
 	// since its last purge.
 	Consumed bool
-	// Paused is set for a paused job, a mirror's copy that has not opened, and the queue of an absent MQTT subscriber.
+	// Paused is set for a paused job, a mirror's copy that has not opened, and the queue of an absent MQTT or STOMP subscriber.
 	Paused bool
 }
 

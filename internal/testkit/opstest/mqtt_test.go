@@ -94,7 +94,8 @@ func healthySleepingDevice(n *node) {
 	lossy, reliable := mqttstore.QueueName("sleeper", 0), mqttstore.QueueName("sleeper", 1)
 	n.cli("queue", "create", lossy, "--argument", "x-max-length=10")
 	n.cli("queue", "create", reliable)
-	for _, name := range texts(lossy, reliable) {
+	n.cli("queue", "create", "stomp-subscription-a")
+	for _, name := range texts(lossy, reliable, "stomp-subscription-a") {
 		n.publishJobs(name, 12)
 		n.awaitStats(name, func(s queues.QueueStats) bool { return s.Ready >= 10 })
 		n.staysQuiet(name)
