@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 	"unicode/utf8"
 
@@ -124,8 +123,8 @@ func (o *Operator) DeleteRetainedMessage(ctx context.Context, topic string) erro
 	})
 }
 
-// isMQTTQueue reports whether a queue holds the messages of MQTT subscriptions.
+// isMQTTQueue reports whether a queue belongs to an MQTT session. That of a shared subscription is a work queue.
 func isMQTTQueue(name string) bool {
 	_, ofSession := mqttstore.ClientOfQueue(name)
-	return ofSession || strings.HasPrefix(name, mqttstore.SharedQueuePrefix)
+	return ofSession
 }

@@ -270,3 +270,12 @@ func BenchmarkReconnect(b *testing.B) {
 		}
 	}
 }
+
+func TestAShortenedSessionTakesItsQueueAlong(t *testing.T) {
+	n := start(t)
+	n.MustDeclare(queueName)
+	n.connect(mqttstore.Claim{Expiry: time.Hour}).end(5*time.Second, false)
+	if n.Advance(10 * time.Second); n.Queue("", queueName) != nil {
+		t.Error("the queue would resume the expired session")
+	}
+}

@@ -10,6 +10,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/state/lease"
 	"github.com/polylog-mq/polylog/internal/state/member"
+	"github.com/polylog-mq/polylog/internal/state/route"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
@@ -21,8 +22,8 @@ type idleExpiry struct {
 	after atomic.Int64
 	// used is the monotonic time of the queue's last use.
 	used atomic.Int64
-	// watched is set while an expiry timer runs.
-	watched atomic.Bool
+	// timer numbers the latest chain of checks. Earlier chains end at their next check.
+	timer atomic.Uint32
 }
 
 // Use marks the queue as used, which postpones its expiry. Any goroutine may call it.
@@ -56,30 +57,35 @@ func (x *Queues) watchExpiry(q *Queue, encoded []byte) {
 		q.idle.after.Store(0)
 		return
 	}
-	q.idle.after.Store(settings.Expires)
-	if !q.idle.watched.Swap(true) {
+	was := q.idle.after.Swap(settings.Expires)
+	if was == 0 {
 		q.Use()
-		x.scheduleExpiryCheck(q, settings.Expires)
+	}
+	if was == 0 || settings.Expires < was { // a running timer would come too late
+		x.scheduleExpiryCheck(q, q.idle.timer.Add(1), settings.Expires)
 	}
 }
 
 // scheduleExpiryCheck schedules a queue's expiry check after the given number of ms.
-func (x *Queues) scheduleExpiryCheck(q *Queue, after int64) {
+func (x *Queues) scheduleExpiryCheck(q *Queue, timer uint32, after int64) {
 	waiting := weak.Make(q) // a timer of hours must not hold a stopped server in memory
 	x.node.Clock.AfterFunc(time.Duration(after)*time.Millisecond, func() {
 		if q := waiting.Value(); q != nil {
 			x := q.owner.all
-			x.definitions.Post(func() { x.checkExpiry(q) })
+			x.definitions.Post(func() { x.checkExpiry(q, timer) })
 		}
 	})
 }
 
 // checkExpiry deletes a queue that has been idle long enough, and schedules the next
 // check.
-func (x *Queues) checkExpiry(q *Queue) {
+func (x *Queues) checkExpiry(q *Queue, timer uint32) {
 	after := q.idle.after.Load()
+	if timer != q.idle.timer.Load() {
+		return
+	}
 	if after == 0 || q.Deleted() || x.node.Closed() {
-		q.idle.watched.Store(false)
+		q.idle.after.Store(0) // a return from the trash starts a new chain
 		return
 	}
 	if q.Stats().Consumers > 0 || !q.decidesExpiry() || x.definitions.HoldsExpiry() || q.part.MirrorRefusal() != nil {
@@ -94,7 +100,7 @@ func (x *Queues) checkExpiry(q *Queue) {
 		x.deleteUnused(q, func() bool { return q.idle.used.Load() != used })
 		idle = 0
 	}
-	x.scheduleExpiryCheck(q, after-idle)
+	x.scheduleExpiryCheck(q, timer, after-idle)
 }
 
 // deleteUnused deletes a queue unless it has gained a consumer, or used, which may be nil, reports another
@@ -106,7 +112,11 @@ func (x *Queues) deleteUnused(q *Queue, used func() bool) {
 	}
 	if x.node.Has(member.Seals) && !fault.On(fault.ExpireByOwnCount) {
 		deletion := topic.DeleteSealed{UUID: t.UUID, Count: t.Settings.TrashCount}
-		q.seal(&sealRequest{DeleteIf{Unused: true}, deletion, used}, func(Contents, error) {})
+		q.seal(&sealRequest{DeleteIf{Unused: true}, deletion, used}, func(had Contents, err error) {
+			if err == nil && used != nil && had.Held > 0 {
+				x.node.Log.Info("an unused queue has expired with its messages", "vhost", route.TenantName(t.Tenant), "queue", t.Name, "messages", had.Held)
+			}
+		})
 		return
 	}
 	if !q.owner.shard.Shared() || fault.On(fault.ExpireByOwnCount) {

@@ -152,7 +152,11 @@ func (c *connection) aim(topic []byte) *rabbit.Channel {
 
 func (c *connection) route(m *wire.Publish) error {
 	converted := c.decoder.convert(m, c.clientID, c.server.topics, c)
-	return c.aim(m.Topic).Publish(&converted)
+	ch := c.aim(m.Topic)
+	if m.Retain {
+		ch.Kept()
+	}
+	return ch.Publish(&converted)
 }
 
 // flushRetaining stores the retained messages that have been collected, and then routes them.

@@ -149,3 +149,11 @@ func FuzzConnection(f *testing.F) {
 		}
 	})
 }
+
+func TestARetainedMessageIsNotDropped(t *testing.T) {
+	n := start(t)
+	n.connect("p").publish(retained("t", "kept"), msg("t", "dropped", 1))
+	if got := n.server.shared.Stats().Counts().Dropped; got != 1 {
+		t.Errorf("%d messages count as dropped", got)
+	}
+}

@@ -35,6 +35,7 @@ type content struct {
 	in, out   int64
 	count     *exchangeCount
 	mandatory bool
+	kept      bool   // see Channel.Kept
 	size      int    // of the body
 	body      []byte // received so far, if it spans several frames
 	buffer    []byte // backing array of a large body, with room to encode the batch in place; else nil
@@ -57,8 +58,11 @@ func (ch *Channel) record(body []byte) record.Record {
 func (ch *Channel) Route(exchange, key []byte, mandatory bool) {
 	c := &ch.content
 	c.Exchange = appendClean(c.Exchange[:0], exchange)
-	c.Key, c.mandatory = append(c.Key[:0], key...), mandatory
+	c.Key, c.mandatory, c.kept = append(c.Key[:0], key...), mandatory, false
 }
+
+// Kept says, after Route, that the protocol has stored the message itself, so it is not dropped if it has no queue.
+func (ch *Channel) Kept() { ch.content.kept = true }
 
 // CheckRoute returns the error that any publish to the destination would get.
 func (ch *Channel) CheckRoute() error {

@@ -53,6 +53,11 @@ func (b *batch) unrouted() (confirmed bool) {
 // that it had queues, but their filter policies have rejected it.
 func (ch *Channel) noRoute(filtered bool, body []byte) {
 	c, outcome := &ch.content, unroutable.Dropped
+	if c.kept {
+		ch.Skip(Unroutable, nil)
+		ch.touch()
+		return
+	}
 	if c.mandatory {
 		outcome = unroutable.Returned
 	} else if filtered {

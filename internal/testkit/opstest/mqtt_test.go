@@ -14,6 +14,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/record/removal"
 	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
@@ -99,6 +100,10 @@ func healthySleepingDevice(n *node) {
 		n.publishJobs(name, 12)
 		n.awaitStats(name, func(s queues.QueueStats) bool { return s.Ready >= 10 })
 		n.staysQuiet(name)
+	}
+	n.cli("queue", "create", mqttstore.SharedQueuePrefix+"workers")
+	if ops.QueueUse(n.Broker().Queue("/", mqttstore.SharedQueuePrefix+"workers"), new(removal.Account)).Paused {
+		n.t.Error("dead workers would be no finding")
 	}
 	if !ops.AsksForDropHead(n.t.Context(), n.Broker(), n.Broker().Queue("/", lossy)) {
 		n.t.Error("the drops would be a finding once the device returns")
