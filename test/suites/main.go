@@ -47,7 +47,7 @@ func all() []suite {
 		goredis(), miniredis(), watermillredis(), redispy(), taskiqredis(), socketio(), faststreamredis(), jedis(), messenger(),
 		celeryredis(), arq(),
 		amqp091(), rabbithole(), pyamqp(), kombu(), rabbitpy(), rabbitjs(), nestjs(), spring(),
-		amqp10go(), proton(), rhea(), qpidjms(), springamqp10(),
+		amqp10go(), proton(), rhea(), qpidjms(), springamqp10(), stompjs(), springstomp(),
 		moto(), motosns(), kombusqs(), motokinesis(), kinesisjs(), kcl(), kcl1(), springkinesis(), sigv4(),
 		opentofu(), springsns(), watermillsns(), celerysns(),
 	}

@@ -34,6 +34,7 @@ type server struct {
 
 	kafkaTLS string
 	amqpTLS  string
+	stomp    string    // over TCP or WebSocket, whichever is on
 	others   []*server // the rest of its cluster
 }
 
@@ -79,6 +80,7 @@ func (e *env) start(flags ...string) (*server, error) {
 	select {
 	case bound := <-ready:
 		s.kafka, s.amqp, s.http, s.aws = bound["kafka"], bound["amqp"], bound["http"], bound["aws"]
+		s.stomp = bound["stomp"] + bound["stomp-ws"]
 		s.kafkaTLS, s.amqpTLS = bound["kafkas"], bound["amqps"]
 		s.redis, s.sql = bound["redis"], bound["sql"]
 		if s.proxy != nil {

@@ -195,8 +195,7 @@ func (c *connection) handle(h *head) (err error) {
 	case "COMMIT", "ABORT":
 		err = c.endTransaction(h)
 	case "DISCONNECT":
-		c.Leave()
-		c.left = true
+		c.leave()
 	case "CONNECT", "STOMP":
 		err = fatal("Illegal command", "the client is already connected")
 	default:
@@ -206,6 +205,16 @@ func (c *connection) handle(h *head) (err error) {
 		c.sendReceipt(h.get("receipt"))
 	}
 	return err
+}
+
+func (c *connection) leave() {
+	for _, s := range c.subscriptions {
+		if s.auto {
+			s.ch.Cancel(s.tag) // as in unsubscribe
+		}
+	}
+	c.Leave()
+	c.left = true
 }
 
 // channel is the rabbit.ChannelProtocol of all the connection's channels.
