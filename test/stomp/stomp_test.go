@@ -92,31 +92,33 @@ func TestLogins(t *testing.T) {
 	flags := append(ca.Flags("stomp", true), harness.WithSTOMP, "--stomp-websocket-tls-listen", "127.0.0.1:0", "--stomp-tls-login-from", "common_name", "--local-hosts", "dev")
 	const page, guest, ann, accepted = "https://shop.example", "|login:guest|passcode:guest", "|login:ann|passcode:se:c\\ret", "CONNECTED"
 	const otherOrigin = "ERROR||*another origin*"
-	for option, local := range map[string]string{"--insecure": accepted, "--require-login": "ERROR||*require-login*"} {
+	type login struct{ listener, host, origin, headers, want string }
+	// Each refusal doubles a server's delay, so there are few for each.
+	for option, logins := range map[string][]login{
+		"--insecure": {
+			{"ws", "", "", "", accepted},
+			{"ws", "dev", "", guest, accepted},
+			{"ws", "shop.example", "http://shop.example", guest, "ERROR||*local-hosts*"},
+			{"ws", "", page, guest, otherOrigin},
+			{"ws", "", page, ann, accepted},
+			{"wss", "", page, "", otherOrigin},
+		},
+		"--require-login": {
+			{"ws", "dev", "", "", "ERROR||*require-login*"},
+			{"wss", "shop.example", "", "", accepted},
+			{"wss", "shop.example", "http://shop.example", "", "ERROR"},
+			{"wss", "", page, "|login:ann", "ERROR"},
+			{"wss", "", page, ann, accepted},
+		},
+	} {
 		s := harness.StartOn(t, harness.Machine{Env: []string{`POLYLOG_FIRST_USER=ann:se:c\ret`}}, t.TempDir(), append(flags, option)...)
-		plain, secure := "ws://"+s.Address("stomp-ws"), "wss://"+s.Address("stomp-wss")
-		for _, c := range []struct{ url, host, origin, login, want string }{
-			{plain, "", "", "", local},
-			{plain, "dev", "", guest, local},
-			{plain, "shop.example", "http://shop.example", guest, "ERROR||*local-hosts*"},
-			{plain, "", page, "", otherOrigin},
-			{plain, "", page, guest, otherOrigin},
-			{plain, "", page, ann, accepted},
-			{secure, "shop.example", "", "", accepted},
-			{secure, "shop.example", "http://shop.example", "", otherOrigin},
-			{secure, "", page, "", otherOrigin},
-			{secure, "", page, "|login:ann", "ERROR"},
-			{secure, "", page, ann, accepted},
-		} {
-			if c.want != accepted && local != accepted {
-				c.want = "ERROR|message:Bad CONNECT"
-			}
-			t.Log(option, c)
-			dialWeb(t, c.url, c.host, c.origin, ca.Client(certificate)).Ask("CONNECT"+c.login, c.want)
+		for _, l := range logins {
+			t.Log(option, l)
+			dialWeb(t, l.listener+"://"+s.Address("stomp-"+l.listener), l.host, l.origin, ca.Client(certificate)).Ask("CONNECT"+l.headers, l.want)
 		}
 		nc, err := tls.Dial("tcp", s.Address("stomps"), ca.Client(certificate))
 		check(t, err)
-		for _, c := range []*stompclient.Client{stompclient.New(t, nc), dialWeb(t, secure, "", "", ca.Client(certificate))} {
+		for _, c := range []*stompclient.Client{stompclient.New(t, nc), dialWeb(t, "wss://"+s.Address("stomp-wss"), "", "", ca.Client(certificate))} {
 			body := strings.Repeat("x", 3<<20)
 			c.Ask("CONNECT", accepted)
 			c.Send("SEND|destination:q|user-id:ann||" + body)

@@ -132,7 +132,12 @@ func (c *connection) checkNew(s *subscription) error {
 func (c *connection) subscribeToExchange(s *subscription, h *head, from destination) error {
 	s.queue = subscriptionQueue(h, from.key)
 	binding := &metadata.Binding{Source: string(from.exchange), Destination: s.queue, Key: string(from.key)}
-	_, created, err := c.declare(declaration(h, from.kind, s.queue))
+	q := declaration(h, from.kind, s.queue)
+	// No other client knows a random name, and only an exclusive queue is sure to be deleted when its node crashes.
+	if q.AutoDelete && !q.Durable && h.get("x-queue-name") == nil {
+		q.Exclusive = h.flag("exclusive", true)
+	}
+	_, created, err := c.declare(q)
 	if err != nil {
 		return err
 	}

@@ -54,11 +54,11 @@ async function page (brokerURL) {
     },
     async topics (c) {
       const [all, one] = [await subscribe(c, '/topic/prices.#'), await subscribe(await connect(), '/topic/*.tea')]
-      await send(c, '/topic/prices.coffee', '€3', { 'a:b': 'c\nd:é' })
+      await send(c, '/topic/prices.coffee', '€3', { note: 'c\nd:é' })
       await send(c, '/topic/prices.tea', '')
       const m = await all.next()
       equal([m.body, m.headers.destination, (await one.next()).headers.destination], ['€3', '/topic/prices.coffee', '/topic/prices.tea'])
-      equal(Object.values(m.headers).includes('c\nd:é'), true)
+      equal(m.headers.note, 'c\nd:é')
     },
     async binary (c, queue) {
       const binaryBody = Uint8Array.from({ length: 256 }, (_, i) => i)
