@@ -14,7 +14,7 @@ const loginPage = `<!DOCTYPE html><body><script>
 function ask(name, address, protocol, request) {
   const ws = new WebSocket('ws://' + address + '/ws', protocol)
   ws.binaryType = 'arraybuffer'
-  ws.onopen = () => ws.send(new TextEncoder().encode(request))
+  ws.onopen = () => ws.send(Uint8Array.from(request, c => c.charCodeAt(0)))
   ws.onmessage = ({data}) => document.body.append(name + ' ' + (protocol == 'mqtt' ? new Uint8Array(data)[3] : data) + ' ')
 }
 ask('nobody', %[1]q, 'v12.stomp', 'CONNECT\n\n\0')

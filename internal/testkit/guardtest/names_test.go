@@ -115,7 +115,7 @@ func (n *node) addUser(name string, rules ...access.Rule) {
 
 // creates matches the operations that may create an object. Only a rule on the name in the
 // request can allow them, and rules on a partition do not affect them.
-var creates = regexp.MustCompile(`^(CreateTopics|queue\.declare|management, PUT /queues/\*|sqs:CreateQueue|kinesis:CreateStream|PUT /api/queues/[^/]*/[^/]*|PUT /v1/(topics|queues|streams)/[^/]*)$`)
+var creates = regexp.MustCompile(`^(CreateTopics|queue\.declare|management, PUT /queues/\*|sqs:CreateQueue|kinesis:CreateStream|PUT /api/queues/[^/]*/[^/]*|PUT /v1/(topics|queues|streams)/[^/]*)$|^(SEND, queue|SUBSCRIBE, (queue|topic))$`)
 
 // onChannel matches the operations on Redis channels. A channel that is named like a partition is no
 // part of that topic; see TestRightOnATopicCoversNoValue.

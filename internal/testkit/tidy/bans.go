@@ -74,7 +74,7 @@ var (
 
 var bans = []ban{
 	{
-		path: "time", names: clockCalls, in: simulated, exceptFiles: []string{"conn.go"},
+		path: "time", names: clockCalls, in: simulated, exceptFiles: []string{"conn.go", "conn_writer.go", "websocket.go", "websocket_conn.go"}, // sockets have real deadlines
 		because: "use log time or internal/lib/clock, so that the simulator controls time",
 	},
 	{

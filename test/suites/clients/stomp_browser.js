@@ -1,5 +1,6 @@
 // Serves a page that tests @stomp/stompjs, opens it in Chromium, and prints what the page reports.
-// RabbitMQ 4.2.5 fails only guestIsRefused: it lets any page in a local browser log in as guest.
+// RabbitMQ 4.2.5 fails guestIsRefused, since it lets any page in a local browser log in as guest, and
+// binary, since by default it sends only text messages.
 const { spawn } = require('node:child_process')
 const { once } = require('node:events')
 const fs = require('node:fs')
