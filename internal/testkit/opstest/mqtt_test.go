@@ -75,7 +75,7 @@ func manageRetained(n *node) {
 	}); err != nil {
 		n.t.Fatal(err)
 	}
-	n.contains(n.page("/mqtt-retained"), "$app/state", "&lt;warm&gt;", "Next")
+	n.contains(n.page("/mqtt-retained"), "$app/state", "<warm>", "Next")
 	if status, _ := n.tryAPI("DELETE", "/v1/mqtt/retained/plant%2F%23", ""); status != http.StatusNotFound {
 		n.t.Errorf("deleting by a filter: %d", status)
 	}
@@ -94,7 +94,8 @@ func healthySleepingDevice(n *node) {
 	lossy, reliable := mqttstore.QueueName("sleeper", 0), mqttstore.QueueName("sleeper", 1)
 	n.cli("queue", "create", lossy, "--argument", "x-max-length=10")
 	n.cli("queue", "create", reliable)
-	for _, name := range texts(lossy, reliable) {
+	n.cli("queue", "create", "stomp-subscription-a")
+	for _, name := range texts(lossy, reliable, "stomp-subscription-a") {
 		n.publishJobs(name, 12)
 		n.awaitStats(name, func(s queues.QueueStats) bool { return s.Ready >= 10 })
 		n.staysQuiet(name)
