@@ -1,5 +1,6 @@
 // Serves a page that tests @stomp/stompjs, opens it in Chromium, and prints what the page reports.
-// RabbitMQ 4.2.5 fails only guestIsRefused: it lets any page in a local browser log in as guest.
+// RabbitMQ 4.2.5 fails guestIsRefused, since it lets any page in a local browser log in as guest, and
+// binary, since by default it sends only text messages.
 const { spawn } = require('node:child_process')
 const { once } = require('node:events')
 const fs = require('node:fs')
@@ -54,11 +55,11 @@ async function page (brokerURL) {
     },
     async topics (c) {
       const [all, one] = [await subscribe(c, '/topic/prices.#'), await subscribe(await connect(), '/topic/*.tea')]
-      await send(c, '/topic/prices.coffee', '€3', { 'a:b': 'c\nd:é' })
+      await send(c, '/topic/prices.coffee', '€3', { note: 'c\nd:é' })
       await send(c, '/topic/prices.tea', '')
       const m = await all.next()
       equal([m.body, m.headers.destination, (await one.next()).headers.destination], ['€3', '/topic/prices.coffee', '/topic/prices.tea'])
-      equal(Object.values(m.headers).includes('c\nd:é'), true)
+      equal(m.headers.note, 'c\nd:é')
     },
     async binary (c, queue) {
       const binaryBody = Uint8Array.from({ length: 256 }, (_, i) => i)
