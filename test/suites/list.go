@@ -66,6 +66,9 @@ type expectation struct {
 // listOf returns a suite's expectations, with those of the lists of the same name in the given
 // folders added in order.
 func listOf(suite string, folders ...string) (list, error) {
+	if *mqttPeer != "" {
+		return mqttPeerList(suite)
+	}
 	l, err := readList(suite + ".txt")
 	if err != nil {
 		return nil, err

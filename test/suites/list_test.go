@@ -48,7 +48,7 @@ func TestLists(t *testing.T) {
 	names := map[string]bool{}
 	for _, s := range all() {
 		names[s.name+".txt"] = true
-		if _, err := listOf(s.name, "follower", "gateway"); err != nil {
+		if _, err := listOf(s.name, "follower", "gateway", "rabbitmq", "mosquitto"); err != nil {
 			t.Error(err)
 		}
 	}

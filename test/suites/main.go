@@ -25,7 +25,7 @@ import (
 	"github.com/polylog-mq/polylog/test/harness"
 )
 
-//go:embed *.txt follower/*.txt gateway/*.txt
+//go:embed *.txt follower/*.txt gateway/*.txt rabbitmq/*.txt mosquitto/*.txt
 var lists embed.FS
 
 // suite is a third-party test suite.
@@ -50,6 +50,7 @@ func all() []suite {
 		amqp10go(), proton(), rhea(), qpidjms(), springamqp10(),
 		moto(), motosns(), kombusqs(), motokinesis(), kinesisjs(), kcl(), kcl1(), springkinesis(), sigv4(),
 		opentofu(), springsns(), watermillsns(), celerysns(),
+		mqttjs(), paho(), mosquittotools(), hivemq(),
 	}
 }
 

@@ -32,6 +32,8 @@ type server struct {
 	proxy net.Listener // of the recorder
 	ended chan error
 
+	mqtt, mqttWebSocket string
+
 	kafkaTLS string
 	amqpTLS  string
 	others   []*server // the rest of its cluster
@@ -79,6 +81,7 @@ func (e *env) start(flags ...string) (*server, error) {
 	select {
 	case bound := <-ready:
 		s.kafka, s.amqp, s.http, s.aws = bound["kafka"], bound["amqp"], bound["http"], bound["aws"]
+		s.mqtt, s.mqttWebSocket = bound["mqtt"], bound["mqtt-ws"]
 		s.kafkaTLS, s.amqpTLS = bound["kafkas"], bound["amqps"]
 		s.redis, s.sql = bound["redis"], bound["sql"]
 		if s.proxy != nil {
