@@ -267,6 +267,9 @@ bench-scrub: ## measure the scrubber's cost for a producer; fails unless it is c
 bench-amqp: ## compare Polylog with RabbitMQ; ARGS="-only REGEXP ..."
 	cd bench && $(GO) run ./cmd/bench-amqp $(ARGS)
 
+bench-mqtt: ## compare MQTT with RabbitMQ's plugin and Mosquitto; ARGS="-only REGEXP ..."
+	cd bench && $(GO) run ./cmd/bench-mqtt $(ARGS)
+
 bench-aws: ## compare Polylog with other SQS and Kinesis servers; ARGS="-service sqs ..."
 	cd bench && $(GO) run ./cmd/bench-aws $(ARGS)
 

@@ -29,6 +29,10 @@ func BuildPolylog(root, dir string) (string, error) {
 // StartPolylog starts a Polylog binary with its defaults, except for the data folder, the ports
 // and the given flags.
 func StartPolylog(bin, dir string, flags ...string) (*Server, error) {
+	return startPolylog(bin, dir, nil, flags...)
+}
+
+func startPolylog(bin, dir string, env []string, flags ...string) (*Server, error) {
 	version, err := exec.Command(bin, "version").Output()
 	if err != nil {
 		return nil, fmt.Errorf("ask polylog for its version: %w", err)
@@ -37,7 +41,7 @@ func StartPolylog(bin, dir string, flags ...string) (*Server, error) {
 	if err != nil {
 		return nil, fmt.Errorf("ask polylog for its flags: %w", err)
 	}
-	s := &Server{Name: "polylog", Dir: dir, args: []string{bin, "serve", "--data-dir", filepath.Join(dir, "data")}}
+	s := &Server{Name: "polylog", Dir: dir, env: env, args: []string{bin, "serve", "--data-dir", filepath.Join(dir, "data")}}
 	addrs := map[string]*string{
 		"--kafka-listen": &s.Addr, "--amqp-listen": &s.AMQP, "--aws-listen": &s.AWS, "--redis-listen": &s.Redis, "--http-listen": &s.HTTP,
 		"--registry-listen": new(string), "--sql-listen": new(string),

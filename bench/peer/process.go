@@ -26,6 +26,7 @@ type Server struct {
 	AMQP    string        // AMQP address
 	AWS     string        // SQS and Kinesis address
 	Redis   string        // Redis address
+	MQTT    string        // MQTT address
 	HTTP    string        // address of Polylog's HTTP API
 	Dir     string        // its scratch directory
 	Started time.Duration // from the start of the process until it listens
@@ -59,7 +60,7 @@ func start(name, dir, addr string, env []string, args ...string) (*Server, error
 
 // launch starts the process and waits until it listens.
 func (s *Server) launch() error {
-	log, err := os.OpenFile(filepath.Join(s.Dir, s.Name+".log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
+	log, err := os.OpenFile(s.logPath(), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
 	if err != nil {
 		return fmt.Errorf("start %s: %w", s.Name, err)
 	}
@@ -134,9 +135,11 @@ func (s *Server) Exited() error {
 	return fmt.Errorf("%s has exited (%s); the end of its log:\n%s", s.Name, how, s.logTail())
 }
 
+func (s *Server) logPath() string { return filepath.Join(s.Dir, s.Name+".log") }
+
 // logTail returns the end of the server's output. Errors quote it, because the run deletes the file.
 func (s *Server) logTail() []byte {
-	output, _ := os.ReadFile(filepath.Join(s.Dir, s.Name+".log"))
+	output, _ := os.ReadFile(s.logPath())
 	return output[max(0, len(output)-logTailBytes):]
 }
 
@@ -222,10 +225,17 @@ func (s *Server) Usage() (Usage, error) {
 	return all, err
 }
 
-// PeakResident returns the most bytes that the server's process has had in memory.
-func (s *Server) PeakResident() (int64, error) {
-	kib, err := procField(fmt.Sprintf("/proc/%d/status", s.cmd.Process.Pid), "VmHWM:")
-	return kib << 10, err
+// PeakResident returns the most bytes that the server's process has had in memory, plus those of its
+// child processes.
+func (s *Server) PeakResident() (sum int64, err error) {
+	for pids := []int{s.cmd.Process.Pid}; len(pids) > 0; pids = append(pids[1:], children(pids[0])...) {
+		kib, err := procField(fmt.Sprintf("/proc/%d/status", pids[0]), "VmHWM:")
+		if err != nil {
+			return 0, err
+		}
+		sum += kib << 10
+	}
+	return sum, nil
 }
 
 // children returns the processes that a process has started, none if it is gone.
@@ -358,4 +368,40 @@ func (s *Server) files(f func(path string, st *syscall.Stat_t)) {
 		}
 		return nil
 	})
+}
+
+// Reset kills a single node, and starts it again without its data and log.
+func (s *Server) Reset() error {
+	if err := s.Kill(); err != nil {
+		return err
+	}
+	// A start script's child outlives it for a moment, and would be taken for the new server.
+	for began := time.Now(); time.Since(began) < time.Minute; time.Sleep(10 * time.Millisecond) {
+		c, err := net.DialTimeout("tcp", s.Addr, time.Second)
+		if err != nil {
+			break
+		}
+		_ = c.Close()
+	}
+	if err := errors.Join(os.RemoveAll(filepath.Join(s.Dir, "data")), os.Remove(s.logPath())); err != nil {
+		return fmt.Errorf("reset %s: %w", s.Name, err)
+	}
+	return s.Restart()
+}
+
+// AwaitIdle returns when the server uses less than a fifth of a core.
+func (s *Server) AwaitIdle(ctx context.Context) error {
+	const interval = 250 * time.Millisecond
+	for before := -interval; ; {
+		u, err := s.Usage()
+		if err != nil || u.CPU-before < interval/5 {
+			return err
+		}
+		before = u.CPU
+		select {
+		case <-time.After(interval):
+		case <-ctx.Done():
+			return fmt.Errorf("%s is still busy: %w", s.Name, ctx.Err())
+		}
+	}
 }
