@@ -28,6 +28,7 @@ func TestFailedLoginsAreDelayedAndAudited(t *testing.T) {
 		{&amqpProtocol, "PLAIN", "ACCESS_REFUSED", amqpLogIn},
 		{&amqp10Protocol, "PLAIN", "sasl-outcome 1", amqp10LogIn},
 		{&stompProtocol, "PLAIN", "Bad CONNECT", stompLogIn},
+		{&mqttProtocol, "PLAIN", "CONNACK 0x86", mqttLogIn},
 		{&redisProtocol, "AUTH", "-WRONGPASS", redisLogIn},
 		{&awsProtocol, "signature", "InvalidSignature", asking(awsRequest(&service, "ListQueues", "{}", root, guess))},
 		{&httpProtocol, "Basic", "401", asking(httpRequest("GET /v1/users", basic(root, guess), ""))},

@@ -68,6 +68,7 @@ var sparesRecords = map[string]string{
 		POST+/v1/mirrors/{name}/pause POST+/v1/mirrors/{name}/promote POST+/v1/mirrors/{name}/failover`,
 	"connect": `DELETE+/connectors/{name} PUT+/connectors/{name}/pause PUT+/connectors/{name}/stop PUT+/connectors/{name}/topics/reset
 		PATCH+/connectors/{name}/offsets DELETE+/connectors/{name}/offsets PUT+/connector-plugins/{name}/config/validate`,
+	"mqtt":  `CONNACK PUBREC PUBREL PUBCOMP SUBACK UNSUBACK PINGREQ PINGRESP AUTH`,
 	"stomp": `CONNECT STOMP BEGIN ABORT DISCONNECT`,
 	"sql":   `POST+/query POST+/query-stream POST+/close-query`,
 	"registry": `POST+/subjects/{subject} POST+/subjects/{subject}/versions DELETE+/subjects/{subject} DELETE+/subjects/{subject}/versions/{version}
@@ -87,6 +88,12 @@ var sparingRoutes = regexp.MustCompile(`^http (\w+ /(v1|api)/(access-keys|auth|b
 var testedElsewhere = map[string]string{
 	"kafka ShareFetch":                                   "acknowledges, and so dead-letters: TestShareDeadLetterIsChecked of package kafka",
 	"kafka ShareAcknowledge":                             "as ShareFetch",
+	"mqtt CONNECT":                                       "can delete only a session's queues: TestCleanStartSparesTopicsAndStreams",
+	"mqtt DISCONNECT":                                    "as CONNECT; a will takes the path of PUBLISH",
+	"mqtt SUBSCRIBE":                                     "consumes only the subscription's queue: package mqtt",
+	"mqtt SUBSCRIBE, shared":                             "as SUBSCRIBE",
+	"mqtt UNSUBSCRIBE":                                   "can delete only a shared subscription's queue: package mqtt",
+	"mqtt PUBACK":                                        "settles as basic.ack and basic.reject do",
 	"stomp ACK":                                          "settles as basic.ack does",
 	"stomp NACK":                                         "settles as basic.nack does",
 	"http DELETE /v1/tenants/{name}":                     "deletes everything in the tenant, of every kind",
@@ -146,7 +153,7 @@ var testedElsewhere = map[string]string{
 // servedOperations returns every operation of every listener, as "protocol name".
 func servedOperations(n *node) (all []string) {
 	for _, l := range n.Listening() {
-		if l.Protocol != "cluster" && !slices.ContainsFunc(protocols, func(p *protocol) bool { return p.name == l.Protocol }) {
+		if l.Protocol != "cluster" && !slices.ContainsFunc(protocols, func(p *protocol) bool { return p.name == strings.TrimSuffix(l.Protocol, "-ws") }) {
 			n.t.Errorf("the protocol %s is not among those that this package walks", l.Protocol)
 		}
 	}

@@ -33,6 +33,8 @@ func (d *dialogue) step(step string) (p pending) {
 		p = d.kafkaStep(rest)
 	case verb == "amqp":
 		p = d.amqpStep(strings.Fields(rest))
+	case verb == "mqtt":
+		p = d.mqttStep(strings.Fields(rest))
 	case verb == "stomp":
 		p = d.stompStep(rest)
 	case verb == "amqp10":

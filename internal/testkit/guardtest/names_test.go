@@ -126,6 +126,9 @@ var onChannel = regexp.MustCompile(`^S?(PUBLISH|SUBSCRIBE)$`)
 // see nor change the object.
 func TestEveryNameOfAnObject(t *testing.T) {
 	for _, p := range protocols {
+		if p == &mqttProtocol {
+			continue // its packets name no topic or stream
+		}
 		if p == &connectProtocol {
 			continue // its routes need a tag, and a connector's rights on objects are those of a job
 		}

@@ -48,6 +48,9 @@ func TestLengthLimitsHoldForEveryWriter(t *testing.T) {
 		"amqp": func(target string) bool {
 			return n.acknowledged(n.publishConfirmed(amqpMessages(target, r.Value), 1), "confirmed", "basic.nack")
 		},
+		"mqtt": func(target string) bool {
+			return n.acknowledged(n.publishMQTT(target, r.Value, false), mqttStored, "PUBACK 0x97")
+		},
 		"stomp": func(target string) bool {
 			return n.acknowledged(n.askSTOMP(stompSend(target, "", r.Value)), stompDone, "precondition_failed")
 		},

@@ -38,6 +38,7 @@ var waitingOperations = map[*protocol]func(n *node) []string{
 		}
 		return names
 	},
+	&mqttProtocol:   func(*node) []string { return []string{"session"} },
 	&stompProtocol:  func(*node) []string { return []string{"SUBSCRIBE"} },
 	&amqp10Protocol: func(*node) []string { return []string{"attach"} }, // only links deliver
 	&redisProtocol: func(n *node) (names []string) {
@@ -91,6 +92,8 @@ var readers = []*reader{
 	{&kafkaProtocol, "ShareFetch", logs, waitInShareFetch, regexp.MustCompile(`ErrorCode:(29|30) `)}, // code 30 if the request began after the revocation
 	{&amqpProtocol, "basic.consume", []func(string) named{namedQueue, namedTopic, namedStream}, waitAsConsumer(false), amqpClosed},
 	{&amqpProtocol, "basic.consume, no-ack", queues, waitAsConsumer(true), amqpClosed},
+	{&mqttProtocol, "session", sessionQueue(1), waitInSession, mqttClosed},
+	{&mqttProtocol, "session, no-ack", sessionQueue(0), waitInSession, mqttClosed},
 	{&stompProtocol, "SUBSCRIBE", []func(string) named{namedQueue, namedTopic, namedStream}, waitInSTOMP("client"), amqpClosed},
 	{&stompProtocol, "SUBSCRIBE, auto", queues, waitInSTOMP("auto"), amqpClosed},
 	{&amqp10Protocol, "attach", []func(string) named{namedQueue, namedTopic, namedStream}, waitOnLink(false), amqp10Closed},

@@ -38,6 +38,7 @@ func localAdmissions(n *node) map[string]bool {
 	_, _ = c.Write(redisCommand("XLEN key"))
 	reply := make([]byte, 1)
 	_, _ = c.Read(reply)
+	admitted["MQTT"] = strings.HasPrefix(mqttLogIn(n.connect(&mqttProtocol, ""), "", ""), mqttConnected)
 	admitted["STOMP"] = strings.HasPrefix(stompLogIn(n.connect(&stompProtocol, ""), "", ""), "CONNECTED")
 	admitted["AMQP 1.0"] = n.ask(&amqp10Protocol, n.connect(&amqp10Protocol, ""), amqp10Anonymous()) == amqp10Begun
 	admitted["Redis"] = reply[0] == ':'
@@ -55,6 +56,7 @@ func logIns(n *node, user, password string) map[string]bool {
 	return map[string]bool{
 		"Kafka":    accepts(&kafkaProtocol, kafkaLogIn, "ErrorCode:0 "),
 		"AMQP":     accepts(&amqpProtocol, amqpLogIn, "basic.qos-ok"),
+		"MQTT":     accepts(&mqttProtocol, mqttLogIn, mqttConnected),
 		"STOMP":    accepts(&stompProtocol, stompLogIn, "CONNECTED"),
 		"AMQP 1.0": accepts(&amqp10Protocol, amqp10LogIn, amqp10Begun),
 		"Redis":    accepts(&redisProtocol, redisLogIn, "+OK"),

@@ -32,7 +32,7 @@ type protocol struct {
 	extraByteCost int
 }
 
-var protocols = []*protocol{&kafkaProtocol, &amqpProtocol, &amqp10Protocol, &stompProtocol, &redisProtocol, &awsProtocol, &httpProtocol, &registryProtocol, &sqlProtocol, &connectProtocol}
+var protocols = []*protocol{&kafkaProtocol, &amqpProtocol, &amqp10Protocol, &stompProtocol, &mqttProtocol, &redisProtocol, &awsProtocol, &httpProtocol, &registryProtocol, &sqlProtocol, &connectProtocol}
 
 // operation is one row of a protocol's table.
 type operation struct {

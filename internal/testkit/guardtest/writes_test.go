@@ -92,6 +92,12 @@ var writeWays = []writeWay{
 		frames := append(amqpMethods(&wire.TxSelect{}), amqpMessages(target, r.Value)...)
 		return n.acknowledged(n.askAMQP(append(frames, amqpMethods(&wire.TxCommit{})...)), "basic.qos-ok")
 	}},
+	{"MQTT", []string{"mqtt PUBLISH", "mqtt PUBLISH, QoS 0"}, allObjects, false, false, func(n *node, target string, r record.Record) bool {
+		return n.acknowledged(n.publishMQTT(target, r.Value, false), mqttStored)
+	}},
+	{"MQTT, retained", []string{"mqtt PUBLISH, retained"}, allObjects, false, false, func(n *node, target string, r record.Record) bool {
+		return n.acknowledged(n.publishMQTT(target, r.Value, true), mqttStored)
+	}},
 	{"STOMP", []string{"stomp SEND", "stomp SEND, queue", "stomp SEND, reply", "stomp SEND, topic"}, allObjects, false, false, func(n *node, target string, r record.Record) bool {
 		return n.acknowledged(n.askSTOMP(stompSend(target, "", r.Value)), stompDone)
 	}},
