@@ -3,6 +3,7 @@ package hostile
 import (
 	"context"
 	"net"
+	"net/url"
 	"strconv"
 	"strings"
 	"testing"
@@ -16,11 +17,12 @@ import (
 )
 
 // TestAMQP10Memory: a server with the settings of a 512 MB container holds 10,000 idle links. Beside
-// them, 200 consumers at a time ask for more than its memory, and never read.
+// them, 200 consumers at a time ask for more than its memory, and never read. The last ones use MQTT,
+// which saves a second backlog.
 func TestAMQP10Memory(t *testing.T) {
 	t.Setenv("GOMEMLIMIT", "460MiB")
 	t.Setenv("GOGC", "")
-	s := harness.Start(t, "--memory-refuse-above", "307MiB", "--memory-cache", "64MiB")
+	s := harness.Start(t, "--memory-refuse-above", "307MiB", "--memory-cache", "64MiB", harness.WithMQTT)
 	ctx, cancel := context.WithTimeout(t.Context(), giveUpTime)
 	defer cancel()
 	c := connectAMQP(ctx, t, s).(*amqpClient)
@@ -32,18 +34,21 @@ func TestAMQP10Memory(t *testing.T) {
 	}
 	t.Logf("%d MiB at the start, %d with the idle links", before>>20, memory(t, s)>>20)
 
-	c.fill("large", "quorum", 600, largeBytes)
+	const large = "mqtt-share-g/large"
+	c.fill(large, "quorum", 600, largeBytes)
 	c.fill("small", "stream", 10_000, 1000)
 	t.Logf("with the backlog: %d MiB at the peak", peakMemory(t, s)>>20)
-	queue, stream := amqp10frames.Receiver("/queues/large"), amqp10frames.Receiver("/queues/small")
+	queue, stream := amqp10frames.Receiver("/queues/"+url.PathEscape(large)), amqp10frames.Receiver("/queues/small")
 	offset := wire.Symbol("rabbitmq:stream-offset-spec")
 	stream.Source.Filter = wire.Map(offset, wire.Describe(offset, wire.String("first")))
 	credit, oneFrame := amqp10frames.Credit(1<<30), amqp10frames.Credit(1<<30)
 	oneFrame.IncomingWindow = 1
 	f := &flood{t: t, server: s, address: s.Address("amqp"), clients: map[string]protocol{"amqp": c}}
-	f.neverRead(ctx, "a queue", queue, credit)
-	f.neverRead(ctx, "a stream", stream, credit)
-	f.neverRead(ctx, "a window that closes within a message", queue, oneFrame)
+	f.neverRead(ctx, "a queue", amqp10Script(queue, credit))
+	f.neverRead(ctx, "a stream", amqp10Script(stream, credit))
+	f.neverRead(ctx, "a window that closes within a message", amqp10Script(queue, oneFrame))
+	f.address = s.Address("mqtt")
+	f.neverRead(ctx, "a shared subscription", mqttSubscriber("$share/g/large"))
 	if peak := peakMemory(t, s); peak > containerBytes || strings.Contains(s.Log(), "memory use is above the limit") {
 		t.Errorf("the server took up to %d MiB, or refused messages", peak>>20)
 	}
@@ -77,14 +82,18 @@ func (b base) attachIdle(queue string, pairs int) {
 	}
 }
 
+func amqp10Script(frames ...wire.Performative) []byte {
+	return append(amqp10frames.Login("guest", "guest"), amqp10frames.Encode(frames...)...)
+}
+
 // neverRead keeps 200 consumers until the server has stopped reserving more for them. Once they have
 // left, it must hold nothing for them.
-func (f *flood) neverRead(ctx context.Context, what string, frames ...wire.Performative) {
+func (f *flood) neverRead(ctx context.Context, what string, script []byte) {
 	f.t.Helper()
 	var all []net.Conn
 	for range 200 {
 		nc, err := (&net.Dialer{Control: smallBuffers}).DialContext(ctx, "tcp", f.address)
-		if err != nil || !send(nc, append(amqp10frames.Login("guest", "guest"), amqp10frames.Encode(frames...)...)) {
+		if err != nil || !send(nc, script) {
 			f.t.Fatalf("consumer %d cannot connect: %v", len(all), err)
 		}
 		all = append(all, nc)

@@ -34,7 +34,7 @@ type protocol interface {
 // protocols connects a client for each listener. Its operations end with the context.
 var protocols = map[string]func(context.Context, *testing.T, *harness.Server) protocol{
 	"kafka": connectKafka, "amqp": connectAMQP, "redis": connectRedis, "aws": connectAWS, "http": connectHTTP,
-	"registry": connectRegistry, "sql": connectSQL, "connect": connectConnectors,
+	"registry": connectRegistry, "sql": connectSQL, "connect": connectConnectors, "mqtt": connectMQTT, "stomp": connectSTOMP,
 }
 
 // baitMessages is how many large messages a slow reader asks for.

@@ -44,7 +44,8 @@ func TestSlowClients(t *testing.T) { //nolint:tparallel // it sets the environme
 			if connect == nil {
 				t.Fatalf("the server has a listener for %s: add it to protocols", name)
 			}
-			s := harness.Start(t, "--memory-refuse-above", "307MiB", "--memory-cache", "64MiB", "--http-max-connections", "10000", "--connect-listen", "127.0.0.1:0")
+			s := harness.Start(t, "--memory-refuse-above", "307MiB", "--memory-cache", "64MiB", "--http-max-connections", "10000", "--connect-listen", "127.0.0.1:0",
+				harness.WithMQTT, harness.WithSTOMP)
 			ctx, cancel := context.WithTimeout(t.Context(), giveUpTime)
 			defer cancel()
 			f := &flood{t: t, server: s, address: s.Address(name), clients: map[string]protocol{}}
@@ -53,11 +54,14 @@ func TestSlowClients(t *testing.T) { //nolint:tparallel // it sets the environme
 			}
 			p := f.clients[name]
 			senders, readers := p.unfinishedRequest(), p.largeAnswer()
-			before := f.serve(ctx).UsedBytes
+			before, growth := f.serve(ctx).UsedBytes, int64(lastingGrowth)
+			if name == "mqtt" { // each of its slow clients also writes a session, and each reader a queue
+				growth += lastingGrowth / 2
+			}
 			f.run(ctx, senders, p, func(m nodeMemory) budgetHalf { return m.Requests })
 			f.run(ctx, readers, p, func(m nodeMemory) budgetHalf { return m.Answers })
 			after := f.serveUntil(ctx, "memory is back to normal", func(m nodeMemory) bool {
-				return m.Requests.ReservedBytes+m.Answers.ReservedBytes == 0 && m.UsedBytes < before+lastingGrowth
+				return m.Requests.ReservedBytes+m.Answers.ReservedBytes == 0 && m.UsedBytes < before+growth
 			})
 			peak := peakMemory(t, s)
 			t.Logf("%d MiB before, %d at the peak, %d afterwards; %d rounds served", before>>20, peak>>20, after.UsedBytes>>20, f.rounds)
