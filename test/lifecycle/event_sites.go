@@ -94,6 +94,7 @@ func (w *world) settle() {
 		}
 		return nil
 	})
+	w.courier.tour = "" // retained messages are not copied
 	w.checkpoint()
 	w.await(func() error { return errors.Join(w.standby.caughtUp(), w.standby.hasJobsOf(w.nodes[0])) })
 }

@@ -40,6 +40,7 @@ type node struct {
 	administrator   string
 	disk, clockFile string
 	peerAddress     string
+	mqttAddress     string
 	// tls has the address of each protocol's TLS listener.
 	tls map[string]string
 }
@@ -47,7 +48,7 @@ type node struct {
 func (w *world) newNode(administrator string) *node {
 	n := &node{
 		w: w, administrator: administrator, clockFile: filepath.Join(w.TempDir(), "shift"),
-		peerAddress: harness.Reserve(w), tls: map[string]string{},
+		peerAddress: harness.Reserve(w), mqttAddress: harness.Reserve(w), tls: map[string]string{},
 	}
 	if n.disk, w.noSmallDisks = harness.TrySmallDisk(w, diskSize); w.noSmallDisks != nil {
 		n.disk = w.TempDir()
@@ -74,9 +75,10 @@ func (n *node) install(binary string, more ...string) {
 		flags = append(flags, n.w.authority.Flags(protocol, false)...)
 		flags = append(flags, "--"+protocol+"-tls-listen="+address)
 	}
-	n.Server = harness.StartOn(n.w, harness.Machine{Binary: binary, Env: []string{
-		fmt.Sprint("GOMEMLIMIT=", memoryLimit*9/10), "CLOCK_SHIFT_FILE=" + n.clockFile, "POLYLOG_FIRST_USER=" + n.administrator + ":" + password,
-	}}, n.disk, slices.Concat(flags, more)...)
+	n.Server = harness.StartOn(n.w, harness.Machine{Binary: binary, Env: append(
+		n.mqttEnvironment(),
+		fmt.Sprint("GOMEMLIMIT=", memoryLimit*9/10), "CLOCK_SHIFT_FILE="+n.clockFile, "POLYLOG_FIRST_USER="+n.administrator+":"+password,
+	)}, n.disk, slices.Concat(flags, more)...)
 }
 
 // setClockError sets how far the machine's clock is ahead of the correct time.

@@ -65,6 +65,9 @@ func Run(t *testing.T, o Options) {
 			w.openShop()
 			w.startStandby(binary)
 			w.startChain()
+			if binary == "" {
+				w.wakeCourier()
+			}
 			for _, e := range schedule {
 				w.apply(e)
 			}
@@ -132,6 +135,7 @@ func (w *world) apply(e event) {
 	e.run(w)
 	w.awaitProgress()
 	w.awaitSecondPacker()
+	w.wakeCourier()
 	if began.Before(w.holdEnds) {
 		w.holdEnds = time.Now().Add(holdTime)
 	}

@@ -14,7 +14,7 @@ import (
 // teams own the temporary objects.
 var teams = []struct{ name, owns, alsoReads string }{
 	{shopTeam, "orders|payments|clicks|stock|sales|revenue|takings|chained_takings|page_views|notices", ""},
-	{dispatchTeam, "mail|packing", "|notices"},
+	{dispatchTeam, "mail|packing|amq.topic|mqtt-subscription-courier", "|notices"},
 }
 
 // createTeams follows docs/guide/teams.md. It gives the rights as permissions.

@@ -45,6 +45,7 @@ type world struct {
 	accounts           judge.Accounts
 	judgeDir           string
 	producers, workers group
+	courier            courier
 	// amqp10Deliveries counts what secondPacker has handled.
 	amqp10Deliveries atomic.Int64
 	// paymentSchema is the version in which payments are written.
