@@ -45,7 +45,7 @@ export CGO_ENABLED ?= 0
 run: build ## start a server with the defaults
 	./bin/polylog serve
 
-demo: build ## a temporary server with a small shop's traffic on all protocols; PORTS=20000 moves it to 20000-20006
+demo: build ## a temporary server with a small shop's traffic on all protocols; PORTS=20000 moves it to 20000-20007
 	cd examples && $(GO) build -o ../bin/demo ./demo
 	@./bin/demo $(if $(PORTS),-ports $(PORTS))
 

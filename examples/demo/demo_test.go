@@ -36,6 +36,7 @@ var facts = []struct{ what, path, pattern string }{
 	{"Kinesis records", "/v1/streams/clicks", `entries:[1-9].*type:kinesis`},
 	{"a query over them", "/v1/topics/page-views", `end:[1-9]`},
 	{"a Redis group", "/v1/groups/packers?stream=shipments", `committed:[1-9].*pending:0`},
+	{"an MQTT device's readings", "/v1/streams/readings", `entries:[1-9]`},
 	{"webhooks", "/v1/topics/deliveries", `end:[1-9]`},
 	{"a policy", "/v1/policies", `name:retries`},
 	{"a user", "/v1/users", `name:grafana`},
@@ -118,11 +119,11 @@ func testTakenPort(t *testing.T, binary string) {
 
 func TestPorts(t *testing.T) {
 	listeners := defaultListeners()
-	check(t, listeners.moveTo("65529"))
-	if listeners["amqp"] != "127.0.0.1:65529" || listeners["sql"] != "127.0.0.1:65535" {
+	check(t, listeners.moveTo("65528"))
+	if listeners["amqp"] != "127.0.0.1:65528" || listeners["sql"] != "127.0.0.1:65535" {
 		t.Error(listeners)
 	}
-	for _, first := range []string{"", "x", "-1", "65530"} {
+	for _, first := range []string{"", "x", "-1", "65529"} {
 		if listeners.moveTo(first) == nil {
 			t.Errorf("%q was accepted", first)
 		}

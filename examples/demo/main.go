@@ -2,7 +2,7 @@
 // console has something to show. Ctrl-C stops both and removes the folder.
 //
 //	make demo                # on the default ports
-//	make demo PORTS=20000    # on 20000 to 20006
+//	make demo PORTS=20000    # on 20000 to 20007
 //
 // Each protocol's clients are in a file of their own. definitions.json has their topics, queues
 // and streams, and shop.sql the queries.
@@ -39,6 +39,7 @@ var services = map[string]func(context.Context, *server) error{
 	"dispatcher":  dispatcher,
 	"packer":      packer,
 	"carrier":     carrier,
+	"roaster":     roaster,
 }
 
 const welcome = `
@@ -63,7 +64,7 @@ Ctrl-C stops the server and removes %[4]s.
 func main() {
 	binary := flag.String("polylog", "bin/polylog", "the server's binary")
 	listeners := defaultListeners()
-	flag.Func("ports", "the first of seven ports to use instead of the default ones; 0 takes free ones", listeners.moveTo)
+	flag.Func("ports", "the first of eight ports to use instead of the default ones; 0 takes free ones", listeners.moveTo)
 	flag.Parse()
 
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)

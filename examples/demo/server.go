@@ -27,7 +27,7 @@ type addresses map[string]string
 func defaultListeners() addresses {
 	return addresses{
 		"http": "127.0.0.1:15672", "kafka": "127.0.0.1:9092", "amqp": "127.0.0.1:5672", "aws": "127.0.0.1:4566",
-		"redis": "127.0.0.1:6379", "registry": "127.0.0.1:8081", "sql": "127.0.0.1:8088",
+		"redis": "127.0.0.1:6379", "registry": "127.0.0.1:8081", "sql": "127.0.0.1:8088", "mqtt": "127.0.0.1:1883",
 	}
 }
 
