@@ -24,10 +24,11 @@ const goExamples = "examples/manual_test.go"
 
 var repository = os.DirFS("../..")
 
-// notRun has the start of each block that builds Polylog, or needs systemd, Docker or Kubernetes.
+// notRun has the start of each block that builds Polylog, or needs systemd, Docker, Kubernetes or a browser.
 // Each entry excuses one block.
 var notRun = map[string][]string{
 	"README.md":             {"make run"},
+	"docs/guide/devices.md": {"<pre id="},
 	"docs/start/install.md": {"make build", "systemctl enable", "docker run", "kubectl create secret", "helm upgrade", "helm upgrade"},
 }
 
@@ -35,7 +36,7 @@ var notRun = map[string][]string{
 // not clash. They run at the same time, so none can depend on another.
 func TestExamples(t *testing.T) {
 	t.Parallel()
-	shared := harness.Start(t)
+	shared := harness.Start(t, harness.WithMQTT)
 	for _, name := range append(pages(t, "docs/start", "docs/guide"), "README.md") {
 		t.Run(path.Base(name), func(t *testing.T) {
 			t.Parallel()

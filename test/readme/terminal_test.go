@@ -25,13 +25,13 @@ var (
 	exportPattern  = regexp.MustCompile(`(?m)^export .*\n`)
 	addressPattern = regexp.MustCompile(`\b(\d+\.\d+\.\d+\.\d+|[a-z][a-z0-9.-]*):\d{4,5}\b`)
 	hostPattern    = regexp.MustCompile(`://(?:[^\s/@]*@)?(\w[\w.:-]*)`)
-	clientPattern  = regexp.MustCompile(`\b(aws|curl|kcat|redis-cli) .*`)
+	clientPattern  = regexp.MustCompile(`\b(aws|curl|kcat|mosquitto_pub|redis-cli) .*`)
 )
 
 // listeners maps the default addresses, which the pages use, to their protocols.
 var listeners = map[string]string{
 	"127.0.0.1:9092": "kafka", "127.0.0.1:5672": "amqp", "127.0.0.1:4566": "aws", "127.0.0.1:6379": "redis",
-	"localhost:15672": "http", "localhost:8081": "registry", "localhost:8088": "sql",
+	"localhost:15672": "http", "localhost:8081": "registry", "localhost:8088": "sql", "127.0.0.1:1883": "mqtt",
 }
 
 // oldListeners does the same for the broker that a reader moves from. A second Polylog plays it.
