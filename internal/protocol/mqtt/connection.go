@@ -3,7 +3,6 @@ package mqtt
 import (
 	"errors"
 	"math"
-	"math/bits"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -95,8 +94,8 @@ func (c *connection) Feed(b []byte) (n, need int, _ error) {
 		case c.closing():
 		case err != nil:
 			c.fail(p.Type, err)
-		case !complete: // the buffer grows fourfold when it is full, so an announcement alone takes no memory
-			return n, min(size, 1<<((bits.Len(uint(len(b)-n))+1)&^1)), nil
+		case !complete:
+			return n, size, nil
 		default:
 			n += size
 			if err := c.handle(p); err != nil {

@@ -6,7 +6,14 @@ import "github.com/polylog-mq/polylog/internal/lib/budget"
 // frame, 0 if that is unknown. It may wait for the memory budget.
 func (c *conn) prepareBuffer(need int) error {
 	size, have := c.bufferSize(need), c.end-c.start
-	if size == len(c.buf) {
+	allocated := size
+	if size == need && need > max(maxReadBuffer, len(c.buf)) {
+		// A large frame gets memory as it arrives. It reserves all at once, or frames would wait for each other.
+		if allocated = len(c.buf); have == allocated {
+			allocated = min(need, bodyGrowth*have)
+		}
+	}
+	if allocated == len(c.buf) {
 		copy(c.buf, c.buf[c.start:c.end])
 		c.start, c.end = 0, have
 		return nil
@@ -17,7 +24,7 @@ func (c *conn) prepareBuffer(need int) error {
 	if size > len(c.buf) && !c.silent && c.client.phase == Running {
 		c.extendDeadline() // time spent waiting for memory must not count against the client
 	}
-	b := make([]byte, size)
+	b := make([]byte, allocated)
 	copy(b, c.buf[c.start:c.end])
 	c.buf, c.start, c.end = b, 0, have
 	return nil

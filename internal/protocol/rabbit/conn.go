@@ -108,6 +108,7 @@ var errAborted = errors.New("the connection was aborted")
 // Serve runs the connection to its end.
 func (c *conn) Serve() {
 	err := c.readLoop()
+	c.buf = nil // a Finisher may take longer than the buffer stays reserved
 	c.logEnd("reading", err)
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		c.disconnect() // the writer may be blocked on the dead peer

@@ -31,7 +31,7 @@ func (c *conn) runWriter() {
 		return
 	}
 	c.writing.Lock()
-	c.writerDone = true
+	c.writerDone, c.spare = true, nil
 	c.writing.Unlock()
 	if err != nil {
 		c.logEnd("writing", err)

@@ -143,10 +143,10 @@ func (o *outbox) recycle(b []byte, idle bool) []byte {
 	return b
 }
 
-// close discards all further output.
+// close discards all output. The connection may live on for a while, after its reservation has ended.
 func (o *outbox) close() {
 	o.mu.Lock()
-	o.closed = true
+	o.closed, o.b = true, nil
 	o.mu.Unlock()
 }
 
