@@ -29,7 +29,7 @@ var repository = os.DirFS("../..")
 var notRun = map[string][]string{
 	"README.md":             {"make run"},
 	"docs/guide/devices.md": {"<pre id="},
-	"docs/start/install.md": {"make build", "systemctl enable", "docker run", "kubectl create secret", "helm upgrade", "helm upgrade"},
+	"docs/start/install.md": {"make build", "systemctl enable", "docker run", "kubectl create secret"},
 }
 
 // A reader goes from page to page with one server, so the pages share one, and their names must
