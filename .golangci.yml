@@ -88,6 +88,8 @@ linters:
       disable:
         - fieldalignment
         - shadow # shadowing err is idiomatic
+    misspell:
+      ignore-rules: [mosquitto]
     nolintlint:
       require-explanation: true
       require-specific: true

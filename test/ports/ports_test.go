@@ -73,7 +73,7 @@ var clients = []client{
 		return nil
 	}},
 	{"WebSocket", func(ctx context.Context, dial dialFunc) error {
-		c, _, err := websocket.Dial(ctx, "ws://localhost/ws?"+password, &websocket.DialOptions{ //nolint:bodyclose // the library closes it
+		c, _, err := websocket.Dial(ctx, "ws://localhost/ws?"+password, &websocket.DialOptions{
 			HTTPClient: &http.Client{Transport: &http.Transport{DialContext: dial}},
 		})
 		if err != nil {

@@ -1,8 +1,8 @@
 package main
 
 import (
-	_ "embed"
 	"cmp"
+	_ "embed"
 	"fmt"
 	"os"
 	"path/filepath"

@@ -132,7 +132,8 @@ func TestWebSocketSendsEachFrameAsOneMessage(t *testing.T) {
 	go func() {
 		c, b := <-accepted, make([]byte, len(all))
 		_, err := io.ReadFull(c, b)
-		for n := 0; len(b) > 0 && err == nil; b = b[n:] {
+		var n int
+		for ; len(b) > 0 && err == nil; b = b[n:] {
 			n, err = c.WriteSome(b, 99_999)
 		}
 		c.CloseWrite()

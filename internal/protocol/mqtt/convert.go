@@ -26,8 +26,8 @@ const (
 	headerCorrelation   = "x-correlation-id"
 )
 
-// AMQP's delivery modes, which stand for QoS 0 and 1.
-const transient, persistent = 1, 2
+// transient is AMQP's delivery mode for QoS 0. The next one stands for QoS 1.
+const transient = 1
 
 // origin is Message.MQTT. The zero value describes a message from another protocol.
 type origin struct {

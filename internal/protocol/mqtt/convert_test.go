@@ -35,7 +35,7 @@ func TestPropertiesThroughAMQP(t *testing.T) {
 	stored := new(decoder).convert(&m, "d", mapping{}, nil)
 	var p field.Properties
 	p.Parse(stored.Properties)
-	if v, _ := p.Headers.Get(headerResponseTopic); string(v.Raw) != "re.v1/2" || p.DeliveryMode != persistent {
+	if v, _ := p.Headers.Get(headerResponseTopic); string(v.Raw) != "re.v1/2" || p.DeliveryMode != 2 {
 		t.Errorf("stored %+v", p)
 	}
 	r := new(message.Converter).ToRecord(&stored, &p, 0)
@@ -60,4 +60,11 @@ func FuzzStoredHeaders(f *testing.F) {
 			t.Error("invalid properties")
 		}
 	})
+}
+
+func TestAMessageWithoutADeliveryModeKeepsQoS1(t *testing.T) {
+	d := message.Delivery{Message: message.Message{Key: []byte("t"), Properties: []byte{0, 0}}}
+	if m, _, err := new(Server).newConnection(nil).packetOf(&source{qos: 1}, &d); err != nil || m.QoS != 1 {
+		t.Errorf("QoS %d: %v", m.QoS, err)
+	}
 }

@@ -82,7 +82,7 @@ func (c *connection) packetOf(from *source, d *message.Delivery) (m wire.Publish
 		p = field.Properties{}
 	}
 	m = wire.Publish{Topic: c.topic, Properties: c.properties[:0], Payload: d.Body}
-	if p.DeliveryMode == persistent {
+	if p.DeliveryMode != transient { // only a publisher that says so accepts a loss
 		m.QoS = from.qos
 	}
 	o := parseOrigin(d.MQTT)

@@ -190,16 +190,13 @@ func (c *connection) retain(all []wire.Publish) []error {
 	return errs
 }
 
-// checkRetained refuses to retain a message that no queue would get. No schema prevents a deletion.
+// checkRetained refuses to retain a message that no queue would get.
 func (c *connection) checkRetained(m *wire.Publish) error {
-	switch ch := c.aim(m.Topic); {
-	case len(m.Payload) == 0:
-		return ch.CheckRoute()
-	case len(m.Payload) > mqttstore.MaxBytes: // before Check copies it
+	ch := c.aim(m.Topic)
+	if len(m.Payload) > mqttstore.MaxBytes { // before Check copies it
 		return cmp.Or(ch.CheckRoute(), mqttstore.ErrRetainedTooLarge)
-	default:
-		return ch.Check(new(c.decoder.convert(m, c.clientID, c.server.topics, c)))
 	}
+	return ch.Check(new(c.decoder.convert(m, c.clientID, c.server.topics, c)))
 }
 
 // AppendConfirm implements rabbit.ChannelProtocol.
