@@ -163,10 +163,10 @@ def to_amqp(v, t):
 def from_amqp(v, t):
     channel, c = amqp_channel(), Client(v).subscribe(t + "/+")
     for qos, sent, want in [
-        (0, {}, {}),
+        (0, dict(delivery_mode=1), {}),
         (1, dict(delivery_mode=2, content_type="a/b", correlation_id="id", reply_to="q", message_id="m"), dict(ContentType="a/b", CorrelationData=b"id")),
-        (0, dict(headers={"x-reply-to-topic": "re.a", "x-correlation-id": "id"}), dict(ResponseTopic="re/a", CorrelationData=b"id")),
-        (0, dict(headers={"b": True, "i": 5, "list": [1], "raw": b"\xff", "s": "text"}), dict(UserProperty=[("b", "true"), ("i", "5"), ("s", "text")])),
+        (0, dict(delivery_mode=1, headers={"x-reply-to-topic": "re.a", "x-correlation-id": "id"}), dict(ResponseTopic="re/a", CorrelationData=b"id")),
+        (0, dict(delivery_mode=1, headers={"b": True, "i": 5, "list": [1], "raw": b"\xff", "s": "text"}), dict(UserProperty=[("b", "true"), ("i", "5"), ("s", "text")])),
     ]:
         channel.basic_publish("amq.topic", t + ".a", b"x", pika.BasicProperties(**sent))
         m = c.next()
