@@ -16,13 +16,14 @@ func Reserve(t testing.TB) string {
 	t.Helper()
 	const first, count, tries = 16_000, 9_000, 100
 	for range tries {
-		address := fmt.Sprint("127.0.0.1:", first+rand.IntN(count))
+		port := first + rand.IntN(count)
+		address := fmt.Sprint("127.0.0.1:", port)
 		lock, err := net.ListenPacket("udp", address)
 		if err != nil {
 			continue
 		}
 		t.Cleanup(func() { _ = lock.Close() })
-		if isFree(address) {
+		if isFree(port) {
 			return address
 		}
 	}
@@ -30,11 +31,16 @@ func Reserve(t testing.TB) string {
 	return ""
 }
 
-// isFree reports whether a listener can take an address at once. A process that another test starts has copies of all
-// sockets between its fork and its exec, so none may start while the probe is open.
-func isFree(address string) bool {
-	syscall.ForkLock.RLock()
+// isFree reports whether a listener can take a port at once. The probe binds, but does not listen: a socket can outlive
+// its Close, as in a process between fork and exec, and on Linux only a listening one blocks the port.
+func isFree(port int) bool {
+	syscall.ForkLock.RLock() // so that no program inherits the probe
 	defer syscall.ForkLock.RUnlock()
-	probe, err := net.Listen("tcp", address)
-	return err == nil && probe.Close() == nil
+	probe, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM, 0)
+	if err != nil {
+		return false
+	}
+	defer func() { _ = syscall.Close(probe) }()
+	return syscall.SetsockoptInt(probe, syscall.SOL_SOCKET, syscall.SO_REUSEADDR, 1) == nil &&
+		syscall.Bind(probe, &syscall.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}, Port: port}) == nil
 }

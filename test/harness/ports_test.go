@@ -35,6 +35,17 @@ func TestAReservedPortIsFreeWhileProcessesStart(t *testing.T) {
 	}
 }
 
+func TestAListenersPortIsNotFree(t *testing.T) {
+	l, err := net.Listen("tcp", Reserve(t))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = l.Close() }()
+	if isFree(l.Addr().(*net.TCPAddr).Port) {
+		t.Errorf("%v counts as free", l.Addr())
+	}
+}
+
 // cleanups lets a test release each port before it reserves the next.
 type cleanups struct {
 	testing.TB
