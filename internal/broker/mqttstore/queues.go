@@ -76,6 +76,17 @@ func (x *Store) queuesOf(k item.Key, sessionEnds bool) (q sessionQueues) {
 	return q
 }
 
+// followsQueues reports whether a session lasts until its queues expire, which a restart or a change of leader
+// postpones. A client that resumes those queues does not subscribe again, so it needs the session's state too.
+func (x *Store) followsQueues(k item.Key, e *entry) bool {
+	return e.expiry > 0 && len(e.state) > 0 && len(x.queuesOf(k, false).kept) > 0
+}
+
+// hasExpired reports whether a session can no longer be resumed.
+func (x *Store) hasExpired(k item.Key, e *entry, now int64) bool {
+	return e.expired(now) && !x.followsQueues(k, e)
+}
+
 func (x *Store) deleteQueues(client shard.Client, all []*shard.Topic, done func(error)) {
 	inBatches(all, func(t *shard.Topic, done func(error)) {
 		x.meta.DeleteQueue(metadata.Deleter{Client: client, Disposal: metadata.Permanent}, t, unlessDeleted(done))

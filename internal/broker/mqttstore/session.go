@@ -101,7 +101,7 @@ type putFunc func(client shard.Client, c *item.Put, spread bool, done func(*item
 func (s *Session) write(client shard.Client, e entry, put putFunc, done func(error)) {
 	x, c := s.store, &item.Put{Key: s.key, Was: s.version}
 	switch {
-	case e.owned() || e.will != nil:
+	case e.owned() || e.will != nil || x.followsQueues(s.key, &e):
 		c.Value = e.encode()
 	case e.expired(x.now()):
 		c.Delete = true

@@ -183,6 +183,27 @@ func TestDelayedWillAndExpiry(t *testing.T) {
 	}
 }
 
+// A restart gives a queue its whole expiry again. Without its state, the resumed session would lack its shared subscriptions.
+func TestStateLastsAsLongAsTheQueue(t *testing.T) {
+	n := start(t)
+	n.MustDeclare(queueName)
+	claim := mqttstore.Claim{Expiry: 20 * time.Second}
+	c := n.connect(claim)
+	c.Save([]byte("state"), n.must)
+	c.end(claim.Expiry, false)
+	n.Advance(15 * time.Second)
+	n = n.wrap(n.Crash(false))
+	n.Advance(10 * time.Second)
+	if c = n.connect(claim); !c.Present || string(c.State) != "state" {
+		t.Fatalf("present %t, state %q", c.Present, c.State)
+	}
+	c.end(claim.Expiry, false)
+	n.Advance(30 * time.Second)
+	if n.MQTT.Stats().Sessions != 0 || n.Queue("", queueName) != nil {
+		t.Error("the session has not expired with its queue")
+	}
+}
+
 func TestConnectAwaitsTheWill(t *testing.T) {
 	n, attempts, published := start(t), 0, false
 	n.MQTT.PublishWillsWith(func(_ *mqttstore.DueWill, done func(error)) {

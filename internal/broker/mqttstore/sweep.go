@@ -14,8 +14,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
-// sweep finds the delayed wills and the orphaned sessions in the shards that this node leads. It reads all sessions
-// of a shard only when it begins to lead, or when a node's incarnation has changed. Otherwise it follows the writes.
+// sweep finds the delayed wills and the orphaned or expired sessions in the shards that this node leads. It reads all
+// sessions of a shard only when it begins to lead, or when a node's incarnation has changed. Otherwise it follows the writes.
 type sweep struct {
 	running atomic.Bool // sessions are being cleaned
 
@@ -26,7 +26,7 @@ type sweep struct {
 
 type ledShard struct {
 	term record.Term
-	// waiting holds the sessions that are orphaned, or whose will waits for its delay.
+	// waiting holds the sessions that are orphaned, or wait for their will's delay or their queues' expiry.
 	waiting map[item.Key]*entry
 }
 
@@ -43,7 +43,7 @@ func (w *sweep) written(id record.ShardID, k item.Key, i *item.Item) {
 }
 
 func (l *ledShard) note(k item.Key, i *item.Item, live incarnations) {
-	if e, err := decodeEntry(i); err == nil && (live.ended(e.owner) || !e.owned() && e.will != nil) {
+	if e, err := decodeEntry(i); err == nil && (live.ended(e.owner) || !e.owned() && i != nil && i.Ends == 0) {
 		l.waiting[k] = &e
 	} else {
 		delete(l.waiting, k)
@@ -81,7 +81,7 @@ func (x *Store) runSweep() {
 	x.followLeadership(live)
 	x.verifyOwners(live)
 	if !x.definitions.HoldsExpiry() && !x.sweep.running.Swap(true) {
-		inBatches(x.sweep.due(x.now()), x.sweepSession, func(error) { x.sweep.running.Store(false) })
+		inBatches(x.dueSessions(), x.sweepSession, func(error) { x.sweep.running.Store(false) })
 	}
 }
 
@@ -108,12 +108,13 @@ func (x *Store) followLeadership(live incarnations) {
 	}
 }
 
-// due returns the sessions to clean, in a deterministic order.
-func (w *sweep) due(now int64) (keys []item.Key) {
+// dueSessions returns the sessions to clean, in a deterministic order.
+func (x *Store) dueSessions() (keys []item.Key) {
+	w, now := &x.sweep, x.now()
 	w.mu.Lock()
 	for _, l := range w.led {
 		for k, e := range l.waiting {
-			if e.owned() || e.willDue(now) {
+			if e.owned() || x.isDue(k, e, now) {
 				keys = append(keys, k)
 			}
 		}
@@ -123,10 +124,15 @@ func (w *sweep) due(now int64) (keys []item.Key) {
 	return keys
 }
 
+// isDue reports whether a session without an owner needs cleaning.
+func (x *Store) isDue(k item.Key, e *entry, now int64) bool {
+	return e.willDue(now) || x.hasExpired(k, e, now)
+}
+
 func (x *Store) sweepSession(k item.Key, done func(error)) {
 	t := x.newTakeover(shard.NoClient, k, done)
 	t.check = func(f *found) error {
-		if f.orphaned || !f.owned() && f.willDue(x.now()) {
+		if f.orphaned || f.version != 0 && !f.owned() && x.isDue(k, &f.entry, x.now()) {
 			return nil
 		}
 		return errNotDue

@@ -78,7 +78,7 @@ func (t *takeover) retryIfOvertaken(err error) {
 func (t *takeover) decide(f *found) {
 	x, live := t.store, t.store.incarnations()
 	// Queues without an item, such as those imported from RabbitMQ, are resumed.
-	ends := t.discard || f.version != 0 && (f.expiry == 0 || f.expired(x.now()))
+	ends := t.discard || f.version != 0 && (f.expiry == 0 || x.hasExpired(t.key, &f.entry, x.now()))
 	f.queues, f.orphaned = x.queuesOf(t.key, ends), live.ended(f.owner)
 	switch err := cmp.Or(x.checkWrite(t.key.Tenant), t.check(f)); {
 	case err != nil:
