@@ -29,11 +29,11 @@ func TestTimeoutsOfTheRole(t *testing.T) {
 	}
 	w.createTables("t")
 	w.sql("shop", "CREATE PUBLICATION shop FOR TABLE t")
-	// One connection waits for a lock and the other is idle, both for longer than the timeouts allow.
+	// One connection waits for a lock, and any other is idle, for longer than the timeouts allow.
 	outlast := func(statement string) {
 		t.Helper()
-		w.awaitRows("shop", `SELECT count(*), count(*) FILTER (WHERE wait_event_type = 'Lock' AND query LIKE '%`+statement+`%')
-			FROM pg_stat_activity WHERE usename = 'hasty' AND state_change < now() - interval '2s'`, "2|1")
+		w.awaitRows("shop", `SELECT count(*) FILTER (WHERE wait_event_type = 'Lock' AND query LIKE '%`+statement+`%'),
+			count(*) FILTER (WHERE state_change > now() - interval '2s') FROM pg_stat_activity WHERE usename = 'hasty'`, "1|0")
 	}
 
 	release := w.hold("SELECT pg_current_xact_id()")
@@ -43,9 +43,12 @@ func TestTimeoutsOfTheRole(t *testing.T) {
 	w.awaitEvents("shop.public.t", 1)
 
 	w.awaitStatus("source", "streaming")
+	// The snapshot has no idle connection if it has used that to read ahead, which depends on the server's own writes.
 	release = w.hold("REINDEX INDEX t_pkey") // which blocks the snapshot's query, but not those of the catalog
 	w.cli("", "connector snapshot source public.t")
 	outlast("FROM ONLY")
 	release()
 	w.awaitEvents("shop.public.t", 2)
+	w.awaitStatus("source", "streaming")
+	w.awaitStatus("source", `"retries":0,`) // a connection that had timed out would have cost one
 }
