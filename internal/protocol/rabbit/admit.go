@@ -98,10 +98,10 @@ func (s *Client) confirmed(handle func() error) (err error) {
 	return err
 }
 
-// Require returns nil once the cluster has a capability that the protocol needs; see Broker.RequireLevel.
+// Require returns nil once the cluster has a capability that the protocol needs; see Broker.AwaitCapability.
 func (s *Client) Require(c member.Capability) (err error) {
 	if b := s.Broker(); !b.Has(c) {
-		s.await(func(done func()) { b.RequireLevel(c.Level(), func(e error) { err = e; done() }) })
+		s.await(func(done func()) { b.AwaitCapability(c, func(e error) { err = e; done() }) })
 	}
 	return err
 }
