@@ -10,6 +10,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/codec"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
+	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // Only the leader knows a queue's current counts. It sends the counts that have
@@ -111,11 +112,24 @@ func (s *queueStats) counters() []*atomic.Int64 {
 	}
 }
 
+// The flags that follow a queue's counts.
+const (
+	flagUnusedCredit = 1 << iota
+	flagMessageTTLs
+)
+
 func (q *Queue) appendCounts(dst []byte) []byte {
 	for _, n := range q.stats.counters() {
 		dst = codec.AppendVarint(dst, n.Load())
 	}
-	return codec.AppendBool(append(dst, byte(q.Draining())), q.unusedCredit.Load())
+	var flags byte
+	if q.unusedCredit.Load() {
+		flags |= flagUnusedCredit
+	}
+	if q.use.ttls.Load() && q.owner.all.node.Has(member.ReportedTTLs) {
+		flags |= flagMessageTTLs
+	}
+	return append(dst, byte(q.Draining()), flags)
 }
 
 func (q *Queue) readCounts(r *codec.Reader) {
@@ -126,7 +140,9 @@ func (q *Queue) readCounts(r *codec.Reader) {
 		q.use.subscribed.Store(true)
 	}
 	q.drainState.Store(uint32(r.Byte()))
-	q.setUnusedCredit(r.Bool())
+	flags := r.Byte()
+	q.setUnusedCredit(flags&flagUnusedCredit != 0)
+	q.use.reportedTTLs.Store(flags&flagMessageTTLs != 0)
 }
 
 func (q *Queue) setUnusedCredit(is bool) {

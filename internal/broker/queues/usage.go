@@ -12,19 +12,23 @@ type Usage struct {
 	// Polled is the time of the latest Receive or Get that this node has served as the leader, or zero.
 	Polled time.Time
 	// MessageTTLs is set if the queue's latest messages have a TTL, their own or the queue's. A node without
-	// a replica does not know it.
+	// a replica learns it with the counts, from feature level 4 on.
 	MessageTTLs bool
 }
 
 // useMarks is Usage as the shard's loop publishes it.
 type useMarks struct {
 	subscribed, ttls atomic.Bool
+	reportedTTLs     atomic.Bool  // the leader's ttls
 	polled           atomic.Int64 // in ms since the Unix epoch
 }
 
 // Usage returns what this node has seen of the queue's clients. It takes no lock.
 func (q *Queue) Usage() Usage {
 	u := Usage{Subscribed: q.use.subscribed.Load() || q.stats.consumers.Load() > 0, MessageTTLs: q.use.ttls.Load()}
+	if q.owner.shard.Remote() {
+		u.MessageTTLs = q.use.reportedTTLs.Load()
+	}
 	if ms := q.use.polled.Load(); ms != 0 {
 		u.Polled = time.UnixMilli(ms)
 	}

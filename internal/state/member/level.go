@@ -50,6 +50,8 @@ const (
 	AMQP10
 	// MQTT means that clients may use MQTT, so items hold sessions and retained messages, and consumers have epochs.
 	MQTT
+	// ReportedTTLs means that a queue's counts tell other nodes whether its messages have a TTL.
+	ReportedTTLs
 	capabilities
 )
 
@@ -70,6 +72,7 @@ var levels = [capabilities]uint32{
 	ExactTables:          4,
 	AMQP10:               4,
 	MQTT:                 4,
+	ReportedTTLs:         4,
 }
 
 // Level returns the feature level that brings the capability.
