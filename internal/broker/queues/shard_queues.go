@@ -487,8 +487,9 @@ func (q *shardQueues) closeDispatchers(err error) {
 func (q *Queue) publishCounts() {
 	s := &q.stats
 	s.ready.Store(q.set.Unsettled() - q.set.Held())
-	s.scheduled.Store(q.set.Held() - q.set.DeadLettering() - q.set.TimedLeaseCount())
-	s.deadLettering.Store(q.set.DeadLettering())
+	delayed, deadLetters := q.set.Waiting()
+	s.scheduled.Store(delayed)
+	s.deadLettering.Store(deadLetters)
 	s.bytes.Store(q.set.Bytes())
 	s.unacked.Store(q.set.TimedLeaseCount())
 }

@@ -133,6 +133,14 @@ func (s *Set) NextReady(o record.Offset) record.Offset {
 // a timed lease or being dead-lettered.
 func (s *Set) Held() int64 { return s.held }
 
+// Waiting splits the held records without a timed lease. DeadLettering can be higher than deadLetters, because a
+// deleted dead letter stays in its list until the next transfer.
+func (s *Set) Waiting() (delayed, deadLetters int64) {
+	all := s.held - s.TimedLeaseCount()
+	deadLetters = min(s.DeadLettering(), all)
+	return all - deadLetters, deadLetters
+}
+
 // nextUnsettled returns the first offset at or above o that is not settled, or s.Next() if
 // there is none.
 func (s *Set) nextUnsettled(o record.Offset) record.Offset {

@@ -409,6 +409,24 @@ func TestRefusedDeadLetterLeavesOnceItsTargetAcceptsIt(t *testing.T) {
 	}
 }
 
+// A negative count of delayed messages would hide a ready one from a deletion with if-empty.
+func TestEmptyingAQueueWithARefusedDeadLetter(t *testing.T) {
+	n := start(t)
+	topicWith(1, "max.message.bytes", "2000")(n, "small")
+	source := n.sourceQueue("small", `"x-dead-letter-exchange":"","x-dead-letter-routing-key":"small"`, testRecord("large"))
+	n.askAMQP(amqpMethods(&wire.BasicGet{Queue: []byte(source)}, &wire.BasicNack{DeliveryTag: 1}))
+	n.until("health shows the refusal", func() bool { return n.healthShowsRefusal(source) })
+	q := n.Broker().Queue("", source)
+	n.Broker().EmptyQueue(nil, q, func(error) {})
+	n.until("the dead letter is gone", func() bool {
+		s := q.Stats()
+		if s.Scheduled != 0 {
+			t.Fatalf("%d messages count as delayed", s.Scheduled)
+		}
+		return s.DeadLettering == 0
+	})
+}
+
 // When the target refuses one message of a redrive, the messages that did arrive must be
 // removed from the source, or the next attempt would duplicate them.
 func TestConsoleRedriveKeepsOnlyWhatIsRefused(t *testing.T) {
