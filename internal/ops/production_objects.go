@@ -159,10 +159,11 @@ func (x *queueReview) listFor(s *lease.Settings, reachesTarget bool) *objectList
 	return &x.noLimit
 }
 
-// isWorkQueue leaves out temporary queues, those of federation, and copies, whose settings are their source's.
+// isWorkQueue leaves out temporary queues, those of federation and subscribers, and copies, whose settings are their source's.
 func isWorkQueue(t *shard.Topic) bool {
 	d := t.Definition
-	return d != nil && !d.Exclusive && !d.AutoDelete && d.Arguments.Text("x-internal-purpose") != "federation" && !apitypes.IsInternalName(t.Name) && !t.Mirror.Phase.Closed()
+	return d != nil && !d.Exclusive && !d.AutoDelete && d.Arguments.Text("x-internal-purpose") != "federation" &&
+		!isSubscription(t.Name) && !apitypes.IsInternalName(t.Name) && !t.Mirror.Phase.Closed()
 }
 
 // deadLetterRoutes finds the dead-letter targets of one vhost. Unlike DeadLetterQueues it follows all routes between

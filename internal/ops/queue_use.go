@@ -22,7 +22,12 @@ func QueueUse(q *queues.Queue, a *removal.Account) health.Use {
 
 // sleeps reports whether a queue keeps messages for an absent MQTT or STOMP subscriber.
 func sleeps(q *queues.Queue) bool {
-	return (isMQTTQueue(q.Name()) || strings.HasPrefix(q.Name(), "stomp-subscription-")) && q.Stats().Consumers == 0
+	return isSubscription(q.Name()) && q.Stats().Consumers == 0
+}
+
+// isSubscription reports whether the server has named a queue for one MQTT or STOMP subscriber.
+func isSubscription(queue string) bool {
+	return isMQTTQueue(queue) || strings.HasPrefix(queue, "stomp-subscription-")
 }
 
 // expires reports whether the messages of a queue have a TTL, their own or the queue's.

@@ -96,6 +96,7 @@ func reviewObjects(n *node) {
 		{"failed-sqs", `{"type":"sqs"}`},
 		{"failed-sns", `{"type":"sqs"}`},
 		{"temporary", `{"autoDelete":true}`},
+		{"mqtt-subscription-dqos1", `{"durable":true}`},
 		{"by-policy", `{}`},
 		{"sound", `{"settings":{"dead-letter-target":"failed","delivery-limit":"3"}}`},
 		{"sound-sqs", `{"type":"sqs","settings":{"dead-letter-target":"failed-sqs","delivery-limit":"3"}}`},
