@@ -123,9 +123,9 @@ func (a *App) policySet() *cobra.Command {
 // policySettings lists the settings that have an effect. RabbitMQ's storage and placement
 // settings are accepted too.
 const policySettings = "message-ttl, expires, max-length, max-length-bytes, overflow, delivery-limit (of quorum queues), consumer-timeout, " +
-	"dead-letter-exchange, dead-letter-routing-key; max-age and stream-max-segment-size-bytes of streams; retry-first-ms, retry-cap-ms, retry-factor, retry-jitter, " +
+	"dead-letter-exchange, dead-letter-routing-key, dead-letter-strategy; max-age and stream-max-segment-size-bytes of streams; retry-first-ms, retry-cap-ms, retry-factor, retry-jitter, " +
 	"retry-attempts, rate-limit, in-flight-limit, retention-ms; delayed-retry-type (all, failed or disabled), delayed-retry-min, delayed-retry-max; " +
-	"alternate-exchange of exchanges; federation-upstream or federation-upstream-set"
+	"alternate-exchange of exchanges; federation-upstream, federation-upstream-set or federation-upstream-pattern"
 
 func (a *App) policyList() *cobra.Command {
 	var c adminClient

@@ -48,7 +48,7 @@ func (s *Session) Import(ctx context.Context, x Exported, owner access.Principal
 			return nil
 		}
 	default:
-		return errorf(Invalid, nil, "a definition must be a CREATE, or an INSERT INTO with a SELECT")
+		return errorf(Invalid, nil, "a definition must be a CREATE of a type, stream or table, or an INSERT INTO with a SELECT")
 	}
 	named, err := parseTypes(x.Types)
 	if err != nil {

@@ -99,7 +99,7 @@ var brokerCodes = []Entry{
 	},
 	{
 		ItemsNearLimit, on(Node), "memory", Warning, risk,
-		"A sorted set, or all Redis strings, sorted sets and DynamoDB items, have reached 90 % of their limit.",
+		"A sorted set, or all Redis values, DynamoDB items and MQTT state, have reached 90 % of their limit.",
 		"Delete keys, members or items that are no longer needed.",
 	},
 	{

@@ -168,7 +168,7 @@ var nodeSettings = []setting{
 		func(c *Config) any { return &c.Definitions }, nil,
 	},
 	{
-		"insecure", "trust clients on any machine without a login; AMQP and RabbitMQ's management API still need a user, and refuse guest from other machines",
+		"insecure", "trust clients on any machine without a login; AMQP, MQTT, STOMP and RabbitMQ's management API still need a user, and refuse guest from other machines",
 		func(c *Config) any { return &c.Insecure }, nil,
 	},
 	{

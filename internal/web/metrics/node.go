@@ -141,8 +141,8 @@ func writeResources(s *scrape) {
 	s.one(gauge, "polylog_memory_limit_bytes", "Memory above which produces are refused; 0: never.", float64(h.Memory.Limit))
 	s.one(gauge, "polylog_memory_low", "1 while produces are refused for lack of memory.", truth(h.Memory.Low))
 	items, itemLimit := s.broker.Items.ItemMemory()
-	s.one(gauge, "polylog_memory_items_bytes", "Memory of Redis values and DynamoDB items.", float64(items))
-	s.one(gauge, "polylog_memory_items_limit_bytes", "Memory limit of Redis values and DynamoDB items; 0: no limit.", float64(itemLimit))
+	s.one(gauge, "polylog_memory_items_bytes", "Memory of Redis values, DynamoDB items and MQTT state.", float64(items))
+	s.one(gauge, "polylog_memory_items_limit_bytes", "Memory limit of Redis values, DynamoDB items and MQTT state; 0: no limit.", float64(itemLimit))
 	begun, finished := s.broker.Intents.Counts()
 	s.one(counter, "polylog_redis_intents_total", "Redis transactions of this node that took several commits.", float64(begun))
 	s.one(counter, "polylog_redis_intents_recovered_total", "Interrupted Redis transactions whose remaining writes this node has done.", float64(finished))
@@ -153,7 +153,7 @@ func writeResources(s *scrape) {
 	if itemLimit > 0 {
 		fill = max(fill, float64(items)/float64(itemLimit))
 	}
-	s.one(gauge, "polylog_redis_sorted_set_fill_ratio", "Size of the largest sorted set here, or memory of all Redis values and DynamoDB items, whichever is nearer its limit; at 1 new members are refused.", fill)
+	s.one(gauge, "polylog_redis_sorted_set_fill_ratio", "Size of the largest sorted set here, or memory of all Redis values, DynamoDB items and MQTT state, whichever is nearer its limit; at 1 new members are refused.", fill)
 	writeBudget(s)
 	writeJobs(s)
 	s.one(gauge, "polylog_rewrite_debt_ratio", "Files that wait to be rewritten, as a fraction of the limit; at 1 producers are throttled.", h.Debt)

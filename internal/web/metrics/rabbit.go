@@ -76,12 +76,12 @@ var rabbitFamilies = []rabbitFamily{
 	gaugeOf("global_publishers", "Open channels that have published.", func(n *rabbitNumbers) float64 { return float64(n.amqp.Publishers) }),
 	gaugeOf("global_consumers", "Consumers.", func(n *rabbitNumbers) float64 { return float64(n.queues.consumers) }),
 
-	gaugeOf("connections", "Open AMQP connections.", func(n *rabbitNumbers) float64 { return float64(n.amqp.Connections) }),
-	churn("connections_opened", "AMQP connections that were opened.", func(c *stats.Counts) int64 { return c.ConnectionsOpened }),
-	churn("connections_closed", "AMQP connections that were closed.", func(c *stats.Counts) int64 { return c.ConnectionsClosed }),
-	churn("auth_attempts", "AMQP login attempts.", func(c *stats.Counts) int64 { return c.Logins }),
-	churn("auth_attempts_succeeded", "Successful AMQP logins.", func(c *stats.Counts) int64 { return c.Logins - c.LoginsFailed }),
-	churn("auth_attempts_failed", "Failed AMQP logins.", func(c *stats.Counts) int64 { return c.LoginsFailed }),
+	gaugeOf("connections", "Open AMQP, MQTT and STOMP connections.", func(n *rabbitNumbers) float64 { return float64(n.amqp.Connections) }),
+	churn("connections_opened", "AMQP, MQTT and STOMP connections that were opened.", func(c *stats.Counts) int64 { return c.ConnectionsOpened }),
+	churn("connections_closed", "AMQP, MQTT and STOMP connections that were closed.", func(c *stats.Counts) int64 { return c.ConnectionsClosed }),
+	churn("auth_attempts", "AMQP, MQTT and STOMP login attempts.", func(c *stats.Counts) int64 { return c.Logins }),
+	churn("auth_attempts_succeeded", "Successful AMQP, MQTT and STOMP logins.", func(c *stats.Counts) int64 { return c.Logins - c.LoginsFailed }),
+	churn("auth_attempts_failed", "Failed AMQP, MQTT and STOMP logins.", func(c *stats.Counts) int64 { return c.LoginsFailed }),
 	gaugeOf("channels", "Open channels.", func(n *rabbitNumbers) float64 { return float64(n.amqp.Channels) }),
 	churn("channels_opened", "Channels that were opened.", func(c *stats.Counts) int64 { return c.ChannelsOpened }),
 	churn("channels_closed", "Channels that were closed.", func(c *stats.Counts) int64 { return c.ChannelsClosed }),
@@ -104,7 +104,7 @@ var rabbitFamilies = []rabbitFamily{
 	gaugeOf("alarms_memory_used_watermark", "1 while publishers are blocked because memory is low.", func(n *rabbitNumbers) float64 { return truth(n.health.Memory.Low) }),
 	gaugeOf("alarms_file_descriptor_limit", "Always 0: connections are refused before file descriptors run out.", func(*rabbitNumbers) float64 { return 0 }),
 	gaugeOf("erlang_uptime_seconds", "Time since the server was started.", func(n *rabbitNumbers) float64 { return n.uptime.Seconds() }),
-	gaugeOf("process_open_tcp_sockets", "Open AMQP connections.", func(n *rabbitNumbers) float64 { return float64(n.amqp.Connections) }),
+	gaugeOf("process_open_tcp_sockets", "Open AMQP, MQTT and STOMP connections.", func(n *rabbitNumbers) float64 { return float64(n.amqp.Connections) }),
 	gaugeOf("process_max_tcp_sockets", "Maximum number of client connections across all protocols.", func(*rabbitNumbers) float64 { return float64(listen.Clients().Limit()) }),
 }
 
