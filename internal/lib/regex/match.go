@@ -31,10 +31,10 @@ func (m *matcher) reaches(p *program, first, last, end int) bool {
 			todo = append(todo, state{int(at), pos})
 		}
 	}
-	for pos := last; pos >= first; pos-- {
-		if pos == len(m.text) || utf8.RuneStart(m.text[pos]) {
-			try(uint32(p.start), pos)
-		}
+	for pos := last; pos >= first; {
+		try(uint32(p.start), pos)
+		_, size := utf8.DecodeLastRuneInString(m.text[:pos]) // as in regexp, an invalid byte is a character
+		pos -= max(size, 1)
 	}
 	for len(todo) > 0 {
 		if m.steps--; m.steps <= 0 {

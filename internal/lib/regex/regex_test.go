@@ -29,6 +29,7 @@ func TestMatch(t *testing.T) {
 		{`^\(?!$`, []string{"(!", "!"}, []string{"?"}},
 		{`^\Q(?!\E(?!x)`, []string{"(?!", "(?!y"}, []string{"(?!x", "a"}},
 		{`^(?!ä)\w*`, []string{"a"}, []string{"ä", "äa"}},
+		{`^a\.(?!.*secret)`, []string{"a.\x9e"}, []string{"a.\x9e.secret"}},
 		{`x|(?!a)b`, []string{"b", "ax"}, []string{"a"}},
 		{`^[[:alpha:])]+(?!\d)$`, []string{"ab)"}, []string{"1"}},
 	} {
