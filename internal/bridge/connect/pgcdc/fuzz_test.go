@@ -3,6 +3,7 @@ package pgcdc
 import (
 	"testing"
 
+	"github.com/polylog-mq/polylog/internal/bridge/connect/plugin"
 	"github.com/polylog-mq/polylog/internal/testkit/roundtrip"
 )
 
@@ -19,6 +20,23 @@ func FuzzTimelines(f *testing.F) {
 		all, err := parseTimelines(file + "\n8 " + LSN(end).String() + "\n9 0/0")
 		if (err == nil) != (refusal == nil) || err == nil && (len(all) != len(before)+2 || all[len(all)-1] != Timeline{9, LSN(end)}) {
 			t.Errorf("got %v, %v after %v, %v", all, err, before, refusal)
+		}
+	})
+}
+
+// A valid list that is given twice stays valid, and has twice the rules.
+func FuzzKeysAndIdentities(f *testing.F) {
+	f.Add(`s.a:id,b{1\,2}; (?:s).b:c`, "s.a:full, s.*:INDEX i")
+	parse := func(keys, identities string) (rules int, valid bool) {
+		config, _ := plugin.Parse(supported, map[string]string{keySetting: keys, identitySetting: identities})
+		c := new(connector)
+		valid = c.parseKeys(config) == nil && c.parseIdentities(config) == nil
+		return len(c.keys) + len(c.identities), valid
+	}
+	f.Fuzz(func(t *testing.T, keys, identities string) {
+		once, valid := parse(keys, identities)
+		if twice, ok := parse(keys+";"+keys, identities+" ,"+identities); valid && (!ok || twice != 2*once) {
+			t.Errorf("%d rules become %d; valid: %v", once, twice, ok)
 		}
 	})
 }
