@@ -3,7 +3,7 @@
 GO       ?= go
 # VERSION replaces the version in the source.
 LDFLAGS  := -s -w $(if $(VERSION),-X main.version=$(VERSION))
-FUZZTIME ?= 600
+FUZZTIME ?= 3600
 BENCH    ?= .
 ROUNDS   ?= 200
 PAUSES   ?= 50
