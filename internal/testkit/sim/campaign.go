@@ -14,12 +14,8 @@ import (
 	memberstate "github.com/polylog-mq/polylog/internal/state/member"
 )
 
-// Campaign is a series of runs with consecutive seeds.
+// Campaign says how each seed of a series is run.
 type Campaign struct {
-	First uint64
-	// Seeds is the number of seeds; 0 runs as many as fit into For (real time).
-	Seeds uint64
-	For   time.Duration
 	// Nodes is the size of the clusters; see Sizes.
 	Nodes int
 	Mode
@@ -27,30 +23,48 @@ type Campaign struct {
 	Twice bool
 	// Clusters skips the runs that never have more than one node.
 	Clusters bool
-	// KeepGoing prints each failure and continues; otherwise the first ends the campaign.
-	KeepGoing bool
-	Out       io.Writer
+	// Shrink reports a failure with as few faults as it needs.
+	Shrink bool
+	Out    io.Writer
 }
 
-// Summary holds the results of a campaign.
+// Summary holds the results of one seed or of many. It passes between processes as JSON.
 type Summary struct {
 	Runs int
 	// Counted is the number of runs that reached the minimum coverage.
 	Counted  int
-	Virtual  time.Duration
 	CPU      time.Duration
-	Coverage map[int]*Coverage // by size of cluster
-	Failures []*Failure
+	Failures []string
 
-	runs map[int]int // by size of cluster
+	RunsBySize map[int]int
+	Coverage   map[int]*Coverage // by size of cluster
 	// The virtual time, split by the kind of run: one node, growing cluster, several nodes.
-	single, growing, several time.Duration
-	// tiered is the part of the virtual time that had object storage.
-	tiered time.Duration
+	Single, Growing, Several time.Duration
+	// Tiered is the part of the virtual time that had object storage.
+	Tiered time.Duration
 }
 
-// Speed returns the ratio of virtual time to CPU time.
-func (s *Summary) Speed() float64 { return float64(s.Virtual) / float64(max(s.CPU, 1)) }
+// Add adds the results of other runs.
+func (s *Summary) Add(other Summary) {
+	if s.Coverage == nil {
+		s.Coverage, s.RunsBySize = map[int]*Coverage{}, map[int]int{}
+	}
+	s.Runs += other.Runs
+	s.Counted += other.Counted
+	s.CPU += other.CPU
+	s.Failures = append(s.Failures, other.Failures...)
+	s.Single += other.Single
+	s.Growing += other.Growing
+	s.Several += other.Several
+	s.Tiered += other.Tiered
+	for nodes, coverage := range other.Coverage {
+		if s.Coverage[nodes] == nil {
+			s.Coverage[nodes] = &Coverage{}
+		}
+		s.Coverage[nodes].Add(*coverage)
+		s.RunsBySize[nodes] += other.RunsBySize[nodes]
+	}
+}
 
 // Sizes returns the numbers of nodes to run each seed with: the given one or, for 0, a single node
 // and three.
@@ -61,32 +75,22 @@ func Sizes(nodes int) []int {
 	return []int{1, memberstate.Replicas}
 }
 
-// Run carries the campaign out.
-func (c Campaign) Run() Summary {
-	s := Summary{Coverage: map[int]*Coverage{}, runs: map[int]int{}}
-	began, cpu := time.Now(), cpuTime()
-	for seed := c.First; ; seed++ {
-		if c.Seeds > 0 && seed >= c.First+c.Seeds || c.Seeds == 0 && time.Since(began) > c.For {
-			break
+// Run runs one seed with each size of cluster.
+func (c Campaign) Run(seed uint64) (s Summary) {
+	cpu := cpuTime()
+	for _, nodes := range Sizes(c.Nodes) {
+		o := c.Derive(seed, nodes)
+		if c.Clusters && nodes == 1 && !o.Grows {
+			continue
 		}
-		for _, nodes := range Sizes(c.Nodes) {
-			o := c.Derive(seed, nodes)
-			if c.Clusters && nodes == 1 && !o.Grows {
-				continue
-			}
-			r := Run(o)
-			if c.Twice && r.Failure == nil {
-				r.compare(o, Run(o))
-			}
-			if !s.add(o, r, c.Out) {
-				continue
-			}
-			if !c.KeepGoing {
-				s.CPU = cpuTime() - cpu
-				return s
-			}
-			fmt.Fprintf(c.Out, "seed %d with %d nodes fails %v\n", seed, nodes, r.Failure)
+		r := Run(o)
+		if c.Twice && r.Failure == nil {
+			r.compare(o, Run(o))
 		}
+		if c.Shrink && r.Failure != nil {
+			r.Failure = Shrink(r.Failure, c.Out)
+		}
+		s.Add(summarize(o, r, c.Out))
 	}
 	s.CPU = cpuTime() - cpu
 	return s
@@ -99,35 +103,27 @@ func (r *Result) compare(o Options, again Result) {
 	}
 }
 
-func (s *Summary) add(o Options, r Result, out io.Writer) (failed bool) {
-	s.Runs++
-	s.runs[o.Nodes]++
-	s.Virtual += r.Virtual
+func summarize(o Options, r Result, out io.Writer) Summary {
+	s := Summary{Runs: 1, RunsBySize: map[int]int{o.Nodes: 1}, Coverage: map[int]*Coverage{o.Nodes: &r.Coverage}}
 	switch {
 	case o.Nodes > 1:
-		s.several += r.Virtual
+		s.Several = r.Virtual
 	case o.Grows:
-		s.growing += r.Virtual
+		s.Growing = r.Virtual
 	default:
-		s.single += r.Virtual
+		s.Single = r.Virtual
 	}
 	if o.Tiers {
-		s.tiered += r.Virtual
+		s.Tiered = r.Virtual
 	}
-	if s.Coverage[o.Nodes] == nil {
-		s.Coverage[o.Nodes] = &Coverage{}
-	}
-	s.Coverage[o.Nodes].Add(r.Coverage)
 	if r.Failure != nil {
-		s.Failures = append(s.Failures, r.Failure)
-		return true
-	}
-	if short := r.Coverage.Short(o); short != "" {
+		s.Failures = []string{fmt.Sprintf("seed %d with %d nodes fails %v", o.Seed, o.Nodes, r.Failure)}
+	} else if short := r.Coverage.Short(o); short != "" {
 		fmt.Fprintf(out, "seed %d with %d nodes does not count: %s\n", o.Seed, o.Nodes, short)
-		return false
+	} else {
+		s.Counted = 1
 	}
-	s.Counted++
-	return false
+	return s
 }
 
 // cpuTime is the processor time that this process has taken.
@@ -142,10 +138,11 @@ func cpuTime() time.Duration {
 // String returns a human-readable summary.
 func (s *Summary) String() string {
 	var text strings.Builder
+	virtual := s.Single + s.Growing + s.Several
 	fmt.Fprintf(&text, "%d runs, %d of them counted; %.1f simulated hours in %v of one core: %.0f times real time\n",
-		s.Runs, s.Counted, s.Virtual.Hours(), s.CPU.Round(time.Millisecond), s.Speed())
+		s.Runs, s.Counted, virtual.Hours(), s.CPU.Round(time.Millisecond), float64(virtual)/float64(max(s.CPU, 1)))
 	fmt.Fprintf(&text, "hours: %.2f with 1 node, %.2f with 1 that grows, %.2f with several; %.2f of all with object storage\n",
-		s.single.Hours(), s.growing.Hours(), s.several.Hours(), s.tiered.Hours())
+		s.Single.Hours(), s.Growing.Hours(), s.Several.Hours(), s.Tiered.Hours())
 	sizes := slices.Sorted(maps.Keys(s.Coverage))
 	fmt.Fprintf(&text, "%-24s", "coverage, by nodes")
 	for _, nodes := range sizes {
@@ -171,7 +168,7 @@ func (s *Summary) Undercovered() string {
 		return ""
 	}
 	for _, nodes := range slices.Sorted(maps.Keys(s.Coverage)) {
-		if lacking := s.Coverage[nodes].Undercovered(nodes, s.runs[nodes]); lacking != "" {
+		if lacking := s.Coverage[nodes].Undercovered(nodes, s.RunsBySize[nodes]); lacking != "" {
 			return fmt.Sprintf("%s with %d nodes", lacking, nodes)
 		}
 	}

@@ -2,13 +2,11 @@
 package main
 
 import (
-	"context"
 	"errors"
 	"flag"
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
 	"os/signal"
 	"runtime"
 	"runtime/debug"
@@ -26,6 +24,8 @@ type flags struct {
 	mode         sim.Mode
 	seed, seeds  uint64
 	from         uint64
+	report       uint64
+	parallel     int
 	nodes        int
 	limit        time.Duration
 	drop         string
@@ -54,6 +54,8 @@ func main() {
 	flag.Uint64Var(&f.seed, "seed", 0, "run this seed alone")
 	flag.Uint64Var(&f.seeds, "seeds", 0, "run this many seeds")
 	flag.Uint64Var(&f.from, "from", 1, "the first seed of many")
+	flag.IntVar(&f.parallel, "parallel", runtime.GOMAXPROCS(0), "how many seeds or planted bugs run at a time")
+	flag.Uint64Var(&f.report, "report", 0, "run this seed as one of many, and print its summary as JSON")
 	flag.DurationVar(&f.limit, "for", time.Minute, "run seeds for so long, unless -seeds says how many")
 	flag.IntVar(&f.nodes, "nodes", 0, "size of the cluster; 0: both 1 and 3; above 3: nodes are added, retired and lost, up to that size")
 	flag.IntVar(&f.mode.Gateways, "gateways", 0, "add this many gateways to every cluster of 3; 0: to 1 of 6")
@@ -80,7 +82,7 @@ func main() {
 	flag.Uint64Var(&f.plantedSeeds, "within", 100, "with -planted: how many seeds a bug may take")
 	flag.StringVar(&f.only, "bug", "", "the bug to plant, alone")
 	flag.StringVar(&f.scenario, "scenario", "", "run this scenario alone")
-	flag.StringVar(&f.profile, "cpuprofile", "", "write a CPU profile to this file")
+	flag.StringVar(&f.profile, "cpuprofile", "", "with -seed or -scenario: write a CPU profile to this file")
 	flag.Parse()
 	// A run has one goroutine. With a second thread, each yield and each call of Pebble would wake it.
 	runtime.GOMAXPROCS(1)
@@ -101,7 +103,17 @@ func (f *flags) run() error {
 	if (f.planted || f.only != "") && !fault.Planted {
 		return errors.New("bugs are planted only by a build with -tags planted")
 	}
+	if flag.NArg() > 0 {
+		// A child would not see the flag that is added after it, and would start children of its own.
+		return fmt.Errorf("%q is not a flag", flag.Arg(0))
+	}
+	if f.from < 1 || f.parallel < 1 {
+		return errors.New("-from and -parallel must be at least 1")
+	}
 	if f.profile != "" {
+		if f.seed == 0 && f.scenario == "" {
+			return errors.New("-cpuprofile needs -seed or -scenario")
+		}
 		file, err := os.Create(f.profile)
 		if err != nil {
 			return err
@@ -122,6 +134,8 @@ func (f *flags) run() error {
 		return f.oneScenario()
 	case f.seed > 0:
 		return f.one()
+	case f.report > 0:
+		return f.reportSeed()
 	}
 	return f.campaign()
 }
@@ -191,28 +205,6 @@ func (f *flags) one() error {
 	return nil
 }
 
-func (f *flags) campaign() error {
-	c := sim.Campaign{
-		First: f.from, Seeds: f.seeds, For: f.limit, Nodes: f.nodes, Mode: f.mode,
-		Twice: f.twice, Clusters: f.clusters, KeepGoing: f.keepGoing, Out: os.Stdout,
-	}
-	s := c.Run()
-	fmt.Print(s.String())
-	if len(s.Failures) > 0 {
-		if f.shrink {
-			return sim.Shrink(s.Failures[0], os.Stdout)
-		}
-		if f.keepGoing {
-			return fmt.Errorf("%d of %d runs failed", len(s.Failures), s.Runs)
-		}
-		return s.Failures[0]
-	}
-	if lacking := s.Undercovered(); lacking != "" && f.mode.Focus == nil {
-		return fmt.Errorf("the campaign does not count: %s", lacking)
-	}
-	return nil
-}
-
 // plant plants the bug that -bug names, and reports how soon it is caught.
 func (f *flags) plant() error {
 	i := slices.IndexFunc(fault.All(), func(b fault.Bug) bool { return b.String() == f.only })
@@ -225,24 +217,5 @@ func (f *flags) plant() error {
 	}
 	what, _, _ := strings.Cut(c.Failure.Err.Error(), "\n")
 	fmt.Printf("%-18s %s: %s\n", f.only, c.By, what)
-	return nil
-}
-
-// plantAll plants each bug in a process of its own, because a run that has failed may never be freed.
-func (f *flags) plantAll() error {
-	self, err := os.Executable()
-	if err != nil {
-		return err
-	}
-	var missed []string
-	for _, b := range fault.All() {
-		cmd := exec.CommandContext(context.Background(), self, "-planted", "-bug", b.String(), "-within", strconv.FormatUint(f.plantedSeeds, 10))
-		if cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr; cmd.Run() != nil {
-			missed = append(missed, b.String())
-		}
-	}
-	if missed != nil {
-		return fmt.Errorf("planted bugs were not caught: %s", strings.Join(missed, ", "))
-	}
 	return nil
 }
