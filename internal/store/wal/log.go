@@ -151,9 +151,9 @@ type Batch struct {
 	// Reserve lets the batch use the pool's reserve files. It is meant for writes that must
 	// succeed on a full disk: settles, hard states and writes needed by a checkpoint.
 	Reserve bool
-	// Done is called once, from Flush, ClearCache or Close, in the order of Append. pos
+	// Done is called once, from Flush, Seal, ClearCache or Close, in the order of Append. pos
 	// has one position per frame, is valid only during the call, and is nil on
-	// error. Done must call none of those three; it may call Append.
+	// error. Done must call none of those four; it may call Append.
 	Done func(pos []Position, err error)
 
 	size int // of the frames, in bytes
@@ -312,10 +312,8 @@ func (l *Log) Prefetch(n FileNum, off, bytes int64) {
 
 // ClearCache empties Options.Cache between two commits; later reads use the files.
 func (l *Log) ClearCache() {
-	l.flushMu.Lock()
+	l.lockIdle()
 	defer l.flushMu.Unlock()
-	l.drain()
-	l.noteLeft()
 	l.o.Cache.Clear()
 }
 
@@ -422,9 +420,8 @@ func (l *Log) die(err error) error {
 // Close fails the queued batches with ErrClosed and closes the files. It does not sync writes
 // that did not ask for it.
 func (l *Log) Close() error {
-	l.flushMu.Lock()
+	l.lockIdle()
 	defer l.flushMu.Unlock()
-	l.drain()
 	l.mu.Lock()
 	if errors.Is(l.cause, ErrClosed) {
 		l.mu.Unlock()

@@ -151,9 +151,11 @@ func (l *Log) oldestWritten() bool {
 	return len(l.flying) > 0 && written(l.flying[0])
 }
 
-// drain finishes all commits in flight.
-func (l *Log) drain() {
+// lockIdle locks flushMu, and finishes all commits in flight. Only Flush may lock it in another way.
+func (l *Log) lockIdle() {
+	l.flushMu.Lock()
 	for len(l.flying) > 0 {
 		l.awaitCommits()
 	}
+	l.noteLeft()
 }

@@ -18,10 +18,17 @@ import (
 type heldWrites struct {
 	crashfs.Direct
 	writes []func(error)
+	// awaited, if set, runs when the WAL waits for a write.
+	awaited func()
 }
 
 func (*heldWrites) Overlaps(worthwhile bool) bool { return worthwhile }
-func (*heldWrites) Await(<-chan struct{})         {}
+
+func (h *heldWrites) Await(<-chan struct{}) {
+	if h.awaited != nil {
+		h.awaited()
+	}
+}
 
 func (h *heldWrites) Start(f io.WriterAt, p []byte, off int64, done func(error)) {
 	h.writes = append(h.writes, func(err error) {
@@ -153,5 +160,24 @@ func TestANewFileWaitsForWritesInFlight(t *testing.T) {
 	}
 	if s.Flush(); s.Active() != 2 || len(s.done) != 2 {
 		t.Errorf("file %d, done %v", s.Active(), s.done)
+	}
+}
+
+// A file that was sealed with a write in flight would have a hole after a crash.
+func TestSealWaitsForWritesInFlight(t *testing.T) {
+	s := newSlowLog(t)
+	s.add(t, leastStepBytes)
+	s.disk.awaited = func() {
+		s.disk.writes[0](nil)
+		s.disk.writes = s.disk.writes[1:]
+	}
+	if err := s.Seal(1); err != nil {
+		t.Fatal(err)
+	}
+	if len(s.done) != 1 || s.Pending() || s.End().File != 2 {
+		t.Errorf("done %v, pending %v, durable up to %v", s.done, s.Pending(), s.End())
+	}
+	if _, got := open(t, Options{FS: s.fs.Crash(nil), Dir: "/wal", End: s.End()}); len(got) != 1 {
+		t.Errorf("a crash leaves %d frames", len(got))
 	}
 }

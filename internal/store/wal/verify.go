@@ -84,9 +84,9 @@ func (v *Verifier) header() (reason string) {
 }
 
 // Seal ends file n early if it is still the active one, so that it can be freed sooner. It
-// waits for a flush in progress. Errors: ErrNoSpace, ErrLogDead, ErrClosed.
+// waits for the commits in progress. Errors: ErrNoSpace, ErrLogDead, ErrClosed.
 func (l *Log) Seal(n FileNum) error {
-	l.flushMu.Lock()
+	l.lockIdle()
 	defer l.flushMu.Unlock()
 	if err := l.Err(); err != nil || l.w.num != n {
 		return err
