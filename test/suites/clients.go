@@ -86,9 +86,8 @@ func confluentjs() suite {
 					return fmt.Errorf("install Confluent's client: %w", err)
 				}
 				cmd := e.command(dir, "npm", "install", "--silent", "--prefix", dir, confluentjsPackage)
-				// Dynamic linking and local Node headers keep the build from downloading
-				// libraries or headers.
-				cmd.Env = append(os.Environ(), "CKJS_LINKING=dynamic")
+				// These settings keep the installation from downloading binaries, libraries or headers.
+				cmd.Env = append(os.Environ(), "CKJS_LINKING=dynamic", "npm_config_build_from_source=true")
 				if prefix, ok := nodeHeaders(); ok {
 					cmd.Env = append(cmd.Env, "npm_config_nodedir="+prefix)
 				}
