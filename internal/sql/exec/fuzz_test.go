@@ -26,7 +26,7 @@ func fuzzPosition(f *testing.F, stage *plan.Stage, create func() *Task) {
 }
 
 func FuzzSourcePosition(f *testing.F) {
-	fuzzPosition(f, new(plan.Stage), func() *Task { return &Task{source: new(source)} })
+	fuzzPosition(f, new(plan.Stage), func() *Task { return &Task{source: &source{loadEnd: -1}} })
 }
 
 func FuzzCapturePosition(f *testing.F) {
