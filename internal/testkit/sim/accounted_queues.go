@@ -87,6 +87,8 @@ type accountant struct {
 	// late is set once the late target exists.
 	late   bool
 	ending bool
+	// forgotten counts the answers about a message that a history had listed, and has dropped since.
+	forgotten int
 }
 
 func (c *accountant) begin() {

@@ -13,9 +13,7 @@ import (
 )
 
 // accountingBugs are the planted bugs that runs with Options.Accounting catch.
-var accountingBugs = []fault.Bug{
-	fault.PurgeCountsAsAck, fault.UnroutableCountsAsDelivered, fault.UnsearchedMeansAbsent, fault.EvictedMeansAcknowledged,
-}
+var accountingBugs = []fault.Bug{fault.PurgeCountsAsAck, fault.UnroutableCountsAsDelivered, fault.UnsearchedMeansAbsent}
 
 // OnlyAccounting returns the options with light clients, whose messages are removed for every reason, in place
 // of all others.

@@ -225,7 +225,7 @@ func Plant(b fault.Bug, seeds uint64) (c Caught) {
 	}
 	inScenario := func(s scenario) bool { return catches("scenario "+s.name, func() Result { return s.run(nil) }) }
 	if slices.ContainsFunc(scenarios, func(s scenario) bool {
-		return s.name == cmp.Or(tierBugs[b], clockBugs[b], memberBugs[b], gatewayBugs[b], replicaBugs[b], diskBugs[b], loadBugs[b], mirrorBugs[b], connectBugs[b], legacyBugs[b], lagBugs[b], memoryBugs[b], trashBugs[b], sealBugs[b], mqttBugs[b]) && inScenario(s)
+		return s.name == cmp.Or(tierBugs[b], clockBugs[b], memberBugs[b], gatewayBugs[b], replicaBugs[b], diskBugs[b], loadBugs[b], mirrorBugs[b], connectBugs[b], legacyBugs[b], lagBugs[b], memoryBugs[b], trashBugs[b], sealBugs[b], mqttBugs[b], historyBugs[b]) && inScenario(s)
 	}) {
 		return c
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/ops/inspect"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/record/removal"
@@ -17,6 +18,18 @@ import (
 )
 
 // A search may answer "unknown", but never something that contradicts the clients' history.
+
+// historyBugs names the scenario that is written to catch each planted bug of a full history.
+var historyBugs = map[fault.Bug]string{fault.EvictedMeansAcknowledged: "forgotten-removals"}
+
+// overflowHistories runs the accountant alone, and so fast that its queues remove more than removal.MaxRanges
+// ranges. At the pace of the seeds, no history gets that long.
+func (w *world) overflowHistories() {
+	c := &accountant{w: w, queues: accountedQueues()}
+	w.actors = append(w.actors, c)
+	c.begin()
+	w.expect("the client has asked about a removal that the history has dropped", func() bool { return c.forgotten > 0 })
+}
 
 // askStates asks a random node for the states of a queue's newest messages and of some older ones, and
 // searches its replica.
@@ -58,6 +71,9 @@ func (c *accountant) checkState(q *accountedQueue, o record.Offset, before *acco
 		}
 		return nil
 	case lease.PhaseSettled:
+		if before.cause != nil {
+			c.forgotten++
+		}
 		return nil
 	}
 	switch {

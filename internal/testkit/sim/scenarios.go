@@ -54,6 +54,7 @@ var scenarios = []scenario{
 	{"trash", func(o *Options) { o.Queues, o.Shards, o.KeepLog = 0, 2, 1 }, (*world).useTrash},
 	{"conditional-deletions", func(o *Options) { o.Queues, o.Shards = 0, 2 }, (*world).deleteConditionally},
 	{"trash-on-full-disk", func(o *Options) { o.Queues, o.Safety = 0, 20*time.Second }, (*world).fillDiskWithTrash},
+	{"forgotten-removals", func(o *Options) { o.Queues, o.Pace, o.Safety = 0, 10*time.Millisecond, 30*time.Second }, (*world).overflowHistories},
 	{"redis-transactions", busyTransactions(3), (*world).interruptTransactions},
 	{"single-redis-transactions", busyTransactions(1), (*world).interruptTransactions},
 	{"mqtt-takeover", withDevices, (*world).cutOffDevices},
