@@ -22,12 +22,15 @@ import (
 // lostAddress is where the stored clusters expect node 3.
 const lostAddress = "127.0.0.1:15733"
 
+// Node 1 is asked before it has started, so its addresses are fixed. They lie below the ephemeral ports,
+// one of which a parallel test could take before the node listens.
+const waitingHTTP, waitingKafka = "127.0.0.1:15741", "127.0.0.1:15742"
+
 // replaceLostNode starts two nodes of a cluster below the previous release's level. They must wait
 // for the third, and serve all data once a new node has replaced it.
 func replaceLostNode(t *testing.T, path string) {
 	release := filepath.Dir(path)
 	f := unpacked(t, path, time.Second)
-	httpAddress, kafkaAddress := freeAddress(t), freeAddress(t)
 	servers := make([]*server.Server, 3)
 	var starting sync.WaitGroup
 	t.Cleanup(func() {
@@ -35,16 +38,16 @@ func replaceLostNode(t *testing.T, path string) {
 		stopAll(servers)
 	})
 	starting.Go(func() {
-		servers[0] = f.start(filepath.Join(f.dir, "node1"), func(c *config.Config) { c.HTTP.Listen, c.Kafka.Listen = httpAddress, kafkaAddress })
+		servers[0] = f.start(filepath.Join(f.dir, "node1"), func(c *config.Config) { c.HTTP.Listen, c.Kafka.Listen = waitingHTTP, waitingKafka })
 	})
 	starting.Go(func() { servers[1] = f.start(filepath.Join(f.dir, "node2")) })
 
-	waiting := &node{folder: f, http: httpAddress}
+	waiting := &node{folder: f, http: waitingHTTP}
 	level := uint32(1)
 	if hasLevel2(release) {
 		level = 2
 	}
-	answered := waiting.wantNoService(kafkaAddress, level)
+	answered := waiting.wantNoService(level)
 	var invitation apitypes.Invitation
 	waiting.do("POST /v1/cluster/invitations", object{}, &invitation)
 	if answered.Load() {
@@ -64,20 +67,9 @@ func replaceLostNode(t *testing.T, path string) {
 	}
 }
 
-// freeAddress returns an address for a server that must be asked before it has started.
-func freeAddress(t *testing.T) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().String()
-}
-
 // wantNoService checks that a node with a majority waits for node 3 at the stored level, and says so.
 // The result tells whether a Kafka request, which is sent meanwhile, has been answered.
-func (n *node) wantNoService(kafkaAddress string, level uint32) *atomic.Bool {
+func (n *node) wantNoService(level uint32) *atomic.Bool {
 	n.t.Helper()
 	n.await("connecting to the HTTP port", "<nil>", func() string {
 		nc, err := net.Dial("tcp", n.http)
@@ -95,7 +87,7 @@ func (n *node) wantNoService(kafkaAddress string, level uint32) *atomic.Bool {
 	n.await("the status", want, status)
 
 	var answered atomic.Bool
-	nc := dial(n.t, kafkaAddress).nc
+	nc := dial(n.t, waitingKafka).nc
 	if _, err := nc.Write(kmsg.NewRequestFormatter().AppendRequest(nil, kmsg.NewPtrMetadataRequest(), 0)); err != nil {
 		n.t.Fatal(err)
 	}
