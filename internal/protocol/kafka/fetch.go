@@ -121,6 +121,7 @@ func fetch(c *call) {
 	f.deadline = f.began + wait
 	f.rights = c.server.opts.Broker.Metadata.AccessSnapshot()
 	f.open()
+	f.catchUpWithClient()
 	if f.code != errNone || f.readAuthorized() || !f.mayWait(wait > 0) {
 		c.then(f.answerFn)
 		return

@@ -57,6 +57,24 @@ func (f *fetchCall) readAtFollower(p *fetchPart, left int, first bool) bool {
 	return true
 }
 
+// catchUpWithClient lets a leader apply what is committed before it judges an offset beyond its end.
+// The client may have read that far at a follower, and OFFSET_OUT_OF_RANGE would reset it.
+func (f *fetchCall) catchUpWithClient() {
+	var barriers map[record.ShardID]error
+	for i := range f.parts {
+		p := &f.parts[i]
+		if p.refused != errNone || p.offset <= int64(p.partition.LastReplica().HighWatermark()) {
+			continue
+		}
+		if barriers == nil {
+			barriers = map[record.ShardID]error{}
+		}
+		if f.catchUp(p.partition, barriers) != nil {
+			p.refused = errNotLeaderOrFollower
+		}
+	}
+}
+
 // clientEpoch returns the leader epoch that the client knows. librdkafka before 2.1 sends none, so the
 // epoch at its connection's previous fetch stands in. It thus refreshes its metadata after an election:
 // if it took the wrong node for the leader, it could miss the handover that recalls it from a dead follower.

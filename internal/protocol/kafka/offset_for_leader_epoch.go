@@ -15,6 +15,7 @@ import (
 
 func offsetForLeaderEpoch(c *call, req *kmsg.OffsetForLeaderEpochRequest) {
 	resp := kmsg.NewPtrOffsetForLeaderEpochResponse()
+	barriers := make(map[record.ShardID]error)
 	for i := range req.Topics {
 		asked := &req.Topics[i]
 		topic := kmsg.NewOffsetForLeaderEpochResponseTopic()
@@ -24,6 +25,9 @@ func offsetForLeaderEpoch(c *call, req *kmsg.OffsetForLeaderEpochRequest) {
 			answer.Partition = p.Partition
 			answer.LeaderEpoch, answer.EndOffset = -1, -1
 			part, code := c.find(access.Describe, topic.Topic, p.Partition)
+			if code == errNone && c.catchUp(part, barriers) != nil {
+				code = errNotLeaderOrFollower
+			}
 			if code == errNone {
 				code = c.checkEpoch(part, p.CurrentLeaderEpoch)
 			}

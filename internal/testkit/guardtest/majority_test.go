@@ -40,6 +40,16 @@ func (g *gate) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
+// disk returns an empty file system whose syncs pass the gate.
+func (g *gate) disk() vfs.FS {
+	return errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if op.Kind == errorfs.OpFileSync || op.Kind == errorfs.OpFileSyncData {
+			g.pass()
+		}
+		return nil
+	}))
+}
+
 // relay forwards a listener's connections to an address, through the gate.
 func (g *gate) relay(l net.Listener, to string) {
 	forward := func(from, to net.Conn) {
@@ -64,20 +74,15 @@ func (g *gate) relay(l net.Listener, to string) {
 // trio is a cluster of three nodes, of which the embedded one leads every group.
 type trio struct {
 	*node
-	// network carries all traffic between the nodes, and disks the followers' syncs.
-	network, disks gate
-	names          int
+	// network carries all traffic between the nodes, disks the followers' syncs, and leaderDisk the leader's.
+	network, disks, leaderDisk gate
+	followers                  []*server.Server
+	names                      int
 }
 
 func startTrio(t *testing.T) *trio {
 	c := new(trio)
-	gated := errorfs.InjectorFunc(func(op errorfs.Op) error {
-		if op.Kind == errorfs.OpFileSync || op.Kind == errorfs.OpFileSyncData {
-			c.disks.pass()
-		}
-		return nil
-	})
-	first, at := c.startMember(t, vfs.NewMem(), "")
+	first, at := c.startMember(t, c.leaderDisk.disk(), "")
 	c.node = &node{Server: first, t: t}
 	all := []*server.Server{first}
 	for range 2 {
@@ -85,7 +90,7 @@ func startTrio(t *testing.T) *trio {
 		if err != nil {
 			t.Fatal(err)
 		}
-		s, _ := c.startMember(t, errorfs.Wrap(vfs.NewMem(), gated), token.String())
+		s, _ := c.startMember(t, c.disks.disk(), token.String())
 		all = append(all, s)
 	}
 	t.Cleanup(func() { // together, or the last two would wait for the majority to return
@@ -100,7 +105,8 @@ func startTrio(t *testing.T) *trio {
 		health, _ := status.Health()
 		return health == "ok" && len(status.Nodes) == 3
 	})
-	for _, s := range all[1:] {
+	c.followers = all[1:]
+	for _, s := range c.followers {
 		c.until("a follower is drained", func() bool { return s.Members().DrainNode(t.Context(), s.Broker().NodeID()) == nil })
 	}
 	c.until("the first node leads every shard", c.leadsAll)
