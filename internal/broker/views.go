@@ -18,19 +18,19 @@ func (b *Broker) AwaitViews(ctx context.Context, parts []*shard.Partition, f sha
 	return AwaitValueContext(ctx, func(done func([]shard.View, error)) { b.Views(parts, f, done) })
 }
 
-// RenewBounds makes shard.Partition.LastBounds valid for the partitions, and as current as f says. It
-// does nothing for those of which this node has a replica. Errors are those of AwaitViews.
+// RenewBounds makes shard.Partition.LastBounds valid for the partitions, and as current as f says. Unless f is
+// shard.Fresh, it skips those of which this node has a replica. Errors are those of AwaitViews.
 func (b *Broker) RenewBounds(ctx context.Context, parts []*shard.Partition, f shard.Freshness) error {
-	var remote []*shard.Partition
+	var stale []*shard.Partition
 	for _, p := range parts {
-		if p.Replica() == nil {
-			remote = append(remote, p)
+		if f == shard.Fresh || p.Replica() == nil {
+			stale = append(stale, p)
 		}
 	}
-	if len(remote) == 0 {
+	if len(stale) == 0 {
 		return nil
 	}
-	_, err := b.AwaitViews(ctx, remote, f)
+	_, err := b.AwaitViews(ctx, stale, f)
 	return err
 }
 

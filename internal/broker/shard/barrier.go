@@ -4,6 +4,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/lib/clock"
 	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
@@ -25,6 +26,13 @@ func (n *Node) Replicated(id record.ShardID) bool {
 // For a remote shard, ReadBarrier raises Member.Seen that far.
 func (n *Node) ReadBarrier(id record.ShardID, done func(error)) {
 	n.member(id).readBarrier(n.Clock.Mono(), done)
+}
+
+// awaitBarrier is ReadBarrier for a caller that may block.
+func (n *Node) awaitBarrier(id record.ShardID) error {
+	passed := make(chan error, 1)
+	n.ReadBarrier(id, func(err error) { passed <- err })
+	return clock.Receive(n.Clock, passed)
 }
 
 // barrierTimeout is how long ReadBarrier keeps retrying while the group has a leader.

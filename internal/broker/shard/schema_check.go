@@ -77,9 +77,7 @@ func (p *Partition) CheckSchemas(batch []byte, how SchemaCheck) error {
 		refusal.unconfirmed = true
 		return refusal
 	}
-	passed := make(chan error, 1)
-	n.ReadBarrier(record.MetadataShard, func(err error) { passed <- err })
-	if err := <-passed; err != nil {
+	if err := n.awaitBarrier(record.MetadataShard); err != nil {
 		return err
 	}
 	return n.Schemas.ValidateBatch(t, batch)

@@ -8,6 +8,12 @@ import (
 // DeleteRecordsExactly is DeleteRecords that keeps Replica.RemovedEnd exact, wherever the offset lies. It first reads
 // the log right below the offset, so it may block, and must not be used on a shard's loop.
 func (p *Partition) DeleteRecordsExactly(client Client, before record.Offset, done func(logStart record.Offset, err error)) {
+	if before > (*Log)(p).LastStable() { // other nodes may have applied more
+		if err := p.shard.node.awaitBarrier(p.shard.id); err != nil {
+			done(-1, err)
+			return
+		}
+	}
 	c := &topic.DeleteRecords{Partition: p.id, Before: before}
 	if before > 0 {
 		if log, err := p.Log(); err == nil && before <= log.LastStable() {

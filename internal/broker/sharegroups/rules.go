@@ -67,21 +67,24 @@ func (o *Options) queueSettings(p *shard.Partition, done func(*lease.Settings)) 
 	o.Policies.SettingsFor(p, done)
 }
 
-// firstOffset returns where a group begins in a partition (share.auto.offset.reset). It may
-// read the disk and wait for the bucket.
-func (o *Options) firstOffset(group string, p *shard.Partition) (record.Offset, error) {
+// firstOffset passes done the offset at which a group begins in a partition (share.auto.offset.reset).
+// It may read the disk and wait for the bucket. done runs on any goroutine, and must not block.
+func (o *Options) firstOffset(group string, p *shard.Partition, done func(record.Offset, error)) {
 	reset := o.Definitions.GroupConfig(group).Text("share.auto.offset.reset")
 	if reset == "earliest" {
-		return 0, nil
+		done(0, nil)
+		return
+	}
+	age, ok := dynamic.ResetDuration(reset)
+	if !ok { // followers may have acknowledged records that this leader has yet to apply
+		o.Node.ReadBarrier(p.Shard(), func(err error) { done(p.LastReplica().HighWatermark(), err) })
+		return
 	}
 	end := p.LastReplica().HighWatermark()
-	age, ok := dynamic.ResetDuration(reset)
-	if !ok {
-		return end, nil
-	}
 	found, err := p.LastReplica().OffsetForTime(max(0, o.Node.Clock.Now().UnixMilli()-age), end)
 	if found.Offset < 0 {
-		return end, err
+		done(end, err)
+		return
 	}
-	return found.Offset, nil
+	done(found.Offset, nil)
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/atomicptr"
+	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/state/group"
 	"github.com/polylog-mq/polylog/internal/state/lease"
@@ -91,18 +92,19 @@ func (s *Session) prepare(p *Part, mayOpen bool, done func(error)) {
 // open creates a share if its group has members. Otherwise a late or stray fetch would leave
 // state behind that belongs to no group.
 func (c *component) open(id string, p *shard.Partition, done func(error)) {
-	from, err := c.firstOffset(id, p)
-	if err != nil {
-		done(err)
-		return
-	}
-	c.Groups.ShareGroupActive(id, func(active bool, err error) {
-		if err != nil || !active {
-			done(cmp.Or(err, lease.ErrUnknownShare))
+	c.firstOffset(id, p, func(from record.Offset, err error) {
+		if err != nil {
+			done(err)
 			return
 		}
-		cmd := lease.OpenShare{ShareKey: lease.ShareKey{Group: id, Partition: p.ID()}, From: from}
-		c.shard.Propose(shard.KindShare, cmd.AppendTo(nil), func(_ any, err error) { done(err) })
+		c.Groups.ShareGroupActive(id, func(active bool, err error) {
+			if err != nil || !active {
+				done(cmp.Or(err, lease.ErrUnknownShare))
+				return
+			}
+			cmd := lease.OpenShare{ShareKey: lease.ShareKey{Group: id, Partition: p.ID()}, From: from}
+			c.shard.Propose(shard.KindShare, cmd.AppendTo(nil), func(_ any, err error) { done(err) })
+		})
 	})
 }
 

@@ -121,7 +121,9 @@ func fetch(c *call) {
 	f.deadline = f.began + wait
 	f.rights = c.server.opts.Broker.Metadata.AccessSnapshot()
 	f.open()
-	f.catchUpWithClient()
+	if f.catchUpWithClient() {
+		wait = f.deadline - c.server.opts.Clock.Mono()
+	}
 	if f.code != errNone || f.readAuthorized() || !f.mayWait(wait > 0) {
 		c.then(f.answerFn)
 		return

@@ -59,7 +59,7 @@ func (f *fetchCall) readAtFollower(p *fetchPart, left int, first bool) bool {
 
 // catchUpWithClient lets a leader apply what is committed before it judges an offset beyond its end.
 // The client may have read that far at a follower, and OFFSET_OUT_OF_RANGE would reset it.
-func (f *fetchCall) catchUpWithClient() {
+func (f *fetchCall) catchUpWithClient() (waited bool) {
 	var barriers map[record.ShardID]error
 	for i := range f.parts {
 		p := &f.parts[i]
@@ -73,6 +73,7 @@ func (f *fetchCall) catchUpWithClient() {
 			p.refused = errNotLeaderOrFollower
 		}
 	}
+	return len(barriers) > 0
 }
 
 // clientEpoch returns the leader epoch that the client knows. librdkafka before 2.1 sends none, so the

@@ -70,7 +70,7 @@ func (ch *Channel) consumeStream(queues []*queues.Queue, m *SubscriptionSpec, ta
 	if err := s.parseFilters(m.Arguments, where); err != nil {
 		return err
 	}
-	start, err := streamStart(q, m.Arguments, where, ch.now())
+	start, err := ch.streamStart(q, m.Arguments, where)
 	if err != nil {
 		return err
 	}
@@ -97,8 +97,16 @@ func (ch *Channel) consumeStream(queues []*queues.Queue, m *SubscriptionSpec, ta
 // repeated: records appended after Subscribe do not change its result.
 type startLookup func() (record.Offset, error)
 
-// streamStart parses where a consumer starts to read. now is in ms.
-func streamStart(q *queues.Queue, args field.Table, where string, now int64) (startLookup, error) {
+// streamStart parses where a consumer starts to read.
+func (ch *Channel) streamStart(q *queues.Queue, args field.Table, where string) (startLookup, error) {
+	v, given := args.Get(argOffset)
+	n, isOffset := v.Int()
+	s, isText := v.Str()
+	if !isOffset && string(s) != "first" { // the other starts depend on the end, which may be ahead of this node's
+		if err := ch.admitChange(q.Partition().Shard()); err != nil {
+			return nil, err
+		}
+	}
 	log, err := q.Partition().Log()
 	if err != nil {
 		return nil, err
@@ -106,17 +114,15 @@ func streamStart(q *queues.Queue, args field.Table, where string, now int64) (st
 	end := log.LastStable()
 	at := func(o record.Offset) startLookup { return func() (record.Offset, error) { return o, nil } }
 	since := func(ms int64) startLookup { return func() (record.Offset, error) { return offsetAt(log, ms, end) } }
-	v, ok := args.Get(argOffset)
-	if !ok {
+	if !given {
 		return at(end), nil
 	}
-	if n, ok := v.Int(); ok {
+	if isOffset {
 		return at(record.Offset(max(n, 0))), nil
 	}
 	if sec, ok := v.Timestamp(); ok {
 		return since(int64(min(sec, math.MaxInt64/1000)) * 1000), nil
 	}
-	s, ok := v.Str()
 	switch string(s) {
 	case "first":
 		return at(log.LogStartOffset()), nil
@@ -125,8 +131,8 @@ func streamStart(q *queues.Queue, args field.Table, where string, now int64) (st
 	case "next":
 		return at(end), nil
 	}
-	if age, isAge := route.ParseAge(string(s)); ok && isAge {
-		return since(now - age), nil
+	if age, isAge := route.ParseAge(string(s)); isText && isAge {
+		return since(ch.now() - age), nil
 	}
 	return nil, refusal.New(refusal.PreconditionFailed, "invalid arg '%s' for %s: {invalid_stream_offset_arg,{%s,<<%q>>}}", argOffset, where, field.TypeName(v.Tag), v.Raw)
 }

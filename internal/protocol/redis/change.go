@@ -132,7 +132,7 @@ func (s *session) inspectGroup(st *stream, name []byte, what redisgroups.Selecti
 	return &info.Groups[0], nil
 }
 
-// seek returns the first offset whose entry has at least this id. If no entry does, it first
+// seek returns the first offset whose entry has at least this id. If no visible entry does, it first
 // waits for entries still in flight from this pipeline or from the leader, and searches again.
 func (s *session) seek(st *stream, i id) (record.Offset, error) {
 	return s.seekWith((*shard.Log).FindID, st, i)
@@ -144,8 +144,8 @@ func (s *session) seekWith(find func(*shard.Log, id, record.Offset) (record.Offs
 	if err != nil {
 		return 0, err
 	}
-	end := log.HighWatermark()
-	if o, err := find(log, i, end); err != nil || o < end {
+	stable := log.LastStable() // a transaction that is open here may have ended at other nodes
+	if o, err := find(log, i, log.HighWatermark()); err != nil || o < stable {
 		return o, err
 	}
 	if s.addsInFlight(st) {
