@@ -13,7 +13,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 )
 
-const aboutHealthObjects = "OBJECT is KIND/NAME, as 'polylog health' prints it. A * at the end of the name stands for any text, and needs\nan administrator."
+const aboutHealthObjects = "OBJECT is KIND/NAME, as 'polylog health' prints it. A * at the end of the name stands for any text, and needs\nan administrator. A Redis group also needs --stream."
 
 // ruleCommand completes a command whose last argument is the object of a rule. A first argument before it is the code.
 func (a *App) ruleCommand(cmd *cobra.Command, r *apitypes.HealthRule, remove *bool) *cobra.Command {

@@ -183,14 +183,20 @@ func (o *Operator) PutHealthRule(ctx context.Context, asked *apitypes.HealthRule
 	if err != nil {
 		return apitypes.HealthRule{}, err
 	}
+	if err := NewDefiner(o.broker, shard.ClientOf(ctx)).PutHealthRule(ctx, &r); err != nil {
+		return apitypes.HealthRule{}, err
+	}
 	stored := r.Describe()
-	stored.Warning = o.whyIdle(&r)
-	return stored, NewDefiner(o.broker, shard.ClientOf(ctx)).PutHealthRule(ctx, &r)
+	stored.Warning = o.whyIdle(ctx, &r)
+	return stored, nil
 }
 
 // whyIdle says why a rule has no effect at present, or returns "". A rule may precede its object, so that is no error.
-func (o *Operator) whyIdle(r *health.Rule) string {
+func (o *Operator) whyIdle(ctx context.Context, r *health.Rule) string {
 	x := r.Object
+	if x.Kind == health.Group && x.Stream == "" {
+		return o.missedRedisGroup(ctx, r)
+	}
 	if r.IsPattern() {
 		return ""
 	}
@@ -204,11 +210,15 @@ func (o *Operator) whyIdle(r *health.Rule) string {
 			return fmt.Sprintf("%q is a topic, so the rule needs the kind topic", x.Name)
 		}
 	}
-	if j := o.node.Monitor().Latest(); j != nil && x.Kind == health.Group && x.Stream == "" {
-		for _, f := range o.VisibleFindings(j) {
-			if x.Stream = f.Object.Stream; x.Stream != "" && x == f.Object {
-				return fmt.Sprintf("it does not apply to the Redis group on %q: for that, name the stream too", x.Stream)
-			}
+	return ""
+}
+
+// missedRedisGroup names a Redis group to which a rule would apply if it had a stream, or returns "".
+func (o *Operator) missedRedisGroup(ctx context.Context, r *health.Rule) string {
+	groups, _, _ := o.MeasureGroups(ctx) // the rule is stored, so a failure only costs the warning
+	for i := range groups {
+		if g := &groups[i]; g.Kind == Redis && r.MatchesName(g.Name) {
+			return fmt.Sprintf("it does not apply to the Redis group %q on %q: for that, name the stream too", g.Name, g.Stream)
 		}
 	}
 	return ""

@@ -34,6 +34,12 @@ func (r *Rule) Expired(now time.Time) bool { return r.Temporary() && !now.Before
 // IsPattern reports whether the rule can apply to more than one object.
 func (r *Rule) IsPattern() bool { return strings.HasSuffix(r.Object.Name, "*") }
 
+// MatchesName reports whether a name is the rule's own, or fits its pattern.
+func (r *Rule) MatchesName(name string) bool {
+	prefix, isPattern := strings.CutSuffix(r.Object.Name, "*")
+	return name == prefix || isPattern && strings.HasPrefix(name, prefix)
+}
+
 // limited lists the kinds for which an expectation has an effect.
 var limited = on(Queue, Topic, Group, Exchange, Query, Connector, Mirror)
 
@@ -118,7 +124,7 @@ func (s ruleSet) mute(code Code, o Object) *Rule {
 	}
 	key.object.Name = ""
 	for _, r := range s.patterns[key] {
-		if strings.HasPrefix(o.Name, r.Object.Name[:len(r.Object.Name)-1]) {
+		if r.MatchesName(o.Name) {
 			return r
 		}
 	}

@@ -46,11 +46,16 @@ func TestARuleThatMatchesNothingIsPointedOut(t *testing.T) {
 	t.Parallel()
 	everywhere(t, map[string]func(*node){"kinds and names": func(n *node) {
 		n.cli("queue", "create", "imports")
+		n.redisScript("XGROUP CREATE clicks counters 0 MKSTREAM")
 		for rule, want := range map[string]string{
-			`"kind":"queue","name":"imports"`: "",
-			`"kind":"queue","name":"imp*"`:    "",
-			`"kind":"queue","name":"*ports"`:  "there is no queue",
-			`"kind":"topic","name":"imports"`: "is a queue",
+			`"kind":"group","name":"counters"`:                   "name the stream too",
+			`"kind":"group","name":"count*"`:                     "name the stream too",
+			`"kind":"group","name":"count"`:                      "",
+			`"kind":"group","name":"counters","stream":"clicks"`: "",
+			`"kind":"queue","name":"imports"`:                    "",
+			`"kind":"queue","name":"imp*"`:                       "",
+			`"kind":"queue","name":"*ports"`:                     "there is no queue",
+			`"kind":"topic","name":"imports"`:                    "is a queue",
 		} {
 			got := decoded[apitypes.HealthRule](n, n.api("POST", "/v1/health/rules", "{"+rule+"}")).Warning
 			if (got == "") != (want == "") || !strings.Contains(got, want) {
