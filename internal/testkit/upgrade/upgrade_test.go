@@ -18,9 +18,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/polylog-mq/polylog/internal/lib/clock"
+	"github.com/polylog-mq/polylog/internal/lib/osfs"
 	"github.com/polylog-mq/polylog/internal/server"
 	"github.com/polylog-mq/polylog/internal/server/config"
 	"github.com/polylog-mq/polylog/internal/testkit/testlog"
@@ -97,11 +99,18 @@ func (f *folder) start(dir string, adjust ...func(*config.Config)) *server.Serve
 	}
 	ctx, cancel := context.WithTimeout(f.t.Context(), 2*time.Minute)
 	defer cancel()
-	s, err := server.Start(ctx, server.Options{Config: c, Logger: testlog.New(f.t), Clock: f.clock})
+	s, err := server.Start(ctx, server.Options{Config: c, Logger: testlog.New(f.t), Clock: f.clock, FS: roomyDisk{osfs.New()}})
 	if err != nil {
 		f.t.Error(err)
 	}
 	return s
+}
+
+// roomyDisk hides how full the machine's disk is. A node that is short of space erases its trash.
+type roomyDisk struct{ vfs.FS }
+
+func (roomyDisk) GetDiskUsage(string) (vfs.DiskUsage, error) {
+	return vfs.DiskUsage{TotalBytes: 100 << 30, UsedBytes: 10 << 30, AvailBytes: 90 << 30}, nil
 }
 
 // node is a server of this version running on an earlier release's folder.
