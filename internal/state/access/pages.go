@@ -133,7 +133,7 @@ func (s *State) RestorePage(key, value []byte) error {
 	}
 	r := codec.NewReader(value)
 	version := r.Byte()
-	if version != pageVersion && !(version == verifiersVersion && key[0] == pageUser) {
+	if version != pageVersion && !(version == verifiersVersion && len(key) > 0 && key[0] == pageUser) {
 		r.Fail("a page of version %d", version)
 	}
 	switch name := string(key[min(1, len(key)):]); {
