@@ -29,12 +29,13 @@ func FuzzBatch(f *testing.F) {
 				t.Fatalf("header %v, then %v, %v", h, again, err)
 			}
 			_, _ = Validate(batch, Checks{MaxSize: 1 << 20, Produced: true})
-			last := h.BaseOffset - 1
+			last := Offset(-1) // relative, because an arbitrary base offset can wrap around
 			_ = Records(batch, func(r Record) error {
-				if r.Offset <= last {
-					t.Fatalf("offset %d after %d", r.Offset, last)
+				delta := r.Offset - h.BaseOffset
+				if delta <= last {
+					t.Fatalf("offset delta %d after %d", delta, last)
 				}
-				last = r.Offset
+				last = delta
 				for range r.Headers.All() {
 				}
 				return nil
