@@ -90,11 +90,8 @@ func (c *change) attempt(clientCtx context.Context) (_ *Command, err error) {
 	if err := c.check(); err != nil { // a right may have been withdrawn during a long check
 		return nil, err
 	}
-	if err := c.createTopics(c.client); err != nil {
-		return nil, err
-	}
-	ids, created, err := c.register(ctx, p.Subjects)
-	if c.createdSchemas = append(c.createdSchemas, created...); err != nil {
+	ids, err := c.createObjects(ctx)
+	if err != nil {
 		return nil, err
 	}
 	jobCommand, err := c.jobCommand(ctx, ids)
@@ -224,7 +221,20 @@ func (c *change) check() error {
 	return nil
 }
 
-func (c *change) createTopics(client shard.Client) error {
+// createObjects creates the statement's schemas and topics. The topics come last, because a producer can
+// write to one while undo deletes it.
+func (c *change) createObjects(ctx context.Context) (schemaIDs, error) {
+	if err := c.createTopics(true); err != nil {
+		return schemaIDs{}, err
+	}
+	ids, created, err := c.register(ctx, c.planned.Subjects)
+	if c.createdSchemas = append(c.createdSchemas, created...); err != nil {
+		return ids, err
+	}
+	return ids, c.createTopics(false)
+}
+
+func (c *change) createTopics(validateOnly bool) error {
 	meta := c.engine.broker.Metadata
 	for _, t := range c.planned.CreateTopics {
 		wanted := metadata.NewTopic{
@@ -238,14 +248,16 @@ func (c *change) createTopics(client shard.Client) error {
 			wanted.Config = append(wanted.Config, metadata.Config{Name: name, Value: t.Config[name]})
 		}
 		created, err := broker.AwaitValue(func(done func(*shard.Topic, error)) {
-			meta.CreateTopics(client, []metadata.NewTopic{wanted}, false, func(r []metadata.TopicResult) { done(r[0].Topic, r[0].Err) })
+			meta.CreateTopics(c.client, []metadata.NewTopic{wanted}, validateOnly, func(r []metadata.TopicResult) { done(r[0].Topic, r[0].Err) })
 		})
 		if errors.Is(err, broker.ErrInvalidTopic) {
 			return fmt.Errorf("creating the topic %s: %w; choose another name with WITH (%s='name')", syntax.QuoteString(t.Name), err, t.NamedBy)
 		} else if err != nil {
 			return fmt.Errorf("creating the topic %s: %w", syntax.QuoteString(t.Name), err)
 		}
-		c.createdTopics = append(c.createdTopics, created)
+		if !validateOnly {
+			c.createdTopics = append(c.createdTopics, created)
+		}
 	}
 	return nil
 }

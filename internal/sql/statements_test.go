@@ -90,7 +90,13 @@ func TestFailedStatementLeavesNothing(t *testing.T) {
 	n.refuses("CREATE STREAM out WITH (FORMAT='AVRO', DEAD_LETTER_TOPIC='bad') AS SELECT * FROM orders", Invalid, "incompatible")
 	n.run("ASSERT NOT EXISTS TOPIC OUT; ASSERT NOT EXISTS TOPIC bad; ASSERT NOT EXISTS SCHEMA SUBJECT 'OUT-key'; ASSERT SCHEMA SUBJECT 'OUT-value' ID 1")
 
+	n.refuses("CREATE STREAM other WITH (FORMAT='AVRO', DEAD_LETTER_TOPIC='b a d') AS SELECT * FROM orders", Invalid, "b a d")
+	n.run("ASSERT NOT EXISTS TOPIC OTHER; ASSERT NOT EXISTS SCHEMA SUBJECT 'OTHER-value'")
+
 	n.run("CREATE STREAM good WITH (FORMAT='AVRO') AS SELECT * FROM orders;" + insertOrder("a", 1) + "INSERT INTO good VALUES ('b', 2); FLUSH")
+	if between := n.topic("GOOD").ID - n.topic("orders").ID - 1; between != 0 {
+		t.Errorf("the failed statements have created and deleted %d topics, to which a producer could have written", between)
+	}
 	n.selects("SELECT * FROM 'GOOD' ORDER BY amount", `"a" 1`, `"b" 2`)
 	n.run("DROP STREAM good DELETE TOPIC; ASSERT NOT EXISTS SCHEMA SUBJECT 'GOOD-value'")
 }
