@@ -36,6 +36,13 @@ func (e *overBroker) Queue(tenant, name string) Queue {
 	return nil
 }
 
+func (e *overBroker) Partitions(tenant, name string) int {
+	if t := e.b.Metadata.TopicOf(tenant, name); t != nil {
+		return len(t.Partitions)
+	}
+	return 0
+}
+
 // usable reports whether SQS can use a queue, which may be nil.
 func usable(q *queues.Queue) bool {
 	if q == nil {

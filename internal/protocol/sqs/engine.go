@@ -18,6 +18,8 @@ type Engine interface {
 	Cluster() [16]byte
 	// Queue returns a queue that SQS can use, nil if there is none of this name.
 	Queue(tenant, name string) Queue
+	// Partitions returns how many partitions the object of this name has, 0 if there is none.
+	Partitions(tenant, name string) int
 	// Queues iterates over a tenant's queues, sorted by name.
 	Queues(tenant string) iter.Seq[Queue]
 	// Create creates a queue, and its tenant if needed. If the queue already exists, Create

@@ -41,6 +41,13 @@ func (e *memoryEngine) Queue(tenant, name string) Queue {
 	return nil
 }
 
+func (e *memoryEngine) Partitions(tenant, name string) int {
+	if e.Queue(tenant, name) == nil {
+		return 0
+	}
+	return 1
+}
+
 func (e *memoryEngine) Queues(tenant string) iter.Seq[Queue] {
 	e.mu.Lock()
 	defer e.mu.Unlock()

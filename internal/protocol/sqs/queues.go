@@ -85,7 +85,7 @@ func (r *request) getQueueURL(in *getQueueURLInput) (*queueURLOutput, error) {
 		return nil, err
 	}
 	if r.lookup(r.tenant, in.QueueName) == nil {
-		return nil, errNoQueue
+		return nil, r.noQueue(in.QueueName)
 	}
 	return &queueURLOutput{r.urlOf(in.QueueName)}, nil
 }

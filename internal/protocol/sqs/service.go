@@ -111,9 +111,20 @@ func (r *request) find(queueURL string, need access.Action) error {
 		return err
 	}
 	if r.queue = r.lookup(tenant, name); r.queue == nil {
-		return errNoQueue
+		return r.noQueue(name)
 	}
 	return nil
+}
+
+// noQueue returns the error for a name that lookup has not found. It keeps Amazon's words, which clients match.
+func (r *request) noQueue(name string) error {
+	if r.engine.Partitions(r.tenant, name) <= 1 {
+		return errNoQueue
+	}
+	const reason = " The topic of this name has several partitions, and SQS can use only a topic with one. Let a SQL query copy it into a queue."
+	e := *errNoQueue
+	e.Message, e.InQuery = e.Message+reason, e.InQuery+reason
+	return &e
 }
 
 // byARN returns the queue that an ARN names, nil if there is none.
