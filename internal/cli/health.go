@@ -117,7 +117,10 @@ func showFinding(w io.Writer, f *apitypes.Finding) {
 	for _, e := range f.Evidence {
 		evidence = append(evidence, e.Name+" "+e.Value)
 	}
-	fmt.Fprintf(w, "\n%s\n", display.Escape(strings.TrimSpace(title), ""))
+	fmt.Fprintln(w)
+	if title = strings.TrimSpace(title); title != "" {
+		fmt.Fprintln(w, display.Escape(title, ""))
+	}
 	for _, line := range [][2]string{{"problem", f.Message}, {"cause", f.Cause}, {"evidence", strings.Join(evidence, ", ")}, {"next", f.Remedy}} {
 		if line[1] != "" {
 			fmt.Fprintf(w, "  %-10s%s\n", line[0], display.Escape(line[1], ""))

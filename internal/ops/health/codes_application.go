@@ -183,7 +183,7 @@ var applicationCodes = []Entry{
 	{
 		DeadLettersDropped, on(Queue, Topic, Group), "losses", Warning, loss,
 		"Dead letters have reached no target.",
-		"Create the dead-letter target, or bind a queue to it.",
+		"If the dead-letter target is still missing, create it, or bind a queue to it.",
 	},
 	{
 		OrderBroken, on(Exchange), "losses", Warning, loss,
