@@ -15,9 +15,14 @@ import (
 const mainSite = "cluster"
 
 func (w *world) bucketFlags(site string) []string {
+	// The checkpoints of a soak add 1 MiB to the cache in five minutes. It must be full after the warm-up.
+	cache := "8MiB"
+	if w.options.Soak > 0 {
+		cache = "2MiB"
+	}
 	return []string{
 		"--tier-url", w.bucket.tierURL(site), "--tier-access-key", seaweed.AccessKey, "--tier-secret-key-file", filepath.Join(w.dir, "s3.secret"),
-		"--tier-cache-bytes=8MiB", "--backup-interval=10s", "--backup-retention=10m", "--backup-key-file", filepath.Join(w.dir, "backup.key"),
+		"--tier-cache-bytes", cache, "--backup-interval=10s", "--backup-retention=10m", "--backup-key-file", filepath.Join(w.dir, "backup.key"),
 	}
 }
 
