@@ -198,7 +198,7 @@ func FuzzCompile(f *testing.F) {
 	for _, c := range jsonEvolutions {
 		seeds[JSON] = append(seeds[JSON], doubleQuoted(c.reader))
 	}
-	seeds[Protobuf] = append(seeds[Protobuf], mustCompile(f, Protobuf, protoFiles[0]).Serialized())
+	seeds[Protobuf] = append(seeds[Protobuf], mustCompile(f, Protobuf, protoFiles[0]).Serialized(), undeclaredEverywhere)
 	for i, format := range formats {
 		for j, text := range seeds[format] {
 			f.Add(uint8(i), text, seeds[format][max(j-1, 0)], []byte(`{"a":[1]}`))
@@ -210,9 +210,7 @@ func FuzzCompile(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if again := mustCompile(t, format, c.Serialized()); again.Text() != c.Text() {
-			t.Errorf("printed as %s\nand then as %s", c.Text(), again.Text())
-		}
+		checkSerialized(t, format, c)
 		if again := mustCompile(t, format, c.Normalized()); again.Normalized() != c.Normalized() {
 			t.Errorf("normalized as %s\nand then as %s", c.Normalized(), again.Normalized())
 		}
@@ -222,6 +220,22 @@ func FuzzCompile(f *testing.F) {
 		}
 		checkValue(t, c, value)
 	})
+}
+
+// checkSerialized checks that the serialized form of c compiles to the same text. A Protobuf
+// descriptor omits undeclared options, so a schema with such options must only stay compatible.
+func checkSerialized(t *testing.T, format Format, c *Compiled) {
+	t.Helper()
+	again := mustCompile(t, format, c.Serialized())
+	if format == Protobuf && len(c.Warnings()) > 0 {
+		if differences, err := Compare(again, c, Strict); differences != nil || err != nil || len(again.Warnings()) > 0 {
+			t.Fatalf("printed as %s\nand then as %s: %v, %v", c.Text(), again.Text(), differences, err)
+		}
+		c, again = again, mustCompile(t, format, again.Serialized())
+	}
+	if again.Text() != c.Text() {
+		t.Errorf("printed as %s\nand then as %s", c.Text(), again.Text())
+	}
 }
 
 // FuzzValue checks that arbitrary bytes decode to valid JSON or not at all, and that what
