@@ -160,6 +160,11 @@ func crashes(t *testing.T, up, down broker, kind string, crash map[string]func()
 		send(t, up, exchange, key, i*messages, (i+1)*messages)
 		receive(t, down, key, seen, i*messages+messages/3)
 		crash[victim.name]()
+		if victim == down && down.name == "RabbitMQ" {
+			// A crash can make RabbitMQ forget which of its two exchanges at the upstream is in use.
+			// It then deletes that one and declares it again, and misses what is published meanwhile.
+			running(t, down, strings.TrimSuffix(kind, "s"))
+		}
 	}
 	receive(t, down, key, seen, 3*messages)
 }
