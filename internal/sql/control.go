@@ -144,7 +144,8 @@ func (e *Engine) checkTopics(q *storedQuery) error {
 		}
 		remedy += syntax.FormatName(p.Sink.Relation)
 	}
-	return errorf(Invalid, nil, "the query's %s %s was deleted, and a new one of that name cannot replace it: run %s, then create the query again",
+	return errorf(Invalid, nil, "the query's %s %s was deleted, and a new one of that name cannot replace it: run %s, then create the query again. "+
+		"It starts at the end of its streams, unless you first run SET 'auto.offset.reset'='earliest'",
 		role, syntax.QuoteString(name), remedy)
 }
 

@@ -211,6 +211,7 @@ func TestResumeRefusesDeletedTopics(t *testing.T) {
 	check(t, n.engine.deleteLog(nil, n.topic("C")))
 	n.createTopic("C")
 	n.refuses("RESUME "+id, Invalid, "sink 'C' was deleted")
-	n.refuses("RESUME ALL", Invalid, "DROP STREAM C")
+	n.refuses("RESUME ALL", Invalid, "DROP STREAM C, then create the query again. "+
+		"It starts at the end of its streams, unless you first run SET 'auto.offset.reset'='earliest'")
 	equal(t, answer[Command](n.client, "DROP STREAM c DELETE TOPIC").Message, "Stream C dropped. The topic 'C' was deleted.")
 }
