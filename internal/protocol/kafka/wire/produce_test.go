@@ -195,6 +195,7 @@ func FuzzProduce(f *testing.F) {
 		req.Version = version
 		f.Add(version, req.AppendTo(nil))
 	}
+	f.Add(int16(13), []byte{0, 0, 1, 0, 0, 0, 9, 1, 0x80, 0x80, 0x80, 0x80, 0x80, 0})
 	f.Fuzz(func(t *testing.T, version int16, body []byte) {
 		if version < 3 || version > 13 {
 			return
@@ -205,9 +206,27 @@ func FuzzProduce(f *testing.F) {
 		}
 		want := kmsg.NewPtrProduceRequest()
 		want.Version = version
-		if err := want.ReadFrom(body); err != nil {
+		if err := want.ReadFrom(body); err == nil {
+			compareProduce(t, got, want)
+		} else if !hasPaddedVarint(body) {
 			t.Fatalf("accepted, then %v", err)
 		}
-		compareProduce(t, got, want)
 	})
+}
+
+// hasPaddedVarint reports whether b may hold a 32-bit varint that zeros extend beyond five bytes.
+// kmsg refuses it. The reader takes its value, as released versions do.
+func hasPaddedVarint(b []byte) bool {
+	continued := 0
+	for i, c := range b {
+		switch {
+		case c >= 0x80:
+			continued++
+		case c == 0 && continued >= 5 && b[i-1] <= 0x8f:
+			return true
+		default:
+			continued = 0
+		}
+	}
+	return false
 }

@@ -123,7 +123,7 @@ func FuzzCheck(f *testing.F) {
 			return
 		}
 		req.SetVersion(version)
-		if err := req.ReadFrom(body); err != nil {
+		if err := req.ReadFrom(body); err != nil && !hasPaddedVarint(body) {
 			t.Fatalf("%s v%d: accepted, then %v", kmsg.NameForKey(key), version, err)
 		}
 	})
