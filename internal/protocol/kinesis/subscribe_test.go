@@ -4,7 +4,11 @@ import (
 	"encoding/binary"
 	"io"
 	"net/http/httptest"
+	"sync/atomic"
 	"testing"
+
+	"github.com/polylog-mq/polylog/internal/protocol/aws"
+	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
 // events is the answer to SubscribeToShard. Amazon's SDK checks the framing, in test/aws.
@@ -86,4 +90,32 @@ func TestSubscriptionsEnd(t *testing.T) {
 	e.want("Records")
 	c.want("DeregisterStreamConsumer", `"ConsumerName":"r"`, "{}")
 	e.want("ResourceNotFoundException")
+}
+
+// authorizerFunc is an authorizer that can act while it is asked.
+type authorizerFunc func() error
+
+func (f authorizerFunc) Authorize(access.Principal, access.Action, access.Resource) error { return f() }
+
+// The right is withdrawn, and a record put, right after each of a subscription's first checks.
+func TestSubscriptionSendsNothingPutAfterARevocation(t *testing.T) {
+	for last := range int32(3) {
+		c := newClient(t, 1)
+		c.want("RegisterStreamConsumer", `"ConsumerName":"r"`, active)
+		var checks atomic.Int32
+		by := authorizerFunc(func() error {
+			switch n := checks.Add(1) - 1; {
+			case n > last:
+				return access.ErrDenied
+			case n == last:
+				c.ask("PutRecord", `"Data":"","PartitionKey":"later"`)
+			}
+			return nil
+		})
+		reader := &client{t: t, server: aws.New(aws.Options{Services: []aws.Service{New(Options{Broker: c.broker, Access: by, Clock: c})}})}
+		got, _ := io.ReadAll(reader.subscribe(`{"Type":"TRIM_HORIZON"}`).body)
+		if answer(got).has("later") || !answer(got).has("AccessDenied") {
+			t.Errorf("revoked after check %d: %q", last, got)
+		}
+	}
 }

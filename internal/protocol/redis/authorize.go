@@ -68,8 +68,12 @@ func (s *session) groupDenial(c *command, group []byte) string {
 	return ""
 }
 
-// readDenial is like s.denial, for the keys and the group of the blocking read in progress.
-func (s *session) readDenial(x *reads) string {
+// revocation returns why the blocking read in progress has lost the right to its keys or its group,
+// "" if it has not. A read asks after reading too, so that nothing written after a revocation is sent.
+func (s *session) revocation(x *reads) string {
+	if !s.accessChanged() {
+		return ""
+	}
 	if text := s.denial(s.answering, x.keys); text != "" || x.group == nil {
 		return text
 	}

@@ -109,12 +109,16 @@ func (s *session) readStreams(x *reads, each func(i int, count int64, full int) 
 			found, left = found+1, left-int64(n)
 		}
 	}
-	if found > 0 {
-		if insertArray(&s.Writer, mark, found); s.Three {
-			s.B[mark] = '%'
-		}
+	if found == 0 {
+		return false, nil
 	}
-	return found > 0, nil
+	if text := s.revocation(x); text != "" {
+		s.B = s.B[:mark]
+		s.Error(text)
+	} else if insertArray(&s.Writer, mark, found); s.Three {
+		s.B[mark] = '%'
+	}
+	return true, nil
 }
 
 // parseTimeout reads for how many ms a command may wait.
