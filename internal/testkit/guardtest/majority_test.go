@@ -105,6 +105,12 @@ func startTrio(t *testing.T) *trio {
 		health, _ := status.Health()
 		return health == "ok" && len(status.Nodes) == 3
 	})
+	// A transfer to a preferred leader that began just before its drain would still take place.
+	c.until("the preferred leaders have taken over", func() bool {
+		return !slices.ContainsFunc(first.Members().Status().Shards, func(s membership.ShardStatus) bool {
+			return s.Preferred != 0 && s.Leader != s.Preferred
+		})
+	})
 	c.followers = all[1:]
 	for _, s := range c.followers {
 		c.until("a follower is drained", func() bool { return s.Members().DrainNode(t.Context(), s.Broker().NodeID()) == nil })
@@ -142,13 +148,29 @@ func (c *trio) startMember(t *testing.T, fs vfs.FS, invitation string) (*server.
 	o := config.Default()
 	o.ListenOn(free)
 	o.Data.Dir, o.Data.Shards, o.Cluster.Listen, o.Cluster.Advertise, o.Cluster.Join = "data", 2, at.Listen, at.Advertise, invitation
-	back.Close()
+	reserve(t, back)
 	s, err := server.Start(t.Context(), server.Options{Config: o, Logger: testlog.New(t), FS: fs, Embedded: true})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(s.Stop)
 	return s, at
+}
+
+// reserve closes a listener, but keeps a connection on its port. The port can then be listened on
+// again, while the system gives it to nobody who asks for a free one.
+func reserve(t *testing.T, l net.Listener) {
+	defer l.Close()
+	out, err := net.Dial("tcp", l.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { out.Close() })
+	in, err := l.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { in.Close() })
 }
 
 // pending is a request that is ready to be sent.

@@ -95,7 +95,7 @@ var readers = []*reader{
 	{&mqttProtocol, "session", sessionQueue(1), waitInSession, mqttClosed},
 	{&mqttProtocol, "session, no-ack", sessionQueue(0), waitInSession, mqttClosed},
 	{&stompProtocol, "SUBSCRIBE", []func(string) named{namedQueue, namedTopic, namedStream}, waitInSTOMP("client"), amqpClosed},
-	{&stompProtocol, "SUBSCRIBE, auto", queues, waitInSTOMP("auto"), amqpClosed},
+	{&stompProtocol, "SUBSCRIBE, no-ack", queues, waitInSTOMP("auto"), amqpClosed},
 	{&amqp10Protocol, "attach", []func(string) named{namedQueue, namedTopic, namedStream}, waitOnLink(false), amqp10Closed},
 	{&amqp10Protocol, "attach, presettled", queues, waitOnLink(true), amqp10Closed},
 	{&redisProtocol, "XREAD", logs, waitBlocked("XREAD BLOCK 0 STREAMS %s 0"), noPerm},

@@ -83,7 +83,7 @@ func TestWithdrawnRightsReachWaitingReaders(t *testing.T) {
 				}
 				// A message may be on its way to a no-ack consumer while its channel closes.
 				if q := n.Broker().QueuesOf("", o.own)[0]; i < len(all)-1 && q.Definition() != nil && !q.IsStream() && !strings.HasSuffix(r.name, "no-ack") {
-					n.eventually("the message is ready for other consumers", func() bool { return q.Stats().Ready == 1 })
+					n.eventually("the message is ready again after "+r.name+", "+all[i].name, func() bool { return q.Stats().Ready == 1 })
 				}
 			}
 		}

@@ -108,7 +108,9 @@ func (d *dialogue) openTransactions(n int) (abort followerWrite) {
 
 func (d *dialogue) partitionAt(b *broker.Broker) *shard.Partition {
 	d.until("the node knows the topic", func() bool { return b.Metadata.Topic(d.name) != nil })
-	return b.Metadata.Topic(d.name).Partitions[0]
+	p := b.Metadata.Topic(d.name).Partitions[0]
+	d.until("its shard has created the partition", func() bool { return p.Settings() != nil })
+	return p
 }
 
 func (d *dialogue) wantBehind(write followerWrite, request pending, want string) {
