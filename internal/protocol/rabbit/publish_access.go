@@ -11,6 +11,7 @@ type allowedQueues struct {
 }
 
 // allowsPublish asks whether the client may publish the channel's message, whose properties are parsed.
+// The keys that it checks are those by which the message is routed, so they include CC and BCC.
 func (ch *Channel) allowsPublish() error {
 	c := &ch.content
 	if string(c.Exchange) != c.name {
@@ -32,7 +33,12 @@ func (ch *Channel) allowsPublish() error {
 		c.allowedBy, c.allowedAt = snapshot, version
 		return nil
 	}
-	return ch.allowsKey(access.Produce, c.name, string(c.Key))
+	for _, key := range ch.routingKeys(&ch.props) {
+		if err := ch.allowsKey(access.Produce, c.name, string(key)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // allowsDefaultExchange checks every queue that the message names.
