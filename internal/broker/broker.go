@@ -298,7 +298,11 @@ func (b *Broker) Authorize(who access.Principal, a access.Action, r access.Resou
 	if who.Name == "" {
 		return b.opts.Policy.Authorize(who, a, r)
 	}
-	return b.Metadata.AuthorizeUser(who, a, r)
+	err := b.Metadata.AuthorizeUser(who, a, r)
+	if err == nil && b.opts.Authorized != nil {
+		b.opts.Authorized(who, a)
+	}
+	return err
 }
 
 // Accepting reports whether a connection that has just submitted records should

@@ -51,6 +51,9 @@ type Options struct {
 	Logger *slog.Logger
 	// Policy says what anonymous clients may do. The default trusts loopback.
 	Policy access.Policy
+	// Authorized, if not nil, is called after each action that Authorize allows a user, on the
+	// caller's goroutine. Tests withdraw the right at that moment.
+	Authorized func(access.Principal, access.Action)
 	// Shards is the number of data shards of a fresh cluster. Default
 	// DefaultShards.
 	Shards int

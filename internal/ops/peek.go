@@ -7,6 +7,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/deadletter"
+	"github.com/polylog-mq/polylog/internal/broker/guard"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/ops/inspect"
@@ -54,6 +55,9 @@ func (o *Operator) PeekQueue(ctx context.Context, name string, from record.Offse
 	if err != nil {
 		return nil, err
 	}
+	if err := o.ReadGuard(name).Check(); err != nil {
+		return nil, err
+	}
 	memory.Add(0, 0) // restores the reservation that the scan reduced when it ended
 	inFlight, err := inspect.InFlight(ctx, q, offsets)
 	if err != nil {
@@ -64,6 +68,11 @@ func (o *Operator) PeekQueue(ctx context.Context, name string, from record.Offse
 		list[i].Attempts, list[i].Redelivered, list[i].InFlight = n, n > 0, queues.Covers(inFlight, offsets[i])
 	}
 	return list, err
+}
+
+// ReadGuard returns the guard for the principal's reads of a topic, queue or stream.
+func (o *Operator) ReadGuard(name string) *guard.Guard {
+	return guard.New(o.broker.Metadata, func() error { return o.Authorize(access.Consume, access.Topic, name) })
 }
 
 func describeMessage(rec *record.Record, maxPriority uint8, memory *listen.AnswerMemory) apitypes.Message {

@@ -64,6 +64,8 @@ type Options struct {
 	// InitialLevel is the feature level of a single node that starts on an empty folder. Default: the
 	// highest. A test can choose member.OldestLevel to get a folder as an upgrade finds it.
 	InitialLevel uint32
+	// Authorized is broker.Options.Authorized, for tests.
+	Authorized func(access.Principal, access.Action)
 	// Prepare, if not nil, is called once the broker and SQL work, and before any client is served.
 	// Clients wait meanwhile. Its error ends the start.
 	Prepare func(*Server) error
@@ -338,8 +340,8 @@ func (s *Server) open(ctx context.Context, defaultPorts []*protocol) (*entry, er
 		GroupBytes: broker.DefaultInFlight, MoveRate: int64(c.Cluster.MoveRate),
 	})
 	b, err := broker.Open(broker.Options{
-		Budget: s.Budget(),
-		Node:   node, Nodes: []broker.Node{s.self(node)}, Store: st, Host: s.host, Clock: s.opts.Clock, Logger: s.log,
+		Budget: s.Budget(), Authorized: s.opts.Authorized,
+		Node: node, Nodes: []broker.Node{s.self(node)}, Store: st, Host: s.host, Clock: s.opts.Clock, Logger: s.log,
 		Policy: access.Policy{Insecure: c.Insecure}, Shards: c.Data.Shards, Observer: s.observer(node),
 		Memory: s.memory.now, DefaultPartitions: int32(c.Kafka.DefaultPartitions), AutoCreate: c.Kafka.AutoCreateTopics, Groups: s.groups(),
 		ConsumerTimeout: c.AMQP.ConsumerTimeout, Joins: e.folder.Shards, Gateway: e.folder.Gateway, Sparse: e.folder.Sparse,

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/guard"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/budget"
 	"github.com/polylog-mq/polylog/internal/sql/exec"
@@ -80,8 +81,8 @@ type running struct {
 	end    End
 	err    error
 	closed bool
-	// accessVersion is that of the last successful check of rights.
-	accessVersion uint64
+	// guard runs checkSources after a change of rights, topics or definitions.
+	guard *guard.Guard
 	// interests and changed are from before the work last looked at its inputs.
 	interests []shard.Interest
 	changed   <-chan struct{}
@@ -102,6 +103,8 @@ func (s *Session) start(ctx context.Context, info Query, parts int, topics []str
 	r := &running{caller: s.caller, info: info, topics: topics, status: local.Status{More: true}, woken: make(chan struct{}, 1)}
 	r.info.ID = fmt.Sprintf("%s%d_%d", clientQueryPrefix, e.broker.NodeID(), rand.Uint64N(1e15))
 	r.info.State, r.info.Owner, r.info.Created, r.info.Properties = Running, s.who.Name, e.opts.Clock.Now(), plan.HonouredProperties(s.Properties)
+	r.guard = guard.New(e.broker.Metadata, r.checkSources)
+	r.guard.Begin()
 	if err := r.checkRights(); err != nil {
 		return nil, err
 	}
@@ -130,21 +133,16 @@ func (s *Session) start(ctx context.Context, info Query, parts int, topics []str
 }
 
 func (r *running) checkRights() error {
-	version := r.engine.broker.Metadata.AccessVersion()
 	for _, topic := range r.topics {
 		if err := r.authorize(access.Consume, topic); err != nil {
 			return err
 		}
 	}
-	r.accessVersion = version
 	return nil
 }
 
-// checkSources fails if a source was deleted or a right was withdrawn. It is cheap if nothing has changed.
+// checkSources fails if a source was deleted or a right was withdrawn.
 func (r *running) checkSources() error {
-	if r.engine.broker.Metadata.AccessVersion() == r.accessVersion {
-		return nil
-	}
 	if err := r.checkRights(); err != nil {
 		return err
 	}
@@ -219,7 +217,7 @@ func (r *running) advance() (found bool, err error) {
 	if err := r.turn(); err != nil {
 		return false, err
 	}
-	if err := r.checkSources(); err != nil {
+	if err := r.guard.Check(); err != nil {
 		return false, err
 	}
 	rows, bytes := r.work.buffered()

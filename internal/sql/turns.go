@@ -103,7 +103,7 @@ func (r *running) yield() error {
 	if r.engine.opts.Clock.Mono() < r.turnStart+longTurnTime {
 		return nil
 	}
-	if err := r.checkSources(); err != nil {
+	if err := r.guard.Check(); err != nil {
 		return err
 	}
 	r.buffer.Resize(max(r.buffer.Size(), r.work.heldBytes()))

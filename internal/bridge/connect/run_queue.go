@@ -11,6 +11,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/bridge/connect/data"
 	"github.com/polylog-mq/polylog/internal/bridge/connect/plugin"
+	"github.com/polylog-mq/polylog/internal/broker/guard"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
@@ -60,7 +61,10 @@ func (r *run) runQueue(ctx context.Context, sink plugin.QueueSink) error {
 	if q.letters, err = r.deadLetterTopic(ctx); err != nil {
 		return err
 	}
-	spec := &queues.ConsumerSpec{Session: q.session, Deliver: q.deliver, Cancelled: q.cancel}
+	mayRead := func() error { return q.task.authorize(access.Consume, queue.Name()) }
+	spec := &queues.ConsumerSpec{
+		Session: q.session, Guard: guard.New(q.task.service.broker.Metadata, mayRead), Deliver: q.deliver, Cancelled: q.cancel,
+	}
 	type attached struct {
 		consumer *queues.Consumer
 		err      error
@@ -96,6 +100,9 @@ func (q *queueRun) close() {
 
 // interrupted returns the error for a consumer that the queue has refused or ended.
 func (q *queueRun) interrupted(cause error) error {
+	if errors.Is(cause, access.ErrDenied) {
+		return cause
+	}
 	return plugin.Temporary(fmt.Errorf("consuming the queue %q: %w", q.task.queue.Name(), cause))
 }
 
@@ -134,11 +141,7 @@ func (q *queueRun) Receive(ctx context.Context, limit int, wait time.Duration) (
 	if _, err := q.await(ctx, max(wait, 0), func(*shared) bool { return q.cancelled != nil || room > 0 && len(q.arrived) > 0 }); err != nil {
 		return nil, err
 	}
-	// The steps check this too, but messages do not wait for a step.
 	name := q.task.queue.Name()
-	if err := q.task.authorize(access.Consume, name); err != nil {
-		return nil, err
-	}
 	deliveries, err := q.take(room)
 	if err != nil {
 		return nil, q.interrupted(err)

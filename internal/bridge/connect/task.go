@@ -12,6 +12,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/bridge/connect/plugin"
 	"github.com/polylog-mq/polylog/internal/bridge/job"
+	"github.com/polylog-mq/polylog/internal/broker/guard"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/lib/codec"
 	"github.com/polylog-mq/polylog/internal/record"
@@ -42,6 +43,7 @@ func (k kind) Open(env *job.Env) (job.Task, error) {
 		return nil, err
 	}
 	t := &task{service: k.Service, env: env, job: j, spec: sp, signal: make(chan struct{}, 1), cancel: func() {}}
+	t.guard = guard.New(k.broker.Metadata, t.checkAccess)
 	t.id = plugin.TaskID{Tenant: j.Tenant, Connector: j.Name, Job: uint64(j.ID), Revision: j.Revision, Task: env.Task, Epoch: env.Epoch()}
 	t.id.Cluster, t.id.Recoveries = k.broker.ClusterID(), env.Recoveries()
 	if t.position, err = positionOf(env.Position(), sp); err != nil {
@@ -136,9 +138,9 @@ type task struct {
 	counted [counters]int64
 	// lastCommit is the monotonic time of the latest checkpoint.
 	lastCommit time.Duration
-	// accessChecked is the version of the topics and permissions that was last checked.
-	accessChecked uint64
-	flush         sinkFlush
+	// guard runs checkAccess after a change of topics or permissions.
+	guard *guard.Guard
+	flush sinkFlush
 }
 
 // shared is the part of a task that task.mu guards.
@@ -185,7 +187,7 @@ func (t *task) notify() {
 
 // Step implements job.Task.
 func (t *task) Step(now time.Time, budget job.Budget) (more bool, err error) {
-	if err := t.checkAccess(); err != nil {
+	if err := t.guard.Check(); err != nil {
 		return false, err
 	}
 	t.takeChanges(now)
@@ -216,12 +218,8 @@ func (t *task) Step(now time.Time, budget job.Budget) (more bool, err error) {
 	return more || t.shared.reportChanged, nil
 }
 
-// checkAccess checks the owner's rights and a sink's input if a topic or a permission has changed.
+// checkAccess checks the owner's rights and a sink's input.
 func (t *task) checkAccess() error {
-	version := t.service.broker.Metadata.AccessVersion()
-	if version == t.accessChecked {
-		return nil
-	}
 	if t.spec.Sink && !slices.EqualFunc(t.ownInputs(), t.inputs, t.isOpenAs) {
 		return job.ErrReopen
 	}
@@ -243,7 +241,6 @@ func (t *task) checkAccess() error {
 			return err
 		}
 	}
-	t.accessChecked = version
 	return nil
 }
 

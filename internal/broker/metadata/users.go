@@ -47,8 +47,8 @@ func (x *Metadata) WatchAccess() <-chan struct{} { return x.accessChanged.Watch(
 // readers waiting for a topic to appear or change need only one channel.
 func (x *Metadata) publishAccess(s *access.Snapshot) {
 	if atomicptr.Swap(&x.users, s) != s {
+		x.node.Routes.Change() // first, so that the readers that wake up find a new AccessVersion
 		x.accessChanged.Notify()
-		x.node.Routes.Change()
 	}
 }
 

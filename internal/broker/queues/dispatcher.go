@@ -5,6 +5,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/broker/guard"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/atomicptr"
 	"github.com/polylog-mq/polylog/internal/lib/clock"
@@ -104,6 +105,7 @@ type holder struct {
 // for records.
 type request struct {
 	consumer lease.Consumer
+	guard    *guard.Guard // of a Get
 	done     func(d *Delivery, remaining int64, ok bool, err error)
 
 	receive    *ReceiveSpec // nil: it is a Get

@@ -231,7 +231,7 @@ func (f *forwarder) attach(c *Consumer) {
 	spec := &c.spec
 	body := codec.AppendUvarint(nil, c.queue.part.ID())
 	body = codec.AppendUvarint(body, spec.Session.number)
-	body = codec.AppendBool(codec.AppendBool(body, spec.Exclusive), spec.NoAck)
+	body = codec.AppendBool(codec.AppendBool(body, spec.Exclusive), false) // never no-ack; see guard.go
 	body = codec.AppendVarint(codec.AppendVarint(body, spec.Priority), f.creditOf(c))
 	body = appendLease(body, c.latest)
 	if c.epoch != 0 {
@@ -358,12 +358,8 @@ func (f *forwarder) delivered(number uint64, reading time.Duration, ds []Deliver
 	}
 	// Return late deliveries: a new leader may have given them to another consumer.
 	if c == nil || c.spec.Session.ended.Load() || !f.fresh(reading) {
-		ids := make([]LeaseID, len(ds))
-		for i := range ds {
-			ids[i] = ds[i].Lease
-		}
 		f.sendClock() // the queue may have become strict since the consumer began
-		f.send(reqReturn, number, appendLeases(nil, ids))
+		f.send(reqReturn, number, appendLeases(nil, leasesOf(ds)))
 		c.interruptDrain()
 		return
 	}
@@ -373,9 +369,14 @@ func (f *forwarder) delivered(number uint64, reading time.Duration, ds []Deliver
 	bytes := 0
 	for i := range ds {
 		bytes += len(ds[i].Record.Value)
-		if !c.spec.NoAck {
-			f.hold(c.spec.Session, heldOf(&ds[i], c.queue))
-		}
+		f.hold(c.spec.Session, heldOf(&ds[i], c.queue))
+	}
+	if err := c.spec.Guard.Check(); err != nil {
+		f.dismiss(c, ds, err)
+		return
+	}
+	if c.spec.NoAck {
+		f.settle(c.spec.Session, Accept, leasesOf(ds), nil, nil)
 	}
 	c.latest = ds[0].Lease
 	c.spec.Deliver(ds)

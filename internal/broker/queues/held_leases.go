@@ -114,7 +114,7 @@ func (f *forwarder) revoke(ids []LeaseID) {
 		f.drop(o.session, []LeaseID{o.ID})
 		for _, c := range slices.Clone(f.sessions[o.session]) {
 			if !hasOutcome && c.strict() && c.queue.ID() == o.Partition {
-				f.evict(c)
+				f.evict(c, errLeaseRevoked)
 			}
 		}
 	}
@@ -136,9 +136,9 @@ func (f *forwarder) revokeStrict() {
 }
 
 // evict cancels a consumer, both on this node and at the leader.
-func (f *forwarder) evict(c *Consumer) {
+func (f *forwarder) evict(c *Consumer, reason error) {
 	f.send(reqCancel, 0, codec.AppendUvarint(nil, c.number))
-	c.cancel(func() { f.attached(c, errLeaseRevoked) })
+	c.cancel(func() { f.attached(c, reason) })
 }
 
 // endSession ends a session's consumers and leases at the shard's leader, after its pending

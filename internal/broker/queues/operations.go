@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/polylog-mq/polylog/internal/broker/guard"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/codec"
 	"github.com/polylog-mq/polylog/internal/record"
@@ -96,8 +97,8 @@ func (c *Consumer) Cancel(done func()) {
 			leave()
 			return
 		}
-		// Deliveries already in flight still reach the consumer. They must not be dropped,
-		// because with NoAck they are already settled.
+		// Deliveries already in flight still reach the consumer, so that they do not return
+		// to the queue as redeliveries.
 		f.run(&call{
 			typ: reqCancel, body: codec.AppendUvarint(nil, c.number), local: leave,
 			done: func(*codec.Reader, error) { leave() },
@@ -108,10 +109,11 @@ func (c *Consumer) Cancel(done func()) {
 
 // Get fetches one record. done receives the delivery, the number of ready records that remain,
 // and whether a record was ready at all. The delivery's bytes are valid only until done
-// returns. Errors: those of Consume, and ErrBucket, ErrDamaged or ErrMalformed if the next record cannot be read.
-func (q *Queue) Get(s *Session, noAck bool, done func(d *Delivery, remaining int64, ok bool, err error)) {
+// returns. g may be nil. Errors: its refusal, those of Consume, and ErrBucket, ErrDamaged or
+// ErrMalformed if the next record cannot be read.
+func (q *Queue) Get(s *Session, noAck bool, g *guard.Guard, done func(d *Delivery, remaining int64, ok bool, err error)) {
 	if !q.owner.shard.Shared() {
-		q.get(s, noAck, done)
+		q.get(s, noAck, g, done)
 		return
 	}
 	if !s.join(q.owner, q.part.Shard()) {
@@ -119,11 +121,11 @@ func (q *Queue) Get(s *Session, noAck bool, done func(d *Delivery, remaining int
 		return
 	}
 	q.forward(&call{
-		typ: reqGet, body: codec.AppendBool(codec.AppendUvarint(nil, s.number), noAck), atMostOnce: noAck,
+		typ: reqGet, body: codec.AppendBool(codec.AppendUvarint(nil, s.number), false), // never no-ack; see guard.go
 		local: func() {
-			q.get(s, noAck, func(d *Delivery, remaining int64, ok bool, err error) {
+			q.get(s, noAck, g, func(d *Delivery, remaining int64, ok bool, err error) {
 				if isNotLeader(err) && q.owner.shard.Shared() {
-					q.Get(s, noAck, done)
+					q.Get(s, noAck, g, done)
 					return
 				}
 				done(d, remaining, ok, err)
@@ -135,14 +137,16 @@ func (q *Queue) Get(s *Session, noAck bool, done func(d *Delivery, remaining int
 				return
 			}
 			remaining := r.Varint(0, 1<<62)
-			if ds := readDeliveries(r); r.Err() == nil && len(ds) == 1 {
-				if !noAck {
-					q.owner.forwarder.hold(s, heldOf(&ds[0], q))
-				}
-				done(&ds[0], remaining, true, nil)
+			ds := readDeliveries(r)
+			if r.Err() != nil || len(ds) != 1 {
+				done(nil, 0, false, nil)
 				return
 			}
-			done(nil, 0, false, nil)
+			if err := q.owner.forwarder.admitGot(s, q, &ds[0], noAck, g); err != nil {
+				done(nil, 0, false, err)
+				return
+			}
+			done(&ds[0], remaining, true, nil)
 		},
 	})
 }

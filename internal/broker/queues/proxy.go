@@ -305,7 +305,7 @@ func (p *proxy) serveQueue(q *Queue, typ msgType, number uint64, r *codec.Reader
 	case reqGet:
 		s, noAck := p.session(r.Uvarint(math.MaxUint64)), r.Bool()
 		round := p.round
-		q.get(s, noAck, func(d *Delivery, remaining int64, ok bool, err error) {
+		q.get(s, noAck, nil, func(d *Delivery, remaining int64, ok bool, err error) {
 			if p.round != round { // a new round has superseded the call
 				if ok {
 					ids := []LeaseID{d.Lease}

@@ -60,6 +60,9 @@ func (d *dispatcher) pump() (more bool) {
 			}
 			return false
 		}
+		if d.dismissRefused() {
+			continue
+		}
 		if !d.deliver(w, f) {
 			return false
 		}

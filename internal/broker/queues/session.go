@@ -5,6 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/polylog-mq/polylog/internal/broker/guard"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/atomicptr"
 	"github.com/polylog-mq/polylog/internal/record"
@@ -91,8 +92,8 @@ func (s *Session) join(q *shardQueues, id record.ShardID) bool {
 
 // Delivery is one record delivered to a consumer.
 type Delivery struct {
-	// Lease identifies the delivery for settling. It is meaningless with NoAck, where the
-	// record is already settled.
+	// Lease identifies the delivery for settling. With NoAck the broker settles the
+	// record itself.
 	Lease LeaseID
 	// Record is the record with its offset. Its bytes are valid only until the function that
 	// received the delivery returns.
@@ -114,6 +115,8 @@ type Delivery struct {
 // ConsumerSpec describes a consumer.
 type ConsumerSpec struct {
 	Session *Session
+	// Guard is checked before each record is taken, and may be nil. Its refusal ends the consumer.
+	Guard *guard.Guard
 	// Exclusive makes this the queue's only consumer; a conflict fails with ErrExclusive.
 	Exclusive bool
 	// NoAck settles every record as it is delivered.
@@ -129,7 +132,7 @@ type ConsumerSpec struct {
 	Deliver func([]Delivery)
 	// Cancelled is called once, on the shard's loop, if the consumer ends
 	// otherwise than by Cancel or by the end of its session: ErrUnknownQueue
-	// (deleted), ErrNotLeader. It may be nil.
+	// (deleted), ErrNotLeader, or the refusal of its Guard. It may be nil.
 	Cancelled func(reason error)
 }
 
@@ -257,11 +260,11 @@ func (c *Consumer) Active() bool {
 func (c *Consumer) Queue() *Queue { return c.queue }
 
 // get is Get at the leader.
-func (q *Queue) get(s *Session, noAck bool, done func(d *Delivery, remaining int64, ok bool, err error)) {
+func (q *Queue) get(s *Session, noAck bool, g *guard.Guard, done func(d *Delivery, remaining int64, ok bool, err error)) {
 	q.notePoll()
 	q.owner.withDispatcher(q, s, func(err error) { done(nil, 0, false, err) }, func(d *dispatcher) {
 		h := d.holder(s)
-		d.requests = append(d.requests, &request{consumer: lease.Consumer{Holder: &h.Holder, NoAck: noAck}, done: done})
+		d.requests = append(d.requests, &request{consumer: lease.Consumer{Holder: &h.Holder, NoAck: noAck}, guard: g, done: done})
 		d.workNow()
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/polylog-mq/polylog/internal/broker/guard"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/redisstream"
@@ -21,13 +22,16 @@ type Delivery struct {
 	Most int
 	// Settled means that the entries need no acknowledgement (NOACK).
 	Settled bool
+	// Guard is checked after the entries are read and before the consumer takes them, on the
+	// caller's goroutine. It may be nil.
+	Guard *guard.Guard
 	// Each is called, before Deliver returns, for each entry that the consumer may get, and
 	// must copy it. It returns false if no more are wanted.
 	Each func(id record.EntryID, r *record.Record) bool
 	// Done receives the subset of those entries that the consumer got, possibly empty, once
 	// that is committed. It is called once, on any goroutine, and must not block. After
 	// redisstream.ErrMoved the caller asks again. Other errors: redisstream.ErrUnknown,
-	// redisstream.ErrTooMany, redisstream.ErrName, and errors of reading and proposing.
+	// redisstream.ErrTooMany, redisstream.ErrName, the refusal of Guard, and errors of reading and proposing.
 	Done func(redisstream.Taken, error)
 }
 
@@ -119,13 +123,20 @@ func (g *Group) deliverLocked(client shard.Client, d *Delivery, quickOnly bool) 
 		k.next = *at
 	}
 	cmd := &redisstream.Read{In: g.in, Consumer: d.Consumer, After: k.next.ID, Most: min(d.Most, redisstream.MaxIDs), Settled: d.Settled}
-	before := k.next
+	before, drained := k.next, g.drained.Load()
 	switch err := g.read(cmd, d, quickOnly); {
 	case errors.Is(err, errSlow), errors.Is(err, store.ErrCold):
 		k.next = before
 		return err
 	case err != nil:
 		k.failed.Store(true)
+		d.Done(redisstream.Taken{}, err)
+		return nil
+	}
+	if err := d.Guard.Check(); err != nil {
+		k.next = before
+		g.drained.Store(drained)
+		g.waiters.wakeAll() // this consumer may have been woken in their place
 		d.Done(redisstream.Taken{}, err)
 		return nil
 	}

@@ -17,14 +17,14 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/txn"
 )
 
-// guard is an authorizer that writes down what it is asked.
-type guard struct {
+// recordingAuthorizer writes down what it is asked.
+type recordingAuthorizer struct {
 	deny  bool
 	mu    sync.Mutex
 	asked []permission
 }
 
-func (g *guard) Authorize(_ access.Principal, a access.Action, r access.Resource) error {
+func (g *recordingAuthorizer) Authorize(_ access.Principal, a access.Action, r access.Resource) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.asked = append(g.asked, permission{a, r.Type})
@@ -35,10 +35,10 @@ func (g *guard) Authorize(_ access.Principal, a access.Action, r access.Resource
 }
 
 // stand installs g as the server's authorizer.
-func (g *guard) stand(s *Server) { s.opts.Access = g }
+func (g *recordingAuthorizer) stand(s *Server) { s.opts.Access = g }
 
 // take returns the permissions checked since the last call.
-func (g *guard) take() []permission {
+func (g *recordingAuthorizer) take() []permission {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	out := g.asked
@@ -159,7 +159,7 @@ func examples(t *testing.T, row *api, id [16]byte, fn func(req kmsg.Request)) {
 
 // Each handler checks exactly the permissions that its row in the table lists.
 func TestEveryHandlerAsks(t *testing.T) {
-	g := &guard{}
+	g := &recordingAuthorizer{}
 	r := newRig(t, g.stand)
 	r.commit("g")
 	for i := range apis {
@@ -207,7 +207,7 @@ func (r *rig) drop(names ...string) {
 
 // With an authorizer that denies everything, every operation is refused and nothing changes.
 func TestNothingIsDoneForTheDenied(t *testing.T) {
-	g := &guard{}
+	g := &recordingAuthorizer{}
 	r := newRig(t, g.stand)
 	r.commit("g")
 	id := r.topic("t", 1)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/guard"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/budget"
 	"github.com/polylog-mq/polylog/internal/protocol/kafka/wire"
@@ -42,7 +43,7 @@ type fetchCall struct {
 	records     budget.Reservation
 	lacks       int // size of a first batch for which no memory could be reserved, or 0
 
-	rights *access.Snapshot // the access snapshot that the fetch was last authorized against
+	guard *guard.Guard // see revoke.go
 
 	// Method values, stored once to avoid an allocation per request.
 	answerFn, resumeFn step
@@ -100,6 +101,7 @@ func (s *Server) fetchCall() *fetchCall {
 	}
 	f := &fetchCall{}
 	f.answerFn, f.resumeFn, f.releaseFn = f.answer, f.resume, f.recycle
+	f.guard = guard.New(s.opts.Broker.Metadata, f.refuseRevoked)
 	return f
 }
 
@@ -119,7 +121,7 @@ func fetch(c *call) {
 	wait := time.Duration(max(req.MaxWaitMillis, 0)) * time.Millisecond
 	f.began = c.server.opts.Clock.Mono()
 	f.deadline = f.began + wait
-	f.rights = c.server.opts.Broker.Metadata.AccessSnapshot()
+	f.guard.Begin()
 	f.open()
 	if f.catchUpWithClient() {
 		wait = f.deadline - c.server.opts.Clock.Mono()
@@ -240,10 +242,9 @@ func (f *fetchCall) unknown() int16 {
 	return errUnknownTopicOrPartition
 }
 
-// readAuthorized is read without the partitions whose right has been revoked, which end the wait. It
-// checks after reading, so that nothing written after a revocation is sent.
+// readAuthorized is read without the partitions whose right has been revoked, which end the wait.
 func (f *fetchCall) readAuthorized() (ready bool) {
-	for ready = f.read(); f.refuseRevoked(); ready = true {
+	for ready = f.read(); f.guard.Check() != nil; ready = true {
 		f.read()
 	}
 	return ready
@@ -534,7 +535,7 @@ func (f *fetchCall) recycle() {
 		f.parts[i].partition = nil
 	}
 	pool := &f.server.fetchCalls
-	f.call, f.incremental, f.rights = nil, nil, nil
+	f.call, f.incremental = nil, nil
 	if cap(f.parts) <= maxPooledParts {
 		f.parts = f.parts[:0]
 		pool.Put(f)

@@ -2,41 +2,35 @@ package kafka
 
 import "github.com/polylog-mq/polylog/internal/state/access"
 
-// A fetch is authorized when it arrives, and again after each wait if rights have changed.
+// A fetch is authorized when it arrives. Its guard then calls one of the functions below if the
+// rights change. They mark the partitions that the client may no longer read, since the others are
+// still served, and return access.ErrDenied if they have marked any.
 
-// refuseRevoked marks the partitions that the client may no longer read, and reports whether
-// there are any.
-func (f *fetchCall) refuseRevoked() (some bool) {
-	was := f.rights
-	if f.rights = f.server.opts.Broker.Metadata.AccessSnapshot(); f.rights == was {
-		return false
-	}
+func (f *fetchCall) refuseRevoked() (err error) {
 	for i := range f.parts {
 		p := &f.parts[i]
 		if p.refused != errNone {
 			continue
 		}
-		if _, p.refused = f.topic(p.fetchKey); p.refused != errNone {
-			some = true
+		_, p.refused = f.topic(p.fetchKey)
+		if p.refused != errNone {
+			err = access.ErrDenied
 		}
 	}
-	return some
+	return err
 }
 
-// refuseRevoked is like fetchCall.refuseRevoked, for a ShareFetch that is about to acquire
-// or send records.
-func (s *shareCall) refuseRevoked() (some bool) {
-	was := s.rights
-	if s.rights = s.server.opts.Broker.Metadata.AccessSnapshot(); s.rights == was {
-		return false
-	}
+func (s *shareCall) refuseRevoked() (err error) {
 	member := s.allows(access.Consume, access.Group, s.who.group)
 	for i := range s.named {
 		p := &s.named[i]
+		if !p.fetch || p.refused != errNone {
+			continue
+		}
 		t := s.server.opts.Broker.Metadata.TopicByID(p.topic)
-		if p.fetch && p.part != nil && t != nil && (!member || !s.allows(access.Consume, access.Topic, t.Name)) {
-			p.refused, some = errTopicAuthorizationFailed, true
+		if t != nil && (!member || !s.allows(access.Consume, access.Topic, t.Name)) {
+			p.refused, err = errTopicAuthorizationFailed, access.ErrDenied
 		}
 	}
-	return some
+	return err
 }

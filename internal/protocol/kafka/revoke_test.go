@@ -27,7 +27,7 @@ func (c *observedClock) Mono() time.Duration {
 // A ShareFetch reads the clock between acquiring records and answering. The test revokes the
 // client's rights at that moment.
 func TestShareFetchSendsNothingAfterARevocation(t *testing.T) {
-	rights, observed := new(guard), &observedClock{Clock: clock.System()}
+	rights, observed := new(recordingAuthorizer), &observedClock{Clock: clock.System()}
 	r := &shareRig{rig: newRig(t, rights.stand, func(s *Server) { s.opts.Clock = observed })}
 	r.id = r.topic("t", 1)
 	r.configure("share.auto.offset.reset=earliest", "share.record.lock.duration.ms=600000", "share.session.timeout.ms=600000")

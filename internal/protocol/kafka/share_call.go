@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/broker/guard"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/broker/sharegroups"
 	"github.com/polylog-mq/polylog/internal/lib/budget"
@@ -40,7 +41,7 @@ type shareCall struct {
 	deadline time.Duration      // end of the long poll, on the monotonic clock
 	rounds   int                // number of calls to the broker so far
 
-	rights *access.Snapshot // the access snapshot that the call was last authorized against
+	guard *guard.Guard // see revoke.go
 }
 
 // sharePart is one partition of a shareCall.
@@ -57,14 +58,17 @@ type sharePart struct {
 
 // beginShare returns the state of a call, or the code that refuses it.
 func (c *call) beginShare(group, member *string, epoch int32) (*shareCall, int16) {
-	rights := c.server.opts.Broker.Metadata.AccessSnapshot()
-	switch {
-	case group == nil || member == nil:
+	if group == nil || member == nil {
 		return nil, errInvalidRequest
-	case !c.allows(access.Consume, access.Group, *group):
+	}
+	meta := c.server.opts.Broker.Metadata
+	s := &shareCall{call: c, who: shareMember{*group, *member}, epoch: epoch, config: meta.GroupConfig(*group)}
+	s.guard = guard.New(meta, s.refuseRevoked)
+	s.guard.Begin()
+	if !c.allows(access.Consume, access.Group, *group) {
 		return nil, errGroupAuthorizationFailed
 	}
-	return &shareCall{call: c, who: shareMember{*group, *member}, epoch: epoch, config: c.server.opts.Broker.Metadata.GroupConfig(*group), rights: rights}, errNone
+	return s, errNone
 }
 
 func (p *sharePart) acknowledges() bool { return len(p.acks) > 0 || p.ackErr != nil }
@@ -152,7 +156,7 @@ func (s *shareCall) prepare(*call, *wire.Output) bool {
 
 func (s *shareCall) exchange(*call, *wire.Output) bool {
 	s.rounds++
-	if s.refuseRevoked() { // acquire nothing, and wait no longer
+	if s.guard.Check() != nil { // acquire nothing, and wait no longer
 		s.req.MaxRecords, s.deadline = 0, 0
 	}
 	if s.pipe.stopped() { // acquire nothing: releasing records at close would raise their delivery count

@@ -79,7 +79,7 @@ func (s *shareCall) takeFetch(req *kmsg.ShareFetchRequest) (code int16) {
 // answerFetch writes the response. Only a session's first response includes partitions with
 // nothing to report.
 func (s *shareCall) answerFetch(c *call, out *wire.Output) bool {
-	s.refuseRevoked() // after the read too, so that nothing written after a revocation is sent
+	_ = s.guard.Check() // the refused partitions are marked; their records return when their locks end
 	s.named = slices.DeleteFunc(s.named, func(p sharePart) bool {
 		return s.epoch != initialEpoch && !p.acknowledges() && p.refused == errNone && p.part.Err == nil && len(p.part.Acquired) == 0
 	})

@@ -132,6 +132,9 @@ func (r *request) read(p *page) (progress, error) {
 	if err != nil {
 		return progress{}, err
 	}
+	if err := r.checkGuard(); err != nil {
+		return progress{}, err
+	}
 	if err := r.skipTo(p.cursor, x.From); err != nil {
 		return progress{}, err
 	}

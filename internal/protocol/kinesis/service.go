@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/guard"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/clock"
 	"github.com/polylog-mq/polylog/internal/protocol/aws"
@@ -71,6 +72,7 @@ type request struct {
 	consumer consumerID
 	token    token
 
+	guard  *guard.Guard  // nil before the first read
 	giveUp time.Duration // retry deadline on the monotonic clock; 0 before the first retry
 }
 
@@ -80,6 +82,14 @@ func (r *request) allowed(t access.Type, name string) error {
 		return aws.ErrAccessDenied.Say("%v", err)
 	}
 	return nil
+}
+
+// checkGuard returns the refusal of a reader that has lost its permission since its request arrived.
+func (r *request) checkGuard() error {
+	if r.guard == nil {
+		r.guard = guard.New(r.Broker.Metadata, func() error { return r.allowed(access.Topic, r.stream.Name) })
+	}
+	return r.guard.Check()
 }
 
 // retry waits briefly for a stream change in progress, and refreshes the request's view of the

@@ -167,9 +167,6 @@ func (r *request) sendEvent(s *subscription, w *aws.Writer) (more bool, err erro
 	if end.progress, err = r.read(&page{cursor: s.cursor, w: w, maxCount: maxGetRecords, maxBytes: eventBytes}); err != nil {
 		return false, err
 	}
-	if err := r.refresh(); err != nil { // after the read too, so that nothing written after a revocation is sent
-		return false, err
-	}
 	if end.Children == nil {
 		// Clients resume with either AT_SEQUENCE_NUMBER or AFTER_SEQUENCE_NUMBER. The
 		// continuation number lies between two records, so that both give the same position.

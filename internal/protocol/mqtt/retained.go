@@ -6,6 +6,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/guard"
 	"github.com/polylog-mq/polylog/internal/broker/mqttstore"
 	"github.com/polylog-mq/polylog/internal/protocol/mqtt/wire"
 	"github.com/polylog-mq/polylog/internal/protocol/rabbit"
@@ -28,6 +29,8 @@ type cursor struct {
 	page []mqttstore.Retained // not sent yet
 	next string
 	last bool // no page follows
+	// guard checks the right to the filter. It is nil before the first page is sent.
+	guard *guard.Guard
 }
 
 func (at *cursor) atEnd() bool { return at.last && len(at.page) == 0 }
@@ -35,7 +38,7 @@ func (at *cursor) atEnd() bool { return at.last && len(at.page) == 0 }
 func (c *connection) readPage(at *cursor, s *subscription) error {
 	return broker.Await(func(done func(error)) {
 		c.Broker().MQTT.FindRetained(c.Vhost(), s.filter, at.next, func(page []mqttstore.Retained, next string, err error) {
-			*at = cursor{page, next, next == ""}
+			at.page, at.next, at.last = page, next, next == ""
 			done(err)
 		})
 	})
@@ -125,10 +128,10 @@ func (c *connection) continueRetained() {
 
 // sendPage sends the current or next page, as far as the client's Receive Maximum allows.
 func (c *connection) sendPage(s *subscription) error {
-	if err := c.CheckBinding(c.binding(mqttstore.QueueName(c.clientID, s.qos), s)); err != nil { // it may have been revoked
-		return err
-	}
 	at := &c.cursor
+	if at.guard == nil {
+		at.guard = c.NewGuard(func() error { return c.CheckBinding(c.binding(mqttstore.QueueName(c.clientID, s.qos), s)) })
+	}
 	if len(at.page) == 0 {
 		if err := c.readPage(at, s); err != nil {
 			return err
@@ -142,6 +145,9 @@ func (c *connection) sendPage(s *subscription) error {
 		return rabbit.ErrClosed
 	}
 	defer memory.Release()
+	if err := at.guard.Check(); err != nil {
+		return err
+	}
 	c.Send(func(b []byte) []byte {
 		c.mu.Lock()
 		defer c.mu.Unlock()

@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/guard"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/protocol/rabbit/message"
@@ -17,7 +18,8 @@ type GetEncoder func(b []byte, d *message.Delivery, tag uint64, remaining int64)
 
 // Get takes one message, and reports whether there was one. It is not counted against any prefetch.
 func (ch *Channel) Get(name string, noAck bool, encode GetEncoder) (bool, error) {
-	if err := ch.allows(access.Consume, access.Topic, name); err != nil {
+	g := ch.NewGuard(func() error { return ch.allows(access.Consume, access.Topic, name) })
+	if err := g.Check(); err != nil {
 		return false, err
 	}
 	ch.AwaitPending()
@@ -33,10 +35,10 @@ func (ch *Channel) Get(name string, noAck bool, encode GetEncoder) (bool, error)
 		return false, err
 	}
 	defer memory.Release()
-	got, err := ch.getFrom(queues, noAck, encode)
+	got, err := ch.getFrom(queues, noAck, g, encode)
 	if !got && err == nil {
 		if ch.catchUp(queues); readyIn(queues...) > 0 {
-			got, err = ch.getFrom(queues, noAck, encode)
+			got, err = ch.getFrom(queues, noAck, g, encode)
 		}
 	}
 	if !got && err == nil {
@@ -72,13 +74,13 @@ func (ch *Channel) answerGet(q *queues.Queue, d *queues.Delivery, remaining int6
 
 // getFrom gets a message from one of the partitions. Each call starts its search at the next
 // partition.
-func (ch *Channel) getFrom(targets []*queues.Queue, noAck bool, encode GetEncoder) (got bool, err error) {
+func (ch *Channel) getFrom(targets []*queues.Queue, noAck bool, g *guard.Guard, encode GetEncoder) (got bool, err error) {
 	ch.turn++
 	for i := range targets {
 		q := targets[(ch.turn+i)%len(targets)]
 		others := readyIn(targets...) - readyIn(q)
 		ch.await(func(done func()) {
-			q.Get(ch.leaseSession(), noAck, func(d *queues.Delivery, remaining int64, ok bool, e error) {
+			q.Get(ch.leaseSession(), noAck, g, func(d *queues.Delivery, remaining int64, ok bool, e error) {
 				if err = e; err == nil && ok {
 					got = true
 					ch.answerGet(q, d, remaining+others, noAck, encode)

@@ -105,7 +105,7 @@ func (c *Subscription) Resume() {
 
 // resumeLocked sends held deliveries, and asks for more.
 func (c *Subscription) resumeLocked() {
-	if ch := c.ch; len(ch.held) > 0 && (c.queue == nil || !c.revokedLocked()) {
+	if ch := c.ch; len(ch.held) > 0 && c.guard.Check() == nil {
 		ch.out.append(func(b []byte) []byte {
 			for ; len(ch.held) > 0 && c.link.open(); ch.held = ch.held[1:] {
 				h := &ch.held[0]

@@ -3,13 +3,14 @@ package rabbit
 import (
 	"context"
 
+	"github.com/polylog-mq/polylog/internal/broker/guard"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
 // When a user loses the permission to read a queue, the channels on which the user consumes
 // that queue are failed with refusal.AccessRefused, which requeues their unacknowledged deliveries.
-// CloseOnRevocation does this promptly. The permission is also checked for each batch of
-// deliveries, because a batch may arrive before CloseOnRevocation has run.
+// A subscription's guard notices that before the next delivery, and CloseOnRevocation makes it
+// notice even if no message arrives.
 
 // CloseOnRevocation authorizes all consumers again whenever rights change. It returns when ctx
 // is done.
@@ -35,31 +36,34 @@ func (s *Client) authorizeConsumers() {
 	for ch := range s.channels {
 		ch.mu.Lock()
 		for _, c := range ch.consumers {
-			c.revokedLocked()
+			_ = c.guard.Check() // a refusal closes the channel
 		}
 		ch.mu.Unlock()
 	}
 }
 
-// revokedLocked reports whether the consumer has lost the permission to read its queue, and if
-// so asks the reader to close the channel. While permissions are unchanged it costs one atomic
-// load. Any goroutine may call it.
-func (c *Subscription) revokedLocked() bool {
-	ch := c.ch
-	rights := ch.server.opts.Broker.Metadata.AccessSnapshot()
-	if c.revoked || rights == c.allowedBy {
-		return c.revoked
+// NewGuard returns a guard whose decisions last until this server's rights change.
+func (s *Client) NewGuard(authorize func() error) *guard.Guard {
+	return guard.New(s.server.opts.Broker.Metadata, authorize)
+}
+
+// authorize is the decision of the subscription's guard. The first refusal asks the reader to close
+// the channel. Any goroutine may call it.
+func (c *Subscription) authorize() error {
+	err := c.ch.allows(access.Consume, access.Topic, c.queue.Name())
+	if err != nil && !c.revoked.Swap(true) {
+		c.ch.Post(func() { c.closeRevoked(err) })
 	}
-	err := ch.allows(access.Consume, access.Topic, c.queue.Name())
-	if c.allowedBy, c.revoked = rights, err != nil; c.revoked {
-		ch.Post(func() { ch.closeRevoked(rights, err) })
-	}
-	return c.revoked
+	return err
 }
 
 // closeRevoked closes the channel, or the whole connection of a user who was deleted.
-func (ch *Channel) closeRevoked(rights *access.Snapshot, err error) {
-	if !rights.IsCurrent(ch.principal) {
+func (c *Subscription) closeRevoked(err error) {
+	ch := c.ch
+	if c.noAck { // a closed channel would drop the deliveries that were settled before the revocation
+		ch.cancelParts(c)
+	}
+	if !ch.server.opts.Broker.Metadata.AccessSnapshot().IsCurrent(ch.principal) {
 		ch.ForceClose(userDeleted(ch.principal.Name))
 		return
 	}

@@ -80,7 +80,8 @@ func (ch *Channel) consumeStream(queues []*queues.Queue, m *SubscriptionSpec, ta
 	} else if err != nil {
 		return err
 	}
-	c := &Subscription{ch: ch, tag: []byte(tag), queue: q, prefetch: ch.prefetch, stream: s}
+	c := ch.newConsumer(q, false, tag)
+	c.stream = s
 	c.setOptions(m)
 	s.reader = q.Read(from)
 	s.reader.NoWait = true // the streamer also serves the connection's other consumers

@@ -158,7 +158,7 @@ func (c *Subscription) serve() (more bool) {
 	if c.ended || ch.closed {
 		return true // the next call of serve closes the stream reader
 	}
-	if c.revokedLocked() {
+	if c.guard.Check() != nil {
 		return false // closing the channel schedules the consumer for cleanup
 	}
 	ch.out.append(c.appendStreamed)

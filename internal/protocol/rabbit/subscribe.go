@@ -112,6 +112,7 @@ func (ch *Channel) consume(q *queues.Queue, m *SubscriptionSpec, tag string, pri
 
 func (ch *Channel) newConsumer(q *queues.Queue, noAck bool, tag string) *Subscription {
 	c := &Subscription{ch: ch, tag: []byte(tag), queue: q, noAck: noAck}
+	c.guard = ch.NewGuard(c.authorize)
 	if !noAck {
 		c.prefetch = ch.prefetch
 	}
@@ -134,7 +135,7 @@ func (c *Subscription) setOptions(m *SubscriptionSpec) {
 func (ch *Channel) attachConsumer(c *Subscription, exclusive bool, priority int32, joined func()) error {
 	spec := &queues.ConsumerSpec{
 		Session: ch.leaseSession(), Exclusive: exclusive, NoAck: c.noAck, Priority: priority, Credit: int32(c.credit),
-		Deliver: c.deliver, Cancelled: c.cancelled,
+		Guard: c.guard, Deliver: c.deliver, Cancelled: c.cancelled,
 	}
 	var err error
 	ch.await(func(done func()) {

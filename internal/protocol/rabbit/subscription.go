@@ -6,12 +6,12 @@ import (
 	"sync/atomic"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/guard"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/lib/atomicptr"
 	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
 	"github.com/polylog-mq/polylog/internal/protocol/rabbit/message"
 	"github.com/polylog-mq/polylog/internal/protocol/rabbit/stats"
-	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
 // consumeState is a connection's state for its consumers and their deliveries.
@@ -50,9 +50,9 @@ type Subscription struct {
 	ended     bool
 	draining  bool // c.broker is draining, and must get no credit
 
-	// allowedBy is the snapshot that the consumer was last authorized against; see revokedLocked.
-	allowedBy *access.Snapshot
-	revoked   bool
+	// guard is nil for direct replies, which come from no queue. revoked is set by its first refusal.
+	guard   *guard.Guard
+	revoked atomic.Bool
 
 	convert message.Converter
 	current message.Delivery // the delivery that is being sent
@@ -150,7 +150,7 @@ func (c *Subscription) deliver(ds []queues.Delivery) {
 	ch := c.ch
 	ch.mu.Lock()
 	c.credit -= len(ds)
-	if ch.closed || c.revokedLocked() {
+	if ch.closed {
 		ch.mu.Unlock()
 		return
 	}
@@ -241,6 +241,9 @@ func (c *Subscription) sendLocked(b []byte, d *message.Delivery, tag uint64) []b
 func (c *Subscription) cancelled(reason error) {
 	if errors.Is(reason, broker.ErrConsumerTimeout) {
 		return // timedOut closes the channel instead
+	}
+	if c.revoked.Load() {
+		return // and so does closeRevoked
 	}
 	ch := c.ch
 	ch.mu.Lock()

@@ -68,31 +68,51 @@ func (s *session) groupDenial(c *command, group []byte) string {
 	return ""
 }
 
-// revocation returns why the blocking read in progress has lost the right to its keys or its group,
-// "" if it has not. A read asks after reading too, so that nothing written after a revocation is sent.
-func (s *session) revocation(x *reads) string {
-	if !s.accessChanged() {
-		return ""
-	}
-	if text := s.denial(s.answering, x.keys); text != "" || x.group == nil {
-		return text
-	}
-	return s.groupDenial(s.answering, x.group)
+// guardedCommand is the command whose rights the session's guard checks.
+type guardedCommand struct {
+	command *command // nil between commands
+	args    [][]byte
+	group   []byte // of XREADGROUP, whose position among the arguments varies
 }
 
-// accessChanged reports, once for each change, whether rights or topics have changed since the
-// current command was authorized.
-func (s *session) accessChanged() bool {
-	was := s.authorizedAt
-	s.authorizedAt = s.server.opts.Broker.Metadata.AccessVersion()
-	return s.authorizedAt != was
+// deniedError is a refusal of the session's guard. Its text is the whole error reply.
+type deniedError string
+
+func (e deniedError) Error() string { return string(e) }
+
+func (deniedError) Unwrap() error { return access.ErrDenied }
+
+// authorizeGuarded is the decision of the session's guard.
+func (s *session) authorizeGuarded() error {
+	x := &s.guarded
+	text := s.commandDenial(x.command, x.args)
+	if text == "" && x.group != nil {
+		text = s.groupDenial(x.command, x.group)
+	}
+	if text != "" {
+		return deniedError(text)
+	}
+	return nil
 }
 
 // stillMay authorizes a command again just before it runs, if it was queued in a transaction or
 // this node has since learned of new rights or topics. If the command is refused, it writes the
 // error reply.
 func (s *session) stillMay(c *command, args [][]byte) bool {
-	return !s.accessChanged() && !s.multi.running || !s.refused(s.commandDenial(c, args))
+	s.guarded = guardedCommand{command: c, args: args}
+	if s.multi.running {
+		s.guard.Forget()
+	}
+	return !s.failed(s.guard.Check())
+}
+
+// checkReader returns the refusal of a command that reads entries for its client. Other commands
+// read only to plan their writes.
+func (s *session) checkReader() error {
+	if c := s.guarded.command; c == nil || c.needs != access.Consume {
+		return nil
+	}
+	return s.guard.Check()
 }
 
 // shadowed reports whether a key of the form topic:{number}, which was resolved to a partition,

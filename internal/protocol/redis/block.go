@@ -72,7 +72,7 @@ func (s *session) block(x *reads, try func(w *waiting) bool) {
 	for ; ; w.woken = true {
 		routes := s.server.opts.Broker.WatchRoutes() // subscribe before the attempt
 		rights := s.server.opts.Broker.Metadata.WatchAccess()
-		if s.refused(s.revocation(x)) {
+		if s.failed(s.guard.Check()) {
 			return
 		}
 		w.parts, w.groups, w.missing, w.pause = w.parts[:0], w.groups[:0], false, forever

@@ -63,6 +63,9 @@ var errorCodes = []struct {
 
 // errorText converts a broker error to an error reply.
 func errorText(err error) string {
+	if denied, ok := errors.AsType[deniedError](err); ok {
+		return string(denied)
+	}
 	if errors.Is(err, errDelayed) {
 		return "ERR " + strings.ReplaceAll(err.Error(), "\n", " ")
 	}

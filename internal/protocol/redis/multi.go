@@ -19,7 +19,7 @@ type transaction struct {
 	begun, running bool
 	// started is the monotonic time at which EXEC started its latest command.
 	started time.Duration
-	// authorizedAt is the session's at MULTI.
+	// authorizedAt is the broker's AccessVersion at MULTI.
 	authorizedAt uint64
 	// spoiled is set if a queued command was refused, so that EXEC fails.
 	spoiled bool
@@ -143,7 +143,7 @@ func multi(s *session, _ [][]byte) {
 		s.Error("ERR MULTI calls can not be nested")
 		return
 	}
-	s.multi.begun, s.multi.authorizedAt = true, s.authorizedAt
+	s.multi.begun, s.multi.authorizedAt = true, s.server.opts.Broker.Metadata.AccessVersion()
 	s.ok()
 }
 

@@ -202,9 +202,6 @@ func (s *session) readInPieces(x *reads, positions []readPosition, w *waiting) (
 	if len(plans) == 0 {
 		return false, nil
 	}
-	if s.refused(s.revocation(x)) {
-		return true, nil
-	}
 	defer s.limitViews(views...).Stop()
 	mark := len(s.B)
 	if s.Array(len(plans)); s.Three {

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/broker/guard"
 	"github.com/polylog-mq/polylog/internal/broker/keylocks"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/clock"
@@ -24,8 +25,9 @@ type session struct {
 	about     about
 	principal access.Principal
 	tenant    string // "" is the default
-	// authorizedAt is the broker's AccessVersion when a command was last authorized.
-	authorizedAt uint64
+	// guard checks the rights of the command in s.guarded while it runs.
+	guard   *guard.Guard
+	guarded guardedCommand
 
 	// aborted is closed when the connection is given up.
 	aborted chan struct{}
@@ -131,6 +133,7 @@ const (
 func newSession(s *Server, p peer, who access.Principal) *session {
 	x := &session{server: s, peer: p, principal: who, streams: map[string]*stream{}, wake: make(chan struct{}, 1)}
 	x.aborted = make(chan struct{})
+	x.guard = guard.New(s.opts.Broker.Metadata, x.authorizeGuarded)
 	x.init()
 	x.OnError = x.countError
 	x.about.id, x.about.since = s.ids.Add(1), s.opts.Clock.Now()
@@ -217,6 +220,7 @@ func (s *session) run(c *command, args [][]byte) {
 	s.track(c)
 	s.streak.calls++
 	s.answering = c
+	defer func() { s.guarded = guardedCommand{} }() // its arguments would keep a large buffer alive
 	err := s.refresh(c, args)
 	if err != nil && c.subscribes() && !s.multi.running {
 		if err = s.awaitMajority(err); err != nil {
@@ -260,7 +264,7 @@ func (s *session) refuse(c *command, args [][]byte) string {
 	case !c.has(whileSubscribed) && s.subscribedMode():
 		return "ERR Can't execute '" + c.full + "': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context"
 	}
-	s.authorizedAt = s.server.opts.Broker.Metadata.AccessVersion()
+	s.guard.Begin()
 	return s.commandDenial(c, args)
 }
 

@@ -30,6 +30,9 @@ func (s *session) walk(p *shard.Partition, from, to record.Offset, want int64, f
 
 // walkView is walk for a reply that reads the stream more than once.
 func (s *session) walkView(v *shard.LogView, from, to record.Offset, want int64, fn func(id, *record.Record) bool) error {
+	if err := s.checkReader(); err != nil { // the view has fixed which entries there are
+		return err
+	}
 	defer func() { s.memory.Resize(min(s.memory.Size(), len(s.B))) }()
 	slack, lacks := leastRead, 0 // the variable lacks is the size of a batch or entry that did not fit
 	for from = max(from, v.Start); from < min(to, v.End); {

@@ -10,6 +10,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/protocol/redis/resp"
 	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
 // reads are the options of XREAD and XREADGROUP.
@@ -100,6 +101,8 @@ func (s *session) readStreams(x *reads, each func(i int, count int64, full int) 
 		}
 		s.Bulk(x.keys[i])
 		switch n, err := each(i, min(x.count, left), full); {
+		case found > 0 && errors.Is(err, access.ErrDenied): // the entries of the earlier streams were allowed, and may be settled
+			s.B, left = s.B[:at], 0
 		case err != nil:
 			s.B = s.B[:mark]
 			return true, err
@@ -112,10 +115,8 @@ func (s *session) readStreams(x *reads, each func(i int, count int64, full int) 
 	if found == 0 {
 		return false, nil
 	}
-	if text := s.revocation(x); text != "" {
-		s.B = s.B[:mark]
-		s.Error(text)
-	} else if insertArray(&s.Writer, mark, found); s.Three {
+	insertArray(&s.Writer, mark, found)
+	if s.Three {
 		s.B[mark] = '%'
 	}
 	return true, nil

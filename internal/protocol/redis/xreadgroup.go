@@ -90,6 +90,7 @@ func xreadgroup(s *session, args [][]byte) {
 	if s.refused(s.groupDenial(s.answering, x.group)) {
 		return
 	}
+	s.guarded.group = x.group
 	x.badID = x.parseIDs()
 	s.block(&x.reads, func(w *waiting) bool { return s.tryGroup(x, w) })
 }
@@ -159,6 +160,7 @@ type delivery struct {
 // newDelivery returns a delivery that writes its entries to the session's reply.
 func (s *session) newDelivery() *delivery {
 	d := new(delivery)
+	d.Guard = s.guard
 	d.Each = func(i id, r *record.Record) bool {
 		if d.claims {
 			s.writeRedelivered(i, r, 0, 0)

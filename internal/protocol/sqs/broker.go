@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/guard"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
@@ -285,12 +286,14 @@ func (q *queue) Receive(ctx context.Context, spec *Receive) ([]queues.Delivery, 
 	})
 	var a answer
 	var denied error
+	var g *guard.Guard
+	if spec.Authorize != nil {
+		g = guard.New(q.e.b.Metadata, spec.Authorize)
+	}
 	answered := false
 	for {
 		rights := q.e.b.Metadata.WatchAccess()
-		if spec.Authorize != nil {
-			denied = spec.Authorize()
-		}
+		denied = g.Check()
 		if answered && denied == nil {
 			return a.got, a.err
 		}

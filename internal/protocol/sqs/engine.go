@@ -106,9 +106,8 @@ type Receive struct {
 	// Attempt is the ReceiveRequestAttemptId, or "". A receive that repeats the id within five
 	// minutes gets the same messages.
 	Attempt string
-	// Authorize, if not nil, is called when permissions change during the wait, and when the
-	// wait ends. If it fails, the receive returns that error, and any messages already taken
-	// stay in the queue.
+	// Authorize, if not nil, is the decision of the receive's guard. If it fails, the receive
+	// returns that error, and any messages already taken return to the queue.
 	Authorize func() error
 	// Arrived, if not nil, is called with the bytes of the messages as soon as they are received,
 	// on any goroutine and before Receive returns. It must not block.

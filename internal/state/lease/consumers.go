@@ -185,6 +185,10 @@ func (c *consumers) pick() *Consumer {
 	return nil
 }
 
+// NextConsumer returns the consumer that gets the next record, or nil. Waiting Receives appear as a
+// consumer without a User.
+func (d *Dispatcher) NextConsumer() *Consumer { return d.consumers.pick() }
+
 // served takes one credit of x and moves it to the end of the round-robin.
 func (c *consumers) served(x *Consumer) {
 	if !x.unlimited {

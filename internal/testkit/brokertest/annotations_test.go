@@ -121,7 +121,7 @@ func TestAttemptsWithoutADeliveryLimit(t *testing.T) {
 		var got []string
 		for _, settles := range [][]queues.Outcome{{queues.Release}, {queues.ReleaseCounted}, nil, nil} {
 			s := n.Queues.OpenSession()
-			q.Get(s, false, func(d *queues.Delivery, _ int64, _ bool, _ error) {
+			q.Get(s, false, nil, func(d *queues.Delivery, _ int64, _ bool, _ error) {
 				got = append(got, fmt.Sprintf("%t%d", d.Redelivered, d.Attempts))
 				for _, v := range settles {
 					n.Queues.Settle(s, v, []queues.LeaseID{d.Lease}, nil)

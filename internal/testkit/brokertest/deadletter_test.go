@@ -194,7 +194,7 @@ func TestDeadLetterKeepsTheRecord(t *testing.T) {
 	w := work(t, n, q, nil)
 	w.settle(queues.Reject, 0, 1)
 	got := "nothing"
-	n.Queue("", "dead").Get(w.session, true, func(d *queues.Delivery, _ int64, ok bool, err error) {
+	n.Queue("", "dead").Get(w.session, true, nil, func(d *queues.Delivery, _ int64, ok bool, err error) {
 		if !ok || err != nil {
 			t.Fatal(ok, err)
 		}

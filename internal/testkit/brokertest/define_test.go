@@ -409,7 +409,7 @@ func TestQueueExpires(t *testing.T) {
 	}
 	c.Cancel(nil)
 	n.Advance(9 * time.Second)
-	q.Get(n.Queues.OpenSession(), true, func(*queues.Delivery, int64, bool, error) {})
+	q.Get(n.Queues.OpenSession(), true, nil, func(*queues.Delivery, int64, bool, error) {})
 	n.Advance(9 * time.Second)
 	if n.Queue("/", "q") != q {
 		t.Fatal("it has expired soon after a get")

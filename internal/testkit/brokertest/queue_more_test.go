@@ -54,7 +54,7 @@ func TestQueueWithoutAcknowledgements(t *testing.T) {
 func get(t *testing.T, n *Node, q *queues.Queue, s *queues.Session, noAck bool) string {
 	t.Helper()
 	out := "no answer"
-	q.Get(s, noAck, func(d *queues.Delivery, remaining int64, ok bool, err error) {
+	q.Get(s, noAck, nil, func(d *queues.Delivery, remaining int64, ok bool, err error) {
 		switch {
 		case err != nil:
 			out = err.Error()

@@ -15,6 +15,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/server"
 	"github.com/polylog-mq/polylog/internal/server/config"
+	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/testkit/testlog"
 )
 
@@ -50,6 +51,12 @@ func (n *node) or(usual string) string { return cmp.Or(n.target, usual) }
 
 func start(t *testing.T, adjust ...func(*config.Config)) *node {
 	t.Helper()
+	return startObserved(t, nil, adjust...)
+}
+
+// startObserved is start with a function for server.Options.Authorized.
+func startObserved(t *testing.T, authorized func(access.Principal, access.Action), adjust ...func(*config.Config)) *node {
+	t.Helper()
 	const free = "127.0.0.1:0"
 	c := config.Default()
 	c.ListenOn(free)
@@ -58,7 +65,8 @@ func start(t *testing.T, adjust ...func(*config.Config)) *node {
 	for _, f := range adjust {
 		f(&c)
 	}
-	s, err := server.Start(t.Context(), server.Options{Config: c, Logger: testlog.New(t), FS: vfs.NewMem(), Embedded: true})
+	o := server.Options{Config: c, Logger: testlog.New(t), FS: vfs.NewMem(), Embedded: true, Authorized: authorized}
+	s, err := server.Start(t.Context(), o)
 	if err != nil {
 		t.Fatal(err)
 	}

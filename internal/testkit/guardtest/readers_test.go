@@ -139,6 +139,13 @@ func waitInFetch(version int16) func(*node, net.Conn, string, named) func() stri
 }
 
 func waitInShareFetch(n *node, c net.Conn, user string, o named) func() string {
+	req := n.joinShareGroup(c, user, o)
+	req.MaxWaitMillis = int32(patience.Milliseconds())
+	return n.waitInKafka(c, user, req)
+}
+
+// joinShareGroup opens a share session on an object, and returns the session's next request.
+func (n *node) joinShareGroup(c net.Conn, user string, o named) *kmsg.ShareFetchRequest {
 	req := kmsg.NewPtrShareFetchRequest()
 	req.Version, req.GroupID, req.MemberID, req.MaxRecords, req.MaxBytes = 1, &user, &user, 10, 1<<20
 	req.Topics = []kmsg.ShareFetchRequestTopic{{TopicID: n.Broker().Metadata.Topic(o.kafka).UUID, Partitions: []kmsg.ShareFetchRequestTopicPartition{{}}}}
@@ -149,8 +156,8 @@ func waitInShareFetch(n *node, c net.Conn, user string, o named) func() string {
 			n.t.Fatalf("joining a share group: %q", answer)
 		}
 	}
-	req.ShareSessionEpoch, req.MaxWaitMillis = 1, int32(patience.Milliseconds())
-	return n.waitInKafka(c, user, req)
+	req.ShareSessionEpoch = 1
+	return req
 }
 
 func waitAsConsumer(noAck bool) func(*node, net.Conn, string, named) func() string {

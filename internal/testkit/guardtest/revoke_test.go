@@ -81,8 +81,7 @@ func TestWithdrawnRightsReachWaitingReaders(t *testing.T) {
 				if allowed := i == len(all)-1; leaks(answer) != allowed || r.refused.MatchString(answer) == allowed {
 					t.Errorf("%s on %s, %s: %.400q", r.name, o.in(r.protocol), all[i].name, answer)
 				}
-				// A message may be on its way to a no-ack consumer while its channel closes.
-				if q := n.Broker().QueuesOf("", o.own)[0]; i < len(all)-1 && q.Definition() != nil && !q.IsStream() && !strings.HasSuffix(r.name, "no-ack") {
+				if q := n.Broker().QueuesOf("", o.own)[0]; i < len(all)-1 && q.Definition() != nil && !q.IsStream() {
 					n.eventually("the message is ready again after "+r.name+", "+all[i].name, func() bool { return q.Stats().Ready == 1 })
 				}
 			}

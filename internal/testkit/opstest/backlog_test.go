@@ -26,7 +26,7 @@ func showBacklogOfTopicWorkers(n *node) {
 	first, session := n.Broker().QueuesOf("/", "chores")[0], n.Broker().Queues.OpenSession()
 	defer session.Close(nil)
 	n.must(broker.Await(func(done func(error)) {
-		first.Get(session, false, func(_ *queues.Delivery, _ int64, _ bool, err error) { done(err) })
+		first.Get(session, false, nil, func(_ *queues.Delivery, _ int64, _ bool, err error) { done(err) })
 	}))
 	n.eventually("the API shows the backlog", func() bool {
 		b := backlog()
@@ -88,7 +88,7 @@ func (n *node) takeFirst(topic string) {
 	session := n.Broker().Queues.OpenSession()
 	defer session.Close(nil)
 	n.must(broker.Await(func(done func(error)) {
-		n.Broker().QueuesOf("/", topic)[0].Get(session, true, func(_ *queues.Delivery, _ int64, _ bool, err error) { done(err) })
+		n.Broker().QueuesOf("/", topic)[0].Get(session, true, nil, func(_ *queues.Delivery, _ int64, _ bool, err error) { done(err) })
 	}))
 }
 

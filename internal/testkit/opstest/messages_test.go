@@ -80,7 +80,7 @@ func fifoRules(n *node) {
 func (n *node) get(name string) <-chan string {
 	s, got := n.Broker().Queues.OpenSession(), make(chan string, 1)
 	n.t.Cleanup(func() { s.Close(nil) })
-	n.Broker().Queue("/", name).Get(s, false, func(d *queues.Delivery, _ int64, ok bool, _ error) {
+	n.Broker().Queue("/", name).Get(s, false, nil, func(d *queues.Delivery, _ int64, ok bool, _ error) {
 		if !ok {
 			got <- ""
 			return

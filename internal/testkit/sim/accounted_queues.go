@@ -241,7 +241,7 @@ func receiveTimed(x *queues.Queue, v queues.Outcome, got func(*queues.Delivery) 
 
 func receiveInSession(b *broker.Broker, x *queues.Queue, v queues.Outcome, got func(*queues.Delivery) func(error)) {
 	s := b.Queues.OpenSession()
-	x.Get(s, false, func(d *queues.Delivery, _ int64, ok bool, _ error) {
+	x.Get(s, false, nil, func(d *queues.Delivery, _ int64, ok bool, _ error) {
 		if !ok {
 			s.Close(nil)
 			return

@@ -43,7 +43,7 @@ var layers = []layer{
 		"internal/record", "internal/record/removal", "internal/lib/page", "internal/lib/codec", "internal/lib/deadline", "internal/lib/fault", "internal/lib/tombstone",
 		"internal/lib/immutable", "internal/lib/immutable/btree", "internal/lib/ipaddr", "internal/lib/regex", "internal/lib/kafkaconfig", "internal/lib/filterpolicy",
 	}},
-	{folder: "internal/broker", order: []string{"shard deadletter", "sqsmessage ignored", "*", "sns mqttstore", "."}},
+	{folder: "internal/broker", order: []string{"shard deadletter guard", "sqsmessage ignored", "*", "sns mqttstore", "."}},
 	{folder: "internal/cluster", order: []string{"transport backup", "membership"}},
 	{folder: "internal/security", order: []string{"*"}},
 	{folder: "internal/protocol", order: []string{"listen", "aws rabbit", "*"}},

@@ -164,7 +164,7 @@ func (w *world) kill(q *queues.Queue, n int) {
 	defer session.Close(nil)
 	for range n {
 		lease, err := broker.AwaitValueContext(w.t.Context(), func(done func(queues.LeaseID, error)) {
-			q.Get(session, false, func(d *queues.Delivery, _ int64, ok bool, err error) {
+			q.Get(session, false, nil, func(d *queues.Delivery, _ int64, ok bool, err error) {
 				if !ok {
 					done(queues.LeaseID{}, fmt.Errorf("nothing to get: %w", err))
 					return

@@ -115,6 +115,9 @@ func messages(q *request) (*view, error) {
 	if err := p.choose(q, parts); err != nil {
 		return nil, err
 	}
+	if err := q.ops.ReadGuard(name).Check(); err != nil {
+		return nil, err
+	}
 	return &view{page: "messages", Title: name, Scripts: []string{"messages.js", "search.js"}, Data: p}, nil
 }
 

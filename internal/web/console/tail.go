@@ -32,20 +32,22 @@ func follow(q *request) {
 	for _, x := range b.parts {
 		next[x.Number()] = x.LastBounds().Stable
 	}
+	reader := q.ops.ReadGuard(parts[0].Name())
+	stillReads := func() bool { return q.stillLoggedIn() && reader.Check() == nil }
 	newest := &browsing{parts: b.parts, match: b.match, decoder: b.decoder, back: true, from: next}
-	if rows, err := newest.rows(q.Context()); err != nil || !q.sendRows(e, "newest", rows) {
+	if rows, err := newest.rows(q.Context()); err != nil || reader.Check() != nil || !q.sendRows(e, "newest", rows) {
 		return // the rows include records written since the page was rendered
 	}
 	q.live = true
 	var drawn time.Time
 	for {
 		if time.Since(drawn) >= tick {
-			if drawn = time.Now(); !q.stillReads(parts[0].Name()) || !q.sendPage(e) {
+			if drawn = time.Now(); !stillReads() || !q.sendPage(e) {
 				return
 			}
 		}
 		rows, err := newer(q, b, next)
-		if err != nil || len(rows) > 0 && (!q.stillReads(parts[0].Name()) || !q.sendRows(e, "rows", rows)) {
+		if err != nil || len(rows) > 0 && (!stillReads() || !q.sendRows(e, "rows", rows)) {
 			return
 		}
 		if q.logs().AwaitRecords(q.Context(), b.parts, next, tailPause) != nil {
@@ -55,12 +57,6 @@ func follow(q *request) {
 			return
 		}
 	}
-}
-
-// stillReads reports whether the request's login is still valid, and whether its user may still
-// read the topic.
-func (q *request) stillReads(name string) bool {
-	return q.stillLoggedIn() && q.mayRead(name) == nil
 }
 
 // newer returns the matching records at or after the given cursor, and advances that cursor.
