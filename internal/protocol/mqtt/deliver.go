@@ -48,6 +48,11 @@ func (c *connection) AppendDelivery(b []byte, to *rabbit.Subscription, d *messag
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	from := c.sources[string(to.Tag())]
+	if from == nil {
+		// The broker has cancelled the consumer, so an UNSUBSCRIBE could not drop its held deliveries. Cancelled
+		// closes the connection, which releases them.
+		return b
+	}
 	m, wanted, err := c.packetOf(from, d)
 	if err != nil {
 		c.logRefusal(wire.TypePublish, err)
