@@ -33,7 +33,7 @@ func (b *Broker) sealQueue(client shard.Client, q *queues.Queue, c queues.Delete
 }
 
 // DeleteTopicIfEnd is DeleteKey for a topic with one partition, if that partition's high watermark is end. Otherwise
-// it changes nothing, and deleted is false.
+// it changes nothing, and deleted is false. A client that is a metadata.Deleter chooses the disposal itself.
 //
 // It is safe to repeat with the same view t: deleted is also true if the topic has been deleted since that view was
 // taken, and a topic that has been restored from the trash since then stays. After ErrUnavailable or ErrUnknownFate
@@ -64,7 +64,11 @@ func (b *Broker) DeleteTopicIfEnd(client shard.Client, t *shard.Topic, end recor
 			done(false, err)
 		}
 	}
-	b.metadataHooks.PlanDeletion(keyDeleter(client, t, metadata.TrashIfOld), t, func(deletion topic.DeleteSealed, err error) {
+	deleter := client
+	if _, chosen := client.(metadata.Deleter); !chosen {
+		deleter = keyDeleter(client, t, metadata.TrashIfOld)
+	}
+	b.metadataHooks.PlanDeletion(deleter, t, func(deletion topic.DeleteSealed, err error) {
 		if err != nil {
 			sealed(nil, err)
 			return

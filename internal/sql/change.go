@@ -221,8 +221,8 @@ func (c *change) check() error {
 	return nil
 }
 
-// createObjects creates the statement's schemas and topics. The topics come last, because a producer can
-// write to one while undo deletes it.
+// createObjects creates the statement's schemas and topics. The topics come last, because undo
+// cannot delete all of them.
 func (c *change) createObjects(ctx context.Context) (schemaIDs, error) {
 	if err := c.createTopics(true); err != nil {
 		return schemaIDs{}, err
@@ -418,14 +418,28 @@ func (c *change) undo(ctx context.Context) {
 		}
 	}
 	for _, t := range c.createdTopics {
-		if err == nil {
-			err = c.engine.broker.RenewBounds(ctx, t.Partitions, shard.Fresh)
-		}
-		if err == nil && !now.usesTopic(t.Name) && describeTopic(t).Records == 0 {
-			err = c.engine.deleteLog(shard.NoClient, t)
+		if err == nil && !now.usesTopic(t.Name) {
+			err = c.engine.deleteIfUnwritten(t)
 		}
 	}
 	if err != nil {
 		c.engine.opts.Logger.Warn("cannot delete the topics and schemas that a failed SQL statement created", "error", err)
 	}
+}
+
+// deleteIfUnwritten permanently deletes a topic that has never had a record. A topic with several partitions stays,
+// because a conditional deletion seals only one (ADR 91), and another could accept a record meanwhile.
+func (e *Engine) deleteIfUnwritten(created *shard.Topic) error {
+	t := e.broker.Metadata.TopicOf(created.Tenant, created.Name)
+	if t == nil || t.UUID != created.UUID {
+		return nil
+	}
+	if len(t.Partitions) > 1 {
+		e.opts.Logger.Info("keeping a topic that a failed SQL statement created, because it has several partitions", "topic", t.Name)
+		return nil
+	}
+	_, err := broker.AwaitValue(func(done func(bool, error)) {
+		e.broker.DeleteTopicIfEnd(metadata.Deleter{Disposal: metadata.Permanent}, t, 0, done)
+	})
+	return err
 }
