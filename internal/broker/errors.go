@@ -44,7 +44,7 @@ var (
 	// ErrMemoryLow: as ErrDiskFull, until the process uses less of the
 	// machine's memory. Kafka: REQUEST_TIMED_OUT, as for ErrBusy.
 	ErrMemoryLow = shard.ErrMemoryLow
-	// ErrItemsFull: Redis values and DynamoDB items together have reached their limit; writes
+	// ErrItemsFull: Redis values, DynamoDB items and MQTT state have reached their limit; writes
 	// that delete or shrink one still work.
 	ErrItemsFull = items.ErrFull
 	// ErrReplyTooLarge: a gateway cannot fetch so much of a shard's state at once.

@@ -16,7 +16,7 @@ import (
 // it.
 
 // ErrFull refuses a write that would take the items of a node over their limit.
-var ErrFull = errors.New("the memory for Redis values and DynamoDB items is used up")
+var ErrFull = errors.New("the memory for Redis values, DynamoDB items and MQTT state is used up")
 
 // ItemMemory returns the bytes that the items of this node's replicas take, with item.Overhead for each, and their
 // limit, 0 if there is none.

@@ -29,7 +29,7 @@ type Claim struct {
 // authorize checks the claim's rights on the session's queues. An owner decides when they expire, so resuming
 // needs Delete too. Another user's session is protected by its queue's name even if it has no queue.
 func (c *Claim) authorize(f *found) (err error) {
-	if f.version != 0 && f.who.Name != c.Who.Name {
+	if f.ofAnotherUser(c.Who) {
 		err = c.Authorize(access.Delete, QueueName(c.ClientID, 1))
 	}
 	for _, t := range f.queues.obsolete {
@@ -59,7 +59,14 @@ func (x *Store) Connect(client shard.Client, c *Claim, done func(*Session, error
 	}
 	t := x.newTakeover(client, sessionKey(c.Tenant, c.ClientID), func(err error) { done(nil, err) })
 	t.discard = c.CleanStart
-	t.check = c.authorize
+	t.check = func(f *found) error {
+		if !f.ofAnotherUser(c.Who) || !x.isEmpty(t.key, f) {
+			return c.authorize(f)
+		}
+		// Any user may replace an empty session. It is not resumed, since the client would then not subscribe.
+		f.expiry = 0
+		return nil
+	}
 	t.proceed = func(s *Session) {
 		s.connect(client, next, func(err error) {
 			switch {
@@ -85,6 +92,10 @@ func (s *Session) connect(client shard.Client, next entry, done func(error)) {
 		s.State = former.state
 	}
 	next.owner, next.since, next.state = s.id, x.now(), s.State
+	var withheld *Will
+	if x.willRefusal(s.key, &next) != nil {
+		withheld, next.will = next.will, nil
+	}
 	put := x.items.PutItem
 	switch size := len(next.encode()); {
 	case size > MaxBytes:
@@ -94,8 +105,11 @@ func (s *Session) connect(client shard.Client, next entry, done func(error)) {
 		put = x.items.ForceItem // no further item outlasts the connection, and consumers are what ends an alarm
 	}
 	register := then(done, func() {
-		s.entry, s.epoch, s.queues = next, s.version, sessionQueues{}
+		s.entry, s.withheld, s.epoch, s.queues = next, withheld, s.version, sessionQueues{}
 		x.mu.Lock()
+		if withheld != nil {
+			x.withholding[s] = nil
+		}
 		if other := x.connected[s.key]; other == nil || other.id.Number < s.id.Number {
 			x.connected[s.key] = s
 		}

@@ -14,6 +14,10 @@
 // the item and does the cleaning itself. The leader of the item's shard does the same for delayed wills, and for
 // owners whose node has restarted or is considered dead.
 //
+// Nothing outlasts a connection for a user who cannot use it (see Rights). A will that its user may not publish stays in
+// the connection's memory, and a release drops it. A release also deletes a session without queues whose user has no
+// rights. When rights change, the leader releases the disconnected sessions again that this affects.
+//
 // The item's version at Connect is the epoch of the session's exclusive consumers, with which they displace those of
 // a former owner (package queues).
 //

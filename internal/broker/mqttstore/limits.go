@@ -31,4 +31,6 @@ const (
 	// so that connecting clients do not queue behind the sweep.
 	maxWills  = 256
 	batchSize = 128
+	// reviewBatch is how many sessions of a shard have their rights checked in one sweep.
+	reviewBatch = 256
 )

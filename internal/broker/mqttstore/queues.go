@@ -76,6 +76,8 @@ func (x *Store) queuesOf(k item.Key, sessionEnds bool) (q sessionQueues) {
 	return q
 }
 
+func (x *Store) hasQueues(k item.Key) bool { return len(x.queuesOf(k, true).obsolete) > 0 }
+
 // followsQueues reports whether a session lasts until its queues expire, which a restart or a change of leader
 // postpones. A client that resumes those queues does not subscribe again, so it needs the session's state too.
 func (x *Store) followsQueues(k item.Key, e *entry) bool {

@@ -2,6 +2,7 @@ package mqttstore
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"sync"
 	"time"
@@ -30,6 +31,8 @@ type Session struct {
 	entry   entry
 	version uint64
 	queues  sessionQueues
+	// withheld is the connection's will while that is not stored, because its user may not publish it.
+	withheld *Will
 	// mayOwn is set once a write has, or may have, been applied.
 	mayOwn bool
 	// displaced is the former owner, if it has not released the session.
@@ -76,6 +79,7 @@ func (s *Session) End(expiry time.Duration, publishWill bool, done func()) {
 	if s.onEvict, s.ended = nil, true; x.connected[s.key] == s {
 		delete(x.connected, s.key)
 	}
+	delete(x.withholding, s)
 	x.mu.Unlock()
 	timeout := x.node.Clock.AfterFunc(endTimeout, answer)
 	s.writes.run(func(done func(error)) {
@@ -84,7 +88,9 @@ func (s *Session) End(expiry time.Duration, publishWill bool, done func()) {
 		if expiry == e.expiry {
 			s.queues.kept = nil // they have this expiry
 		}
-		if e.connected, e.since, e.expiry = false, x.now(), expiry; !publishWill {
+		e.connected, e.since, e.expiry = false, x.now(), expiry
+		e.will = cmp.Or(e.will, s.withheld)
+		if !publishWill {
 			e.will = nil
 		}
 		s.release(firstRetry, done)
@@ -142,11 +148,15 @@ func (s *Session) hold(client shard.Client, done func(error)) {
 	s.write(client, s.entry, s.store.items.ForceItem, done)
 }
 
-// clean publishes a will that is due and deletes the obsolete queues, as the session's owner.
+// clean drops a will that its user may not publish, publishes one that is due, and deletes the obsolete queues, as the
+// session's owner.
 func (s *Session) clean(client shard.Client, done func(error)) {
 	x := s.store
 	deleteQueues := then(done, func() { x.deleteQueues(client, s.queues.obsolete, done) })
-	switch {
+	switch refusal := x.willRefusal(s.key, &s.entry); {
+	case refusal != nil:
+		cleanTheRest := then(done, func() { s.clean(client, done) })
+		x.wills.slots.run(func(done func(error)) { s.handOverWill(refusal, done) }, cleanTheRest)
 	case s.entry.willDue(x.now()):
 		x.wills.slots.run(func(done func(error)) { s.publishWill(client, done) }, deleteQueues)
 	case len(s.queues.obsolete) > 0:
@@ -179,6 +189,9 @@ func (s *Session) tryRelease(done func(error)) {
 	disown := then(done, func() {
 		e := s.entry
 		e.owner = route.Owner{}
+		if x.isUnusable(s.key, &e) {
+			e.expiry = 0
+		}
 		s.write(shard.NoClient, e, x.items.ForceItem, done)
 	})
 	s.clean(shard.NoClient, then(done, func() {

@@ -12,6 +12,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/atomicptr"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
+	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/item"
 	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/route"
@@ -40,6 +41,7 @@ type Store struct {
 	definitions metadata.Hooks
 	items       *items.Items
 	links       atomicptr.Pointer[shard.Links]
+	rights      atomicptr.Pointer[Rights]
 	wills       wills
 	sweep       sweep
 	// unverified is set while this node may have missed an eviction, and skipped if only a connection with
@@ -51,6 +53,8 @@ type Store struct {
 	owners     map[uint64]*Session // this node's, by number
 	connected  map[item.Key]*Session
 	evictions  map[uint64]*eviction // unanswered, by number
+	// withholding has the connections with a Session.withheld, and the rights with which that will was last checked.
+	withholding map[*Session]*access.Snapshot
 	// retaining has an entry for each topic with a write in flight: the next write, or nil.
 	retaining map[item.Key]*retainedWrite
 }
@@ -63,7 +67,7 @@ func New(n *shard.Node, meta *metadata.Metadata, definitions metadata.Hooks, all
 	x := &Store{
 		node: n, meta: meta, definitions: definitions, items: all,
 		owners: map[uint64]*Session{}, connected: map[item.Key]*Session{}, evictions: map[uint64]*eviction{},
-		retaining: map[item.Key]*retainedWrite{},
+		withholding: map[*Session]*access.Snapshot{}, retaining: map[item.Key]*retainedWrite{},
 	}
 	x.wills.slots.limit = maxWills
 	x.sweep.led = map[record.ShardID]*ledShard{}

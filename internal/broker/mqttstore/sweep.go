@@ -15,7 +15,8 @@ import (
 )
 
 // sweep finds the delayed wills and the orphaned or expired sessions in the shards that this node leads. It reads all
-// sessions of a shard only when it begins to lead, or when a node's incarnation has changed. Otherwise it follows the writes.
+// sessions of a shard when it begins to lead, or when a node's incarnation has changed. Otherwise it follows the writes.
+// Each shard's review adds the sessions whose users lack rights.
 type sweep struct {
 	running atomic.Bool // sessions are being cleaned
 
@@ -28,6 +29,7 @@ type ledShard struct {
 	term record.Term
 	// waiting holds the sessions that are orphaned, or wait for their will's delay or their queues' expiry.
 	waiting map[item.Key]*entry
+	review
 }
 
 // errNotDue ends the sweep's takeover of a session that has changed meanwhile.
@@ -43,10 +45,18 @@ func (w *sweep) written(id record.ShardID, k item.Key, i *item.Item) {
 }
 
 func (l *ledShard) note(k item.Key, i *item.Item, live incarnations) {
-	if e, err := decodeEntry(i); err == nil && (live.ended(e.owner) || !e.owned() && i != nil && i.Ends == 0) {
+	e, err := decodeEntry(i)
+	released := err == nil && i != nil && !e.owned()
+	if err == nil && live.ended(e.owner) || released && i.Ends == 0 {
 		l.waiting[k] = &e
 	} else {
 		delete(l.waiting, k)
+	}
+	delete(l.refused, k)
+	if released {
+		l.pending[k] = i
+	} else {
+		delete(l.pending, k)
 	}
 }
 
@@ -66,6 +76,8 @@ func (w *sweep) waitingWills() (n int) {
 func (x *Store) scheduleSweep() {
 	x.node.Clock.AfterFunc(sweepInterval, func() {
 		if !x.node.Closed() {
+			x.storePermittedWills()
+			x.reviewSessions()
 			x.definitions.Post(x.runSweep)
 		}
 	})
@@ -99,7 +111,7 @@ func (x *Store) followLeadership(live incarnations) {
 		if s := x.node.Shard(id); !s.Leads() {
 			delete(w.led, id)
 		} else if l := w.led[id]; l == nil || l.term != s.Term() {
-			l = &ledShard{term: s.Term(), waiting: map[item.Key]*entry{}}
+			l = &ledShard{term: s.Term(), waiting: map[item.Key]*entry{}, review: newReview(x.meta.AccessVersion())}
 			for k, i := range x.items.LocalItems(id, sessionTable) {
 				l.note(k, i, live)
 			}
@@ -118,10 +130,11 @@ func (x *Store) dueSessions() (keys []item.Key) {
 				keys = append(keys, k)
 			}
 		}
+		keys = slices.AppendSeq(keys, maps.Keys(l.refused))
 	}
 	w.mu.Unlock()
 	slices.SortFunc(keys, func(a, b item.Key) int { return cmp.Or(cmp.Compare(a.Tenant, b.Tenant), cmp.Compare(a.Name, b.Name)) })
-	return keys
+	return slices.Compact(keys)
 }
 
 // isDue reports whether a session without an owner needs cleaning.
@@ -132,9 +145,11 @@ func (x *Store) isDue(k item.Key, e *entry, now int64) bool {
 func (x *Store) sweepSession(k item.Key, done func(error)) {
 	t := x.newTakeover(shard.NoClient, k, done)
 	t.check = func(f *found) error {
-		if f.orphaned || f.version != 0 && !f.owned() && x.isDue(k, &f.entry, x.now()) {
+		released := f.version != 0 && !f.owned()
+		if f.orphaned || released && (x.isDue(k, &f.entry, x.now()) || x.lacksRights(k, &f.entry)) {
 			return nil
 		}
+		x.sweep.dismiss(x.items.ItemShard(k, true), k)
 		return errNotDue
 	}
 	t.proceed = func(s *Session) { s.release(firstRetry, done) }

@@ -10,6 +10,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
+	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/item"
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
@@ -38,6 +39,10 @@ type found struct {
 	queues  sessionQueues
 	// orphaned means that the owner's incarnation has ended.
 	orphaned bool
+}
+
+func (f *found) ofAnotherUser(who access.Principal) bool {
+	return f.version != 0 && f.who.Name != who.Name
 }
 
 func (x *Store) newTakeover(client shard.Client, k item.Key, done func(error)) *takeover {

@@ -12,6 +12,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/atomicptr"
 	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/state/access"
+	"github.com/polylog-mq/polylog/internal/state/item"
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
@@ -31,6 +32,8 @@ type DueWill struct {
 	// Who has no rights if its user has been deleted. Unless the connection's own End publishes the will, a user
 	// with another password counts as deleted and created again.
 	Who access.Principal
+	// Refusal, unless it is nil, is the error of Rights.AuthorizeWill. The will must then only be reported as refused.
+	Refusal error
 	Will
 }
 
@@ -49,22 +52,31 @@ func (x *Store) PublishWillsWith(publish func(w *DueWill, done func(error))) {
 	x.wills.start.Do(x.scheduleSweep)
 }
 
+func (e *entry) dueWill(k item.Key) *DueWill {
+	return &DueWill{Tenant: route.TenantName(k.Tenant), ClientID: k.Name, Who: e.who, Will: *e.will}
+}
+
 // publishWill publishes the will as the session's owner, and clears it in s.entry.
 func (s *Session) publishWill(client shard.Client, done func(error)) {
+	s.hold(client, then(done, func() {
+		// The write's answer may have been held up by a network cut, during which the session was taken over.
+		s.confirm(then(done, func() { s.handOverWill(nil, done) }))
+	}))
+}
+
+// handOverWill passes the will to the protocol, and clears it in s.entry. refusal is DueWill.Refusal.
+func (s *Session) handOverWill(refusal error, done func(error)) {
 	x, publish := s.store, atomicptr.Load(&s.store.wills.publish)
 	if publish == nil {
 		done(fmt.Errorf("%w: this node does not publish wills yet", replica.ErrBusy))
 		return
 	}
-	due := &DueWill{Tenant: route.TenantName(s.key.Tenant), ClientID: s.key.Name, Who: s.entry.who, Will: *s.entry.will}
-	published := then(done, func() {
+	due := s.entry.dueWill(s.key)
+	due.Refusal = refusal
+	(*publish)(due, then(done, func() {
 		x.wills.published.Add(1)
 		s.entry.will = nil
 		done(nil)
-	})
-	s.hold(client, then(done, func() {
-		// The write's answer may have been held up by a network cut, during which the session was taken over.
-		s.confirm(then(done, func() { (*publish)(due, published) }))
 	}))
 }
 

@@ -31,7 +31,17 @@ func (w *storedWill) fields(f *codec.Fields) {
 	f.Bytes(&w.message.Payload)
 }
 
-// willOf checks and encodes the will of a CONNECT. Rights are checked when it is published.
+func decodeWill(due *mqttstore.DueWill) (*storedWill, error) {
+	w := &storedWill{message: wire.Publish{Topic: []byte(due.Topic)}}
+	in := codec.NewReader(due.Data)
+	in.Fields(w.fields)
+	if err := in.Err(); err != nil {
+		return nil, fmt.Errorf("reading a will: %w", err)
+	}
+	return w, nil
+}
+
+// willOf checks and encodes the will of a CONNECT. A lack of rights does not refuse the connection.
 func (c *connection) willOf(m *wire.Publish) (*mqttstore.Will, error) {
 	if err := c.checkMessage(m); err != nil {
 		return nil, err
@@ -43,16 +53,18 @@ func (c *connection) willOf(m *wire.Publish) (*mqttstore.Will, error) {
 
 // publishWill publishes a will with its owner's current rights. After an error it must be tried again.
 func (s *Server) publishWill(due *mqttstore.DueWill) error {
-	w := storedWill{message: wire.Publish{Topic: []byte(due.Topic)}}
-	in, p := codec.NewReader(due.Data), new(willPublisher)
-	if in.Fields(w.fields); in.Err() != nil {
-		return fmt.Errorf("reading a will: %w", in.Err())
+	w, err := decodeWill(due)
+	if err != nil {
+		return err
 	}
+	p := &willPublisher{err: due.Refusal}
 	s.shared.ActFor(due.Who, due.Tenant, func(client *rabbit.Client) {
 		p.connection = (&Server{opts: s.opts, exchange: w.exchange, topics: w.topics}).newConnection(client)
 		p.version, p.clientID = w.version, due.ClientID
 		client.Speak(p)
-		p.err = p.publishWill(&w.message)
+		if due.Refusal == nil {
+			p.err = p.publishWill(&w.message)
+		}
 	})
 	if p.err != nil && isRefusal(p.err) {
 		p.LogRefusal("will", fmt.Sprintf("the will of client '%s': %v", due.ClientID, p.err), p.err)

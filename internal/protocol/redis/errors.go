@@ -43,7 +43,8 @@ var errorCodes = []struct {
 	{broker.ErrMemoryLow, "OOM command not allowed when used memory > 'maxmemory'."},
 	{broker.ErrIDOrder, "ERR The ID specified in XADD is equal or smaller than the target stream top item"},
 	{broker.ErrNoMoreIDs, "ERR The stream has exhausted the last possible ID, unable to add more items"},
-	{broker.ErrItemsFull, "OOM values take as much memory as they may: delete some, or raise memory.refuse-above"},
+	{broker.ErrItemsFull, "OOM values take as much memory as they may, together with DynamoDB items and MQTT state: " +
+		"delete some, or raise memory.refuse-above"},
 	{item.ErrTooMany, "OOM there are as many values as there may be"},
 	{item.ErrWrongType, errWrongType},
 	{item.ErrNotInteger, errInteger},
