@@ -237,7 +237,7 @@ func (d *dispatcher) work() {
 		return
 	}
 	d.failures.blocked, d.exhausted = false, false
-	if d.q.failover != nil || d.queue.suspended() {
+	if d.q.failover != nil || d.q.endingFailover || d.queue.suspended() {
 		d.q.report(d) // outcomes of timed leases need not wait: those leases are in the log
 		return
 	}
@@ -449,7 +449,7 @@ func (d *dispatcher) expired(w lease.Want, f *bufferedRecord, deadline record.Lo
 // otherwise be lost.
 func (d *dispatcher) overReceiveLimit(f *bufferedRecord) bool {
 	s := d.Set().Settings()
-	return s.ReceiveLimit > 0 && d.Set().Attempts(f.record.Offset) >= s.ReceiveLimit && s.DeadLetter &&
+	return s.ReceiveLimit > 0 && d.Attempts(f.record.Offset) >= s.ReceiveLimit && s.DeadLetter &&
 		d.q.all.node.Topics.ByName(d.queue.Tenant(), s.DeadLetterKey) != nil
 }
 

@@ -112,10 +112,10 @@ func (q *shardQueues) finishFailover() {
 	q.eachDispatcher(func(d *dispatcher) {
 		d.keepActive()
 		d.queue.Use()
-		q.touch(d)
 	})
 	q.forwarder.revoke(q.notHeld(q.failover.leases[0]))
 	q.endFailover()
+	q.eachDispatcher(q.touch)
 	q.runTouched()
 }
 
@@ -123,11 +123,14 @@ func (q *shardQueues) finishFailover() {
 // not.
 func (q *shardQueues) endFailover() {
 	t := q.failover
-	if q.failover = nil; t != nil {
-		for _, fn := range t.deferred {
-			fn()
-		}
+	if t == nil {
+		return
 	}
+	q.failover, q.endingFailover = nil, true
+	for _, fn := range t.deferred {
+		fn()
+	}
+	q.endingFailover = false
 }
 
 // afterFailover runs fn now, or once the new leader has collected the leases

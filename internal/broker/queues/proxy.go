@@ -293,6 +293,7 @@ func (p *proxy) closeSession(number, session uint64) {
 		s := p.session(session)
 		delete(p.sessions, session)
 		maps.DeleteFunc(p.consumers, func(_ uint64, x *remoteConsumer) bool { return x.c.spec.Session == s })
+		p.q.endSession(s) // Close only posts this, and a failover that is ending would deliver later records first
 		s.Close(func() { p.reply(number, nil, nil) })
 	})
 }

@@ -53,6 +53,9 @@ type shardQueues struct {
 	unattached []record.NodeID
 	attached   map[record.NodeID]bool
 	paused     bool
+	// endingFailover is set while the calls that waited for the failover run. Deliveries still wait, because a
+	// later call may return a record that precedes the ready ones.
+	endingFailover bool
 	// countsChanged are the dispatchers whose counts have yet to be sent to other nodes.
 	countsChanged []*dispatcher
 	// refreshDue is set while the timer of refreshLater runs.

@@ -33,14 +33,23 @@ func (id ID) Compare(other ID) int {
 // Adopt takes over a lease from an earlier leader. It returns false if the record has been
 // settled or returned since, or is already adopted. If a record has two leases, the caller
 // offers the newer one first. Adopt must precede the first Next.
+//
+// A lease can show returns that the earlier leader did not get into the log. Adopt logs those.
 func (d *Dispatcher) Adopt(h *Holder, x Held) bool {
 	o := x.Offset
 	if _, taken := d.adopted[o]; taken || x.Term >= d.term || int(x.Priority) >= len(d.levels) || d.leases.full() {
 		return false
 	}
 	l := &d.levels[x.Priority]
-	if o < l.cursor || o >= l.deliveredBefore || !d.deliverable(o) || d.set.Attempts(o) != x.Attempts {
+	if o < l.cursor || o >= l.deliveredBefore || !d.deliverable(o) {
 		return false
+	}
+	logged := d.set.Attempts(o)
+	if x.Attempts < logged || x.Attempts > maxAttempts || x.Attempts > logged && !d.set.settings.requeuesAtOnce(x.Attempts) {
+		return false
+	}
+	for n := logged + 1; n <= x.Attempts; n++ {
+		d.reportEarlyReturn(Return{o, x.Priority}, n)
 	}
 	if d.adopted == nil {
 		d.adopted = map[record.Offset]adoption{}
@@ -87,7 +96,7 @@ func (d *Dispatcher) HeldBy(h *Holder) (all []Held) {
 func (d *Dispatcher) describe(l *lease) Held {
 	x := Held{
 		ID: ID{d.set.id, l.offset, d.term, l.number}, Size: l.size, Priority: l.level,
-		Group: cmp.Or(d.groups.of[l.offset], d.fair.tenantOf[l.offset]), Attempts: d.set.Attempts(l.offset),
+		Group: cmp.Or(d.groups.of[l.offset], d.fair.tenantOf[l.offset]), Attempts: d.Attempts(l.offset),
 	}
 	if a, ok := d.adopted[l.offset]; ok {
 		x.ID = a.id

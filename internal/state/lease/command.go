@@ -51,7 +51,7 @@ type Change struct {
 	// Annotated lists the new annotations of records, in order. It is applied first.
 	Annotated []*Annotated
 
-	records         int64 // how many of the dispatcher's pending records this change holds
+	records         int64 // how many of the dispatcher's pending records this change holds, without Returned
 	annotationBytes int   // the total size of Annotated
 }
 

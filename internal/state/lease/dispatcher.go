@@ -12,7 +12,8 @@ import (
 // Dispatcher is the part of a lease set's state that exists only on the leader. It never reads
 // records: it names the record it wants next, and the caller reads that record and reports
 // back. The dispatcher's decisions accumulate in a Change, which the caller takes (Take) and
-// logs. Until the Change is applied (Applied), no consumer holds the affected records.
+// logs. Until the Change is applied (Applied), no consumer holds the affected records, except those
+// that were returned without a backoff (returns.go).
 type Dispatcher struct {
 	set  *Set
 	term record.Term
@@ -32,6 +33,10 @@ type Dispatcher struct {
 
 	unreported Change
 	pending    int64 // number of records in d.unreported and in unapplied changes
+	// returning holds the records that were requeued before their counted returns were applied. d.pending
+	// omits them. leasedInBackoff holds those that were in flight again when a new backoff delayed them.
+	returning       map[record.Offset]earlyReturns
+	leasedInBackoff map[record.Offset]bool
 	// d.granting holds the records whose timed lease is granted or claimed by an unapplied
 	// change, each with the new lease's counter. d.grants counts those grants, and d.grantingBytes
 	// is their total body size. d.forgetting holds the records whose timed lease is being removed.
@@ -386,7 +391,7 @@ func (d *Dispatcher) Assign(w Want, f Found, c *Consumer) (Grant, bool) {
 
 // grant builds the Grant for a record that is about to be delivered.
 func (d *Dispatcher) grant(w Want, f Found) Grant {
-	g := Grant{Lease: ID{Partition: d.set.id, Offset: f.Offset, Term: d.term}, Attempts: d.set.Attempts(f.Offset)}
+	g := Grant{Lease: ID{Partition: d.set.id, Offset: f.Offset, Term: d.term}, Attempts: d.Attempts(f.Offset)}
 	old := f.Offset < d.levels[w.Priority].deliveredBefore
 	if w.fresh && w.parked == 0 && !d.set.settings.Grouped { // delayed since its append, so never delivered; see Free
 		old = false
@@ -401,18 +406,6 @@ func (d *Dispatcher) grant(w Want, f Found) Grant {
 // Mark records the assignments already made, instead of reserving a delivery window in advance.
 func (d *Dispatcher) Strict() bool { return d.set.settings.SingleActive || d.set.settings.Grouped }
 
-// markDelivered adds to the next report that the records of priority n below offset o were
-// delivered.
-func (d *Dispatcher) markDelivered(n uint8, o record.Offset) {
-	for i := range d.unreported.Marks {
-		if m := &d.unreported.Marks[i]; m.Priority == n {
-			m.Below = max(m.Below, o)
-			return
-		}
-	}
-	d.unreported.Marks = append(d.unreported.Marks, Mark{n, o})
-}
-
 // advancePast moves the scan past the found record or, for an exact Want, removes the record
 // from its queue.
 func (d *Dispatcher) advancePast(w Want, f Found) {
@@ -425,42 +418,6 @@ func (d *Dispatcher) advancePast(w Want, f Found) {
 		l.requeued.add(requeued{f.Offset, true})
 	}
 	l.cursor = f.Offset + 1
-}
-
-// checkWindow reports whether a record lies within the delivery window of its priority, and
-// requests a larger window before the current one runs out. If the record is beyond the window,
-// checkWindow requests larger windows for all priorities at once, so that a consumer then gets
-// all available records together.
-func (d *Dispatcher) checkWindow(n uint8, o record.Offset) bool {
-	if d.stopped || d.shrinking {
-		return false
-	}
-	d.extendWindow(n, o)
-	if o < d.set.Marked(n) {
-		return true
-	}
-	for m := range d.levels {
-		if d.nonEmpty[m/64]&(1<<(m%64)) != 0 {
-			d.extendWindow(uint8(m), d.levels[m].cursor)
-		}
-	}
-	return false
-}
-
-// extendWindow requests that a level's delivery window extend beyond o, if little
-// of it is left.
-func (d *Dispatcher) extendWindow(n uint8, o record.Offset) {
-	l := &d.levels[n]
-	if o+d.ahead/2 >= d.set.Marked(n) && o+d.ahead/2 >= l.requestedMark {
-		l.requestedMark = o + d.ahead
-		d.unreported.Marks = append(d.unreported.Marks, Mark{n, l.requestedMark})
-	}
-}
-
-// SetWindow makes the delivery window extend n offsets ahead, clamped to [minWindow,
-// maxWindow]. n is the number of deliveries expected soon.
-func (d *Dispatcher) SetWindow(n int64) {
-	d.ahead = record.Offset(min(max(n, minWindow), maxWindow))
 }
 
 // MarkDead marks the record for dead-lettering.
@@ -514,83 +471,4 @@ func (d *Dispatcher) settleRange(r Range, size int32) {
 		return
 	}
 	d.unreported.Settled = append(d.unreported.Settled, r)
-}
-
-// Settle applies a holder's outcome to a lease, and reports whether the holder had that lease.
-// Leases end with the term that granted them, unless they are adopted.
-func (d *Dispatcher) Settle(h *Holder, id ID, v Outcome) bool {
-	at := d.slotOf(h, id)
-	if at == 0 {
-		return false
-	}
-	d.applyOutcome(d.leases.remove(at), v)
-	return true
-}
-
-func (d *Dispatcher) applyOutcome(l lease, v Outcome) {
-	d.leasedBytes -= int64(l.size)
-	delete(d.adopted, l.offset)
-	f := Found{Offset: l.offset, Size: l.size}
-	switch {
-	case v == Accept:
-		d.settleRange(Range{f.Offset, f.Offset}, f.Size)
-		d.Gone(f.Offset)
-	case v == Reject:
-		d.die(f, Rejected, 0)
-		d.Gone(f.Offset)
-	case v == ReleaseCounted && d.countsReturns():
-		d.unreported.Returned = append(d.unreported.Returned, Return{f.Offset, l.level})
-		d.pending++
-	default:
-		d.requeue(l.level, f.Offset, false)
-	}
-}
-
-// countsReturns reports whether it matters how often a record is returned.
-func (d *Dispatcher) countsReturns() bool {
-	s := d.set.settings
-	return s.DeliveryLimit >= 0 || s.ReceiveLimit > 0 || s.Retry.First > 0 || s.Retry.Attempts > 0
-}
-
-// requeue requeues a record. If the cursor has not reached it yet, because an earlier leader
-// leased it, the scan finds it in order.
-func (d *Dispatcher) requeue(n uint8, o record.Offset, fresh bool) {
-	d.rescan(n)
-	delete(d.levels[n].skip, o)
-	passed := o < d.levels[n].cursor
-	if !d.groupRequeue(o, fresh, passed) && passed {
-		d.levels[n].requeued.add(requeued{o, fresh})
-	}
-}
-
-// RetainOnly releases all of a holder's leases except those in ids. The caller uses it for
-// deliveries that the holder's client never received.
-func (d *Dispatcher) RetainOnly(h *Holder, ids []ID) {
-	kept := make(map[int32]bool, len(ids))
-	for _, id := range ids {
-		kept[d.slotOf(h, id)] = true
-	}
-	for at := h.first; at != 0; {
-		l := &d.leases.table[at-1]
-		next := l.next
-		if !kept[at] {
-			d.applyOutcome(d.leases.remove(at), Release)
-		}
-		at = next
-	}
-}
-
-// End releases all of a holder's leases as counted returns, and ends its
-// consumers.
-func (d *Dispatcher) End(h *Holder) {
-	for len(h.consumers) > 0 {
-		d.Remove(h.consumers[0])
-	}
-	for h.first != 0 {
-		if fault.On(fault.LoseReturned) {
-			d.leases.remove(h.first)
-			continue
-		}
-		d.applyOutcome(d.leases.remove(h.first), ReleaseCounted)
-	}
 }

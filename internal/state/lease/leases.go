@@ -143,3 +143,12 @@ func (h *offsetHeap) Pop() any {
 
 func (h *offsetHeap) add(x requeued) { heap.Push(h, x) }
 func (h *offsetHeap) drop()          { heap.Pop(h) }
+
+// remove removes the record at o, and reports whether the heap had it.
+func (h *offsetHeap) remove(o record.Offset) bool {
+	i := slices.IndexFunc(*h, func(x requeued) bool { return x.offset == o })
+	if i >= 0 {
+		heap.Remove(h, i)
+	}
+	return i >= 0
+}

@@ -141,11 +141,11 @@ func (r *modelRun) giveBack() {
 	r.m.attempts[o]++
 	if n := r.m.attempts[o]; r.m.limit >= 0 && n > r.m.limit {
 		r.m.kill(r.set, o)
-		if len(r.fx.Requeued) > 0 {
+		if r.set.NextReady(o) == o {
 			r.t.Fatalf("record %d came back after %d returns", o, n)
 		}
-	} else if len(r.fx.Requeued) != 1 || r.fx.Requeued[0] != (Returned{r.set, o, 0, n}) {
-		r.t.Fatalf("record %d: %v came back", o, r.fx.Requeued)
+	} else if r.set.NextReady(o) != o || r.set.Attempts(o) != n {
+		r.t.Fatalf("record %d after %d returns: %d is ready, %d are counted", o, n, r.set.NextReady(o), r.set.Attempts(o))
 	}
 }
 

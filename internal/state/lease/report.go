@@ -31,7 +31,10 @@ func (d *Dispatcher) Take(limit int) Change {
 		TimedLeases: cut(&d.unreported.TimedLeases, limit), Term: d.term,
 	}
 	if d.takeAnnotations(&c, limit); len(d.unreported.Annotated) == 0 { // an outcome must not overtake its annotations
-		c.Returned, c.DeadLettered = cut(&d.unreported.Returned, limit), cut(&d.unreported.DeadLettered, limit)
+		c.Returned = cut(&d.unreported.Returned, limit)
+	}
+	if len(d.unreported.Annotated)+len(d.unreported.Returned) == 0 { // a dead letter shows the record's earlier returns
+		c.DeadLettered = cut(&d.unreported.DeadLettered, limit)
 	}
 	if d.unreported.Items() == len(d.unreported.Removed) { // a purge must not overtake the outcomes that its ranges cover
 		c.Removed = cut(&d.unreported.Removed, limit)
@@ -71,9 +74,8 @@ func cut[T any](list *[]T, limit int) []T {
 	return taken
 }
 
-// count returns how many records the change settles, returns, dead-letters or leases.
-func (c *Change) count() int64 {
-	n := int64(len(c.Returned))
+// count returns how many records the change settles, dead-letters or leases.
+func (c *Change) count() (n int64) {
 	for _, r := range c.Settled {
 		n += r.Len()
 	}
@@ -133,7 +135,7 @@ func (d *Dispatcher) Refused(c *Change) {
 }
 
 // Applied tells the dispatcher that a change was applied. The caller must first pass each
-// record that the change requeued to Requeue.
+// record in Effects.Requeued to Requeue.
 func (d *Dispatcher) Applied(c *Change) {
 	d.pending -= c.records
 	d.pendingBytes -= c.Bytes
@@ -141,6 +143,9 @@ func (d *Dispatcher) Applied(c *Change) {
 	d.shrinking = d.shrinking && d.marksInFlight+len(d.unreported.Marks) > 0
 	for i := range c.TimedLeases {
 		d.timedLeaseApplied(&c.TimedLeases[i])
+	}
+	for _, x := range c.Returned {
+		d.returnApplied(x)
 	}
 	d.annotationsApplied(c)
 	d.forgetSettledGaps()
@@ -166,6 +171,10 @@ func (d *Dispatcher) Requeue(r Returned) {
 
 // Free makes a held record deliverable. It counts as redelivered only if it was returned before.
 func (d *Dispatcher) Free(n uint8, o record.Offset) {
+	if d.leasedInBackoff[o] {
+		delete(d.leasedInBackoff, o)
+		return
+	}
 	n = min(n, uint8(len(d.levels)-1))
 	fresh := d.set.Attempts(o) == 0
 	if l := &d.levels[n]; fresh && l.cursor <= o && o < min(l.deliveredBefore, d.txns.admitted) && !d.set.settings.Grouped && d.set.NextReady(l.cursor) == o {

@@ -69,6 +69,8 @@ func (h *harness) run(w []string) string {
 	switch w[0] {
 	case "queue":
 		h.begin(w)
+	case "configure":
+		h.configure(w)
 	case "append":
 		h.append(w)
 	case "consumer":
@@ -151,6 +153,14 @@ func (h *harness) begin(w []string) {
 	*h = harness{t: h.t, s: New(nil), now: 1000, levels: map[record.Offset]uint8{}, keys: map[record.Offset]string{}, timedLeases: map[string]ID{}}
 	h.set = h.s.Define(1, 0, &s)
 	h.open()
+}
+
+// configure changes the delivery limit and the backoff.
+func (h *harness) configure(w []string) {
+	s := *h.set.Settings()
+	s.DeliveryLimit, s.Retry.First = int32(number(w, "limit", -1)), number(w, "retry", 0)
+	h.s.Define(1, 0, &s)
+	h.d.Configure()
 }
 
 func (h *harness) open() {

@@ -66,7 +66,7 @@ func (s *State) All() []*Set {
 // Effects collects what commands have done to records, for the leader. The
 // caller reuses it.
 type Effects struct {
-	// Requeued are the records to redeliver, with their return counts.
+	// Requeued are the records to redeliver, except those of Change.Returned, which the dispatcher requeues itself.
 	Requeued []Returned
 	// Delayed are records that are held until the delay is over.
 	Delayed []Delayed
@@ -96,7 +96,6 @@ type Returned struct {
 	Set      *Set
 	Offset   record.Offset
 	Priority uint8
-	Attempts int32
 }
 
 // Delayed is a record to be set free (State.Free) after Delay ms.
@@ -245,7 +244,7 @@ func (s *State) change(now record.LogTime, hold bool, set *Set, c *Change, fx *E
 			switch {
 			case set.Settled(o):
 			case d.Reason == Expired && (hold || now < d.Deadline):
-				fx.Requeued = append(fx.Requeued, Returned{Set: set, Offset: o, Attempts: set.Attempts(o)})
+				fx.Requeued = append(fx.Requeued, Returned{Set: set, Offset: o})
 			default:
 				if s.markDead(set, o, d.Reason) {
 					fx.DeadLettering = addOnce(fx.DeadLettering, set)
@@ -275,30 +274,30 @@ func (s *State) settleChange(set *Set, c *Change, withReasons bool) {
 	set.subtractBytes(c.Bytes)
 }
 
-// countReturn counts a return.
-func (s *State) countReturn(set *Set, x Return, fx *Effects) {
+// countReturn counts a return, and reports whether the record is to be redelivered at once.
+func (s *State) countReturn(set *Set, x Return, fx *Effects) bool {
 	o := x.Offset
 	if o >= set.next || set.Settled(o) {
-		return
+		return false
 	}
 	c := s.chunk(set, chunkOf(o))
 	if fault.On(fault.ForgetReturn) && o%8 == 0 {
 		c.clearReturns(low(o), low(o))
 	}
 	n := int32(c.countReturn(low(o)))
-	if limit := set.settings.ReturnLimit(); limit >= 0 && n > limit {
+	if set.settings.exceedsReturnLimit(n) {
 		if s.markDead(set, o, DeliveryLimit) {
 			fx.DeadLettering = addOnce(fx.DeadLettering, set)
 		}
 		fx.gone(set, o)
-		return
+		return false
 	}
 	if delay := set.settings.Retry.delay(o, n); delay > 0 {
 		s.hold(set, o)
 		fx.Delayed = append(fx.Delayed, Delayed{set, o, x.Priority, delay})
-		return
+		return false
 	}
-	fx.Requeued = append(fx.Requeued, Returned{set, o, x.Priority, n})
+	return true
 }
 
 // delay returns for how many ms a record waits after its nth return. The jitter

@@ -276,11 +276,9 @@ func (s *State) endTimedLease(set *Set, l TimedLease, v Outcome, fx *Effects) {
 			return
 		}
 		s.free(set, o)
-		if v == ReleaseCounted {
-			s.countReturn(set, Return{o, l.Priority}, fx)
-			return
+		if v != ReleaseCounted || s.countReturn(set, Return{o, l.Priority}, fx) {
+			fx.Requeued = append(fx.Requeued, Returned{set, o, l.Priority})
 		}
-		fx.Requeued = append(fx.Requeued, Returned{set, o, l.Priority, set.Attempts(o)})
 	}
 }
 
@@ -389,7 +387,9 @@ func (s *State) expireTimedLease(set *Set, l *TimedLease, fx *Effects) {
 	l.Over = true
 	set.timedLeases.count(l, 1)
 	s.free(set, back.Offset)
-	s.countReturn(set, back, fx)
+	if s.countReturn(set, back, fx) {
+		fx.Requeued = append(fx.Requeued, Returned{set, back.Offset, back.Priority})
+	}
 }
 
 // timedLeaseEnds is a min-heap of lease deadlines.
