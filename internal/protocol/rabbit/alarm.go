@@ -31,6 +31,10 @@ func (s *Client) awaitUnblocked() {
 			break
 		}
 		s.endQuiet()
+		for _, ch := range s.dirty { // consumers need credit to drain the queues, and get none before their requeues
+			ch.flushRequeues(nil)
+		}
+		s.grantCredit()
 		if s.setBlocked(why); !s.waitForAlarm() {
 			return
 		}

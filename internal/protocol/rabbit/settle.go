@@ -20,31 +20,49 @@ func (s *settling) add(v queues.Outcome, l queues.LeaseID) { s[v] = append(s[v],
 // flushSettles submits the settlements. If results is nil, acks are not awaited, since no reply
 // confirms them. Otherwise results has the error of each outcome once AwaitPending has returned.
 func (ch *Channel) flushSettles(results *[settleOutcomes]error) {
-	for v := range ch.settling {
-		leases := ch.settling[v]
-		if len(leases) == 0 {
-			continue
-		}
-		ch.settling[v] = leases[:0]
-		if queues.Outcome(v) == queues.Accept && results == nil {
-			ch.server.opts.Broker.Queues.Settle(ch.leaseSession(), queues.Accept, leases, nil)
-			continue
-		}
-		if queues.Outcome(v) != queues.Accept {
-			for _, l := range leases {
-				ch.mayDeadLetter(l.Partition)
-			}
-		}
-		done := ch.settleDone
-		if results != nil {
-			done = func(err error) {
-				results[v] = err
-				ch.finish(0)
-			}
-		}
-		ch.begin(0)
-		ch.server.opts.Broker.Queues.Settle(ch.leaseSession(), queues.Outcome(v), leases, done)
+	ch.flushOutcome(queues.Accept, results)
+	ch.flushRequeues(results)
+	ch.flushOutcome(queues.Reject, results)
+}
+
+// flushRequeues is flushSettles for the deliveries that return to their queues. The channel's consumers
+// can get credit again afterwards.
+func (ch *Channel) flushRequeues(results *[settleOutcomes]error) {
+	if len(ch.settling[queues.Release])+len(ch.settling[queues.ReleaseCounted]) == 0 {
+		return
 	}
+	ch.flushOutcome(queues.Release, results)
+	ch.flushOutcome(queues.ReleaseCounted, results)
+	ch.mu.Lock()
+	ch.requeuing = false
+	ch.mu.Unlock()
+}
+
+// flushOutcome is flushSettles for one outcome.
+func (ch *Channel) flushOutcome(v queues.Outcome, results *[settleOutcomes]error) {
+	leases := ch.settling[v]
+	if len(leases) == 0 {
+		return
+	}
+	ch.settling[v] = leases[:0]
+	if v == queues.Accept && results == nil {
+		ch.server.opts.Broker.Queues.Settle(ch.leaseSession(), queues.Accept, leases, nil)
+		return
+	}
+	if v != queues.Accept {
+		for _, l := range leases {
+			ch.mayDeadLetter(l.Partition)
+		}
+	}
+	done := ch.settleDone
+	if results != nil {
+		done = func(err error) {
+			results[v] = err
+			ch.finish(0)
+		}
+	}
+	ch.begin(0)
+	ch.server.opts.Broker.Queues.Settle(ch.leaseSession(), v, leases, done)
 }
 
 // settleDone receives the result of a settlement. Errors are only logged: at worst the record
@@ -60,6 +78,9 @@ func (s *Client) settleDone(err error) {
 // transaction the settlement is deferred until the commit, except for queues.Release, which
 // RabbitMQ's basic.recover applies at once.
 func (ch *Channel) Settle(tag uint64, multiple bool, v queues.Outcome) error {
+	if v == queues.Release && len(ch.settling[queues.ReleaseCounted]) > 0 {
+		ch.flushRequeues(nil) // otherwise this delivery would be requeued, and redelivered, before the earlier ones
+	}
 	waits := ch.tx != nil && v != queues.Release
 	ch.mu.Lock()
 	defer ch.mu.Unlock()
@@ -96,6 +117,7 @@ func (ch *Channel) settledLocked(d delivery, v queues.Outcome) {
 	}
 	if d.consumer == nil || d.consumer.stream == nil {
 		ch.settling.add(v, d.lease)
+		ch.requeuing = ch.requeuing || v == queues.Release || v == queues.ReleaseCounted
 	}
 	if c := d.consumer; c != nil {
 		c.countLocked(-1)

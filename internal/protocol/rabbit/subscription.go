@@ -122,6 +122,11 @@ func (s *Client) grantCredit() {
 			s.streamer.add(c)
 			continue
 		}
+		if c.ch.requeuing { // endBurst calls grantCredit again
+			c.requestCreditLocked()
+			c.ch.mu.Unlock()
+			continue
+		}
 		if c.link.drains() {
 			c.drainLocked()
 			c.ch.mu.Unlock()

@@ -188,7 +188,11 @@ func (c *connection) unsubscribe(h *head) error {
 	case s == nil:
 		return invalid("No subscription found", "the connection has no subscription '%.300s'", tag[len(idTag):])
 	}
-	s.ch.Cancel(tag) // unlike closing, this still sends the messages in transit, which the mode auto would lose
+	// Unlike closing, Cancel still sends the messages in transit, which the mode auto would lose. In the other modes
+	// it would let the next single active consumer start before the unacknowledged messages are requeued.
+	if s.auto {
+		s.ch.Cancel(tag)
+	}
 	c.remove(s)
 	if s.topic == nil || !h.durable(false) || subscriptionQueue(h, s.topic) != s.queue {
 		return nil
