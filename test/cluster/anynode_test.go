@@ -32,6 +32,7 @@ func TestAnyNode(t *testing.T) { //nolint:tparallel // the cases share one clust
 	}{
 		{"direct replies", directReplies},
 		{"counts", counts},
+		{"order after requeues", requeueOrder},
 		{"full queues", fullQueues},
 		{"transactions in a queue", transactionsInQueue},
 		{"connections", connections},

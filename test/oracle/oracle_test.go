@@ -105,6 +105,16 @@ func TestRecord(t *testing.T) {
 // TestRandom records random dialogues with RabbitMQ and replays them against Polylog. It runs
 // only with -random. A failure names its seed.
 func TestRandom(t *testing.T) {
+	compareRandom(t, randomSeed, func(seed uint64) generator { return newRandom(seed) })
+}
+
+// TestRandomReturns is TestRandom for the order after returns, in every type of queue.
+func TestRandomReturns(t *testing.T) {
+	compareRandom(t, randomSeed+"of returns ", func(seed uint64) generator { return newRandomReturns(seed) })
+}
+
+// compareRandom compares the dialogues of a generator. Their names in differences.txt are listedAs and the seed.
+func compareRandom(t *testing.T, listedAs string, newGenerator func(seed uint64) generator) {
 	if *count == 0 {
 		t.Skip("-random N asks RabbitMQ")
 	}
@@ -116,13 +126,13 @@ func TestRandom(t *testing.T) {
 	s := harness.Start(t)
 	var ds []*dialogue
 	for i := range *count {
-		ds = append(ds, &dialogue{name: fmt.Sprintf("go test ./oracle -run TestRandom -random 1 -seed %d", *seed+uint64(i))})
+		ds = append(ds, &dialogue{name: fmt.Sprintf("go test ./oracle -run '%s$' -random 1 -seed %d", t.Name(), *seed+uint64(i))})
 	}
 	var differ atomic.Int64
 	meant := differences(t)
 	each(map[string][]*dialogue{"": ds}, func(_ string, d *dialogue, n int) {
 		from := *seed + uint64(n-1)
-		reason := meant[fmt.Sprint(randomSeed, from)]
+		reason := meant[fmt.Sprint(listedAs, from)]
 		var said *dialogue
 		var differs string
 		var err error
@@ -131,7 +141,7 @@ func TestRandom(t *testing.T) {
 		for attempt, quiet := range []time.Duration{150 * time.Millisecond, time.Second} {
 			number := n + attempt*len(ds)
 			r := &run{address: address, api: api, prefix: fmt.Sprintf("r%d-", number), patience: 5 * time.Second, quiet: quiet}
-			if said, err = newRandom(from).dialogue(r, d.name); err != nil {
+			if said, err = generate(newGenerator(from), r, d.name); err != nil {
 				t.Errorf("%s: RabbitMQ: %v", d.name, err)
 				return
 			}

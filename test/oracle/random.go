@@ -58,8 +58,14 @@ func newRandom(seed uint64) *random {
 	return g
 }
 
-// dialogue runs a random dialogue with a server and returns the lines sent and the answers.
-func (g *random) dialogue(r *run, name string) (*dialogue, error) {
+// generator chooses the lines of a random dialogue.
+type generator interface {
+	next() string
+	heard(answer string)
+}
+
+// generate runs a random dialogue with a server and returns the lines sent and the answers.
+func generate(g generator, r *run, name string) (*dialogue, error) {
 	d := &dialogue{name: name}
 	stop := r.begin()
 	defer stop()
@@ -69,6 +75,9 @@ func (g *random) dialogue(r *run, name string) (*dialogue, error) {
 			return d, fmt.Errorf("%s: %w", say, err)
 		}
 		answers := r.listen(-1, due(say))
+		for i := range answers { // a listed difference: Polylog, like RabbitMQ 4, shows no count of 0
+			answers[i] = strings.Replace(answers[i], " headers={x-delivery-count:l:0}", "", 1)
+		}
 		d.steps = append(d.steps, step{say: say, answers: answers})
 		for _, a := range answers {
 			if strings.Contains(a, "connection.close") || strings.HasSuffix(a, "closed") {
