@@ -7,8 +7,8 @@ import (
 )
 
 // redisKeys fills a stream that was trimmed and has a deleted entry, a group with pending
-// entries, a sorted set, counters, and strings with and without an expiry. The transaction holds
-// a member of the set until its entry is stored.
+// entries, a sorted set, counters, and strings with and without an expiry. The transaction takes
+// two commits.
 func (w *world) redisKeys(era string) {
 	w.t.Helper()
 	w.redis(era,

@@ -1,7 +1,9 @@
 package stored
 
 import (
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // shareGroup makes a share group accept one record, reject one and release one, and then accept
@@ -28,4 +30,18 @@ func (w *world) shareGroup(era string) {
 		}
 	}
 	w.must(c.FlushAcks(w.ctx))
+}
+
+// seekShareGroup creates a share group with the name of a topic, and sets its start offset in partition 0.
+func (w *world) seekShareGroup(name string, offset int64) {
+	w.t.Helper()
+	req := kmsg.NewPtrAlterShareGroupOffsetsRequest()
+	req.GroupID = name
+	req.Topics = []kmsg.AlterShareGroupOffsetsRequestTopic{{
+		Topic: name, Partitions: []kmsg.AlterShareGroupOffsetsRequestTopicPartition{{StartOffset: offset}},
+	}}
+	resp, err := req.RequestWith(w.ctx, w.kafka)
+	w.must(err)
+	w.must(kerr.ErrorForCode(resp.ErrorCode))
+	w.must(kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode))
 }

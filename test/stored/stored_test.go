@@ -25,9 +25,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/polylog-mq/polylog/test/harness"
 )
@@ -81,7 +79,12 @@ type world struct {
 	ids    map[string][16]byte // of topics
 }
 
+// begin starts a server with all listeners that fill needs.
 func begin(t *testing.T, flags ...string) *world {
+	return beginWith(t, append(flags, harness.WithMQTT))
+}
+
+func beginWith(t *testing.T, flags []string) *world {
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	t.Cleanup(cancel)
 	w := &world{t: t, server: harness.Start(t, append(flags, "--data-shards", "4")...), ctx: ctx, ids: map[string][16]byte{}}
@@ -98,6 +101,7 @@ func (w *world) fill(era string) {
 	w.sql(era)
 	w.connectors(era)
 	w.fillLevel3(era)
+	w.fillLevel4(era)
 	w.transactions(era)
 }
 
@@ -118,6 +122,7 @@ func (w *world) fillMirrored(era string) {
 	w.schemas(era)
 	w.snsTopics(era)
 	w.authored(era)
+	w.healthRules(era)
 }
 
 // must ends the test if anything went wrong.
@@ -151,12 +156,7 @@ func (w *world) checkpoint() {
 	for range 90 { // none of this reaches the archive
 		w.must(w.kafka.ProduceSync(w.ctx, &kgo.Record{Topic: "filler", Value: zeros}).FirstErr())
 	}
-	// The command line would keep the topic in the trash.
-	req := kmsg.NewPtrDeleteTopicsRequest()
-	req.TopicNames, req.Topics = []string{"filler"}, []kmsg.DeleteTopicsRequestTopic{{Topic: new("filler")}}
-	resp, err := req.RequestWith(w.ctx, w.kafka)
-	w.must(err)
-	w.must(kerr.ErrorForCode(resp.Topics[0].ErrorCode))
+	w.deleteTopic("filler")
 	w.until("a checkpoint", func() bool { return w.metric("polylog_checkpoints_total") > before })
 }
 
