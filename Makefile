@@ -12,9 +12,9 @@ MODULES  := . bench test packaging examples
 PACKAGES := ./...
 E2E      := cd test && POLYLOG_BINARY=$(CURDIR)/bin/polylog $(GO) test -count=1 -vet=off
 # The previous release, which upgrades are tested from.
-RELEASED ?= 3c981189
+RELEASED ?= 270e2477
 # The release before it, from which no upgrade goes node by node.
-OLDER    ?= 11a9b49f
+OLDER    ?= 3c981189
 LINTVERSION := v2.15.0
 LINTER   := $(CURDIR)/bin/golangci-lint-$(LINTVERSION)
 # The linter takes a third less time if it collects garbage less often.
@@ -121,7 +121,7 @@ examples: build ## the programs of examples/, each against a server of its own
 release-check: ## all of this group, for hours; skips steps whose code has passed; STEPS="sim fuzz" chooses
 	@.ci/release-check $(STEPS)
 
-COMMITS ?= e10f93a 2fcfbc7 11a9b49f 3c981189
+COMMITS ?= e10f93a 2fcfbc7 11a9b49f 3c981189 270e2477
 released-tests: build ## each released commit's own end-to-end tests against this build; COMMITS=2fcfbc7 and ONLY=kafka/ choose
 	cd test && $(GO) run ./released -binary $(CURDIR)/bin/polylog -only '$(ONLY)' $(COMMITS)
 

@@ -10,7 +10,7 @@ func (b *Broker) openKeyLocks() {
 		Node: b.opts.Node, Clock: b.opts.Clock,
 		Others:   b.otherNodes,
 		Overlap:  func(node record.NodeID) { b.Items.MarkOverlap(node) },
-		Orphaned: func(node record.NodeID, release func()) bool { return b.Intents.AwaitNode(node, release) },
+		Orphaned: func(node record.NodeID, release func()) { b.Intents.AwaitNode(node, release) },
 		Absent: func(node record.NodeID, a keylocks.Absence, done func()) {
 			b.Items.MarkAbsence(node, a.Disconnected, a.AnyIdle, a.ExclusiveIdle, done)
 		},

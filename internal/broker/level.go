@@ -20,13 +20,3 @@ func (b *Broker) RequireLevel(level uint32, done func(error)) { b.node.RequireLe
 
 // Has reports whether the logged feature level has a capability. It takes no lock, and never raises the level.
 func (b *Broker) Has(c member.Capability) bool { return b.node.Has(c) }
-
-// AwaitCapability calls done(nil) once Has(c) holds, which in a new data folder takes a moment. It never makes an
-// upgrade final (ADR 34), and answers ErrUpgradeUnfinished instead.
-func (b *Broker) AwaitCapability(c member.Capability, done func(error)) {
-	if b.node.Store.Format() < c.Level() {
-		done(ErrUpgradeUnfinished)
-		return
-	}
-	b.RequireLevel(c.Level(), done)
-}

@@ -12,7 +12,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/access"
-	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
@@ -124,11 +123,7 @@ func (b *Broker) deleteQueue(client shard.Client, q *queues.Queue, ifUnused, ifE
 		done(0, ErrNotQueue)
 		return
 	}
-	c, remove := queues.DeleteIf{Unused: ifUnused, Empty: ifEmpty, NoDeadLetters: ifEmpty && operator}, b.countAndDelete
-	if (ifUnused || ifEmpty) && b.Has(member.Seals) {
-		remove = b.sealQueue
-	}
-	remove(client, q, c, func(had queues.Contents, err error) {
+	answer := func(had queues.Contents, err error) {
 		switch {
 		case errors.Is(err, ErrInUse), errors.Is(err, ErrNotEmpty):
 			done(0, fmt.Errorf("queue '%s' in vhost '%s' %w", t.Name, t.Tenant, err)) // RabbitMQ's words
@@ -137,27 +132,25 @@ func (b *Broker) deleteQueue(client shard.Client, q *queues.Queue, ifUnused, ifE
 		default:
 			done(had.Ready, err)
 		}
-	})
+	}
+	if ifUnused || ifEmpty {
+		b.sealQueue(client, q, queues.DeleteIf{Unused: ifUnused, Empty: ifEmpty, NoDeadLetters: ifEmpty && operator}, answer)
+	} else {
+		b.countAndDelete(client, q, answer)
+	}
 }
 
-// countAndDelete counts a queue's messages, and then deletes it. The conditions may no longer hold by then, so
-// only a cluster without member.Seals checks them here.
-func (b *Broker) countAndDelete(client shard.Client, q *queues.Queue, c queues.DeleteIf, done func(queues.Contents, error)) {
+// countAndDelete counts a queue's messages, and then deletes it. It also deletes a queue that cannot be counted.
+func (b *Broker) countAndDelete(client shard.Client, q *queues.Queue, done func(queues.Contents, error)) {
 	t, since := q.Topic(), b.node.Clock.Mono()
 	q.Recount(func(err error) {
-		stats := q.Stats()
-		had := stats.Contents()
-		switch {
-		case b.node.Abandoned(client, since):
-			err = shard.UnavailableError(false)
-		case err == nil:
-			err = c.Check(stats)
-		case c == queues.DeleteIf{}:
-			had, err = queues.Contents{Ready: UnknownCount, Held: UnknownCount}, nil
-		}
-		if err != nil {
-			done(queues.Contents{}, err)
+		if b.node.Abandoned(client, since) {
+			done(queues.Contents{}, shard.UnavailableError(false))
 			return
+		}
+		had := q.Stats().Contents()
+		if err != nil {
+			had = queues.Contents{Ready: UnknownCount, Held: UnknownCount}
 		}
 		b.Metadata.DeleteQueue(client, t, func(err error) { done(had, err) })
 	})

@@ -7,7 +7,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
-	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
@@ -37,13 +36,9 @@ func (b *Broker) sealQueue(client shard.Client, q *queues.Queue, c queues.Delete
 //
 // It is safe to repeat with the same view t: deleted is also true if the topic has been deleted since that view was
 // taken, and a topic that has been restored from the trash since then stays. After ErrUnavailable or ErrUnknownFate
-// the deletion may still follow. Other errors: ErrUpgradeUnfinished without member.Seals, ErrInvalidPartitions,
-// ErrMirrored, ErrPromoting, ErrNotLeader, ErrBusy.
+// the deletion may still follow. Other errors: ErrInvalidPartitions, ErrMirrored, ErrPromoting, ErrNotLeader, ErrBusy.
 func (b *Broker) DeleteTopicIfEnd(client shard.Client, t *shard.Topic, end record.Offset, done func(deleted bool, err error)) {
 	switch refusal := t.Mirror.Phase.Refusal(); {
-	case !b.Has(member.Seals):
-		done(false, ErrUpgradeUnfinished)
-		return
 	case refusal != nil:
 		done(false, refusal)
 		return

@@ -20,7 +20,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/ops/health"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/access"
-	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
@@ -106,12 +105,8 @@ func ReadHealthRule(vhost string, asked *apitypes.HealthRule, now time.Time) (he
 	return r, nil
 }
 
-// PutHealthRule creates or replaces a rule that ReadHealthRule has returned. It never raises the feature level, because
-// silencing a warning must not end the way back to the previous release.
+// PutHealthRule creates or replaces a rule that ReadHealthRule has returned.
 func (d *Definer) PutHealthRule(ctx context.Context, r *health.Rule) error {
-	if !d.broker.Has(member.HealthRules) {
-		return fmt.Errorf("storing a health rule: %w", broker.ErrUpgradeUnfinished)
-	}
 	key := HealthRuleKey(r)
 	if err := d.makeRoomForRule(ctx, key); err != nil {
 		return err
@@ -230,10 +225,8 @@ func (o *Operator) DeleteHealthRule(ctx context.Context, asked *apitypes.HealthR
 	if err != nil {
 		return err
 	}
-	if o.broker.Has(member.HealthRules) {
-		if err := NewDefiner(o.broker, shard.ClientOf(ctx)).deleteValue(ctx, HealthRuleKey(&r)); !errors.Is(err, broker.ErrUnknownParameter) {
-			return err
-		}
+	if err := NewDefiner(o.broker, shard.ClientOf(ctx)).deleteValue(ctx, HealthRuleKey(&r)); !errors.Is(err, broker.ErrUnknownParameter) {
+		return err
 	}
 	return Errorf(NotFound, "%s does not exist; 'polylog health rules' lists the rules", asked)
 }

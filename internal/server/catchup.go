@@ -12,10 +12,10 @@ import (
 
 // waysToUpgrade returns the advice for membership.ErrOlderNode, given the folder's data format.
 func waysToUpgrade(format uint32) string {
-	const ways = "upgrade node by node to 1.0.0, run 'polylog cluster finish-upgrade', and continue with this version; " +
+	const ways = "upgrade node by node to 1.1.0, run 'polylog cluster finish-upgrade', and continue with this version; " +
 		"or stop all nodes, and start all of them with this version"
 	if format >= member.OldestLevel { // an earlier attempt was interrupted
-		return "this folder needs 1.0.0 or later already. Either " + ways
+		return "this folder needs 1.1.0 or later already. Either " + ways
 	}
 	return "start this node with its former version again. Then either " + ways
 }

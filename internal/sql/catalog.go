@@ -15,7 +15,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/sql/plan"
 	"github.com/polylog-mq/polylog/internal/sql/syntax"
 	"github.com/polylog-mq/polylog/internal/sql/types"
-	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/relation"
 	"github.com/polylog-mq/polylog/internal/state/subject"
 )
@@ -63,9 +62,6 @@ func (c *catalog) Reserve(parts int) error {
 	c.refusal = cmp.Or(c.refusal, err)
 	return err
 }
-
-// RunsLatest implements plan.Catalog.
-func (c *catalog) RunsLatest() bool { return c.engine.broker.Has(member.ExactTables) }
 
 // planCurrent is like plan, but fails only with definitions that include every acknowledged change.
 func (s *Session) planCurrent(ctx context.Context, statement Statement) (planned *plan.Result, d *definitions, err error) {

@@ -13,7 +13,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/sql/plan"
 	"github.com/polylog-mq/polylog/internal/sql/syntax"
 	"github.com/polylog-mq/polylog/internal/sql/task"
-	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // lossWarning returns a Query.Warning if the query has more losses than a user has accepted, or else "".
@@ -150,10 +149,7 @@ func (q *storedQuery) lateRows() int64 {
 }
 
 // undecodable returns Query.Undecodable, as of the latest status.
-func (e *Engine) undecodable(q *storedQuery) int64 {
-	if !e.broker.Has(member.UndecodableAccepted) { // nobody could end the warning
-		return 0
-	}
+func (q *storedQuery) undecodable() int64 {
 	q.losses.mu.Lock()
 	defer q.losses.mu.Unlock()
 	return max(q.losses.seen.Undecodable-q.spec.Accepted.Undecodable, 0)

@@ -10,7 +10,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/sql/task"
-	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // QueriesIn returns the persistent queries of all tenants that use a shard, without a Status. It does not
@@ -53,14 +52,11 @@ func (e *Engine) acceptResults(ctx context.Context, q *storedQuery) (warned bool
 		q.noteLosses(e.definitions(q.Tenant), status)
 		losses, err = task.LossesOf(q.spec.Plan, status)
 	}
-	switch lost := q.losses.latestWarning() != "" || q.lateRows() > 0 || e.undecodable(q) > 0; {
+	switch lost := q.losses.latestWarning() != "" || q.lateRows() > 0 || q.undecodable() > 0; {
 	case !lost && e.recoveryWarning(q) == "":
 		return false, nil
 	case err != nil && (lost || q.spec.Accepted != task.Losses{}): // a recovery can lower the counters
 		return true, errorf(Unavailable, nil, "some of its shards do not answer: try again")
-	}
-	if !e.broker.Has(member.UndecodableAccepted) {
-		losses.Undecodable = 0
 	}
 	command, err := q.spec.AcceptResults(e.broker, q.Job, losses)
 	if err == nil {

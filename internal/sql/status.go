@@ -128,7 +128,7 @@ collect:
 			if a.status != nil {
 				d.Status, d.Warning = e.sumUp(q, a.status), cmp.Or(d.Warning, e.clockWarning(q, a.status))
 				q.noteLosses(e.definitions(q.Tenant), a.status)
-				d.LateRows, d.Undecodable, d.Hold = q.lateRows(), e.undecodable(q), e.definitions(q.Tenant).holdOf(q, a.status, sees)
+				d.LateRows, d.Undecodable, d.Hold = q.lateRows(), q.undecodable(), e.definitions(q.Tenant).holdOf(q, a.status, sees)
 				u := usages[a.index]
 				d.Status.BufferBytes, d.Status.FixedBytes, d.Status.Suspended = u.Buffers, u.Fixed, u.Suspension()
 			}

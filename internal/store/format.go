@@ -23,7 +23,7 @@ const (
 	// firstFormat is the format of a new directory, newestFormat the highest that this
 	// program opens.
 	firstFormat  = 1
-	newestFormat = 4
+	newestFormat = 5
 )
 
 // format is the version in FORMAT.

@@ -208,14 +208,3 @@ func (d *drainer) await(want int) {
 		}
 	}
 }
-
-// openAMQP10 begins a session, because a refusal follows the server's open frame.
-func openAMQP10(t *testing.T, s *harness.Server) error {
-	conn, err := amqp10.Dial(t.Context(), s.AMQP(), nil)
-	if err != nil {
-		return err
-	}
-	defer conn.Close()
-	_, err = conn.NewSession(t.Context(), nil)
-	return err
-}

@@ -50,7 +50,7 @@ func startRefused(s *harness.Server) error {
 	if err == nil {
 		return errors.New("the node serves clients")
 	}
-	for _, text := range []string{"exit status 1", "1.0.0", "finish-upgrade", "stop all nodes"} {
+	for _, text := range []string{"exit status 1", "1.1.0", "finish-upgrade", "stop all nodes"} {
 		if !strings.Contains(err.Error(), text) {
 			return fmt.Errorf("the refusal lacks %q: %w", text, err)
 		}
@@ -174,7 +174,7 @@ func TestOlderReleaseWithALostNode(t *testing.T) {
 	records.check(servers[1].Kafka())
 }
 
-// TestOlderReleaseStoredChain: a chain of queries that could drop rows in the older release loses none
+// TestOlderReleaseStoredChain: a chain of queries that the older release has created loses no rows
 // to a pause after the upgrade.
 func TestOlderReleaseStoredChain(t *testing.T) {
 	servers := threeOn(t, olderRelease(t), fewShards...)

@@ -15,7 +15,7 @@ var released = flag.String("released", "", "the binary of the previous release, 
 
 // The highest feature levels of the binary under test and of the previous release.
 const (
-	newLevel      = 4
+	newLevel      = 5
 	releasedLevel = newLevel - 1
 )
 
@@ -168,9 +168,6 @@ func TestUpgradeSingleNode(t *testing.T) {
 		}
 	}
 	execute(t, s, "CREATE STREAM s (n INT) WITH (KAFKA_TOPIC='numbers', VALUE_FORMAT='JSON', PARTITIONS=1); INSERT INTO s VALUES (1);")
-	if err := openAMQP10(t, s); err == nil || !strings.Contains(err.Error(), "finish-upgrade") {
-		t.Errorf("a client of a new protocol gets %v", err)
-	}
 	restartWith(s, *released)
 	if rows, err := s.SQL().Rows("SELECT n FROM s;"); err != nil || len(rows) != 1 {
 		t.Errorf("the previous release reads %v, %v", rows, err)
@@ -180,9 +177,6 @@ func TestUpgradeSingleNode(t *testing.T) {
 		t.Fatal(out, errs)
 	}
 	wantFormat(t, s, newLevel)
-	if err := openAMQP10(t, s); err != nil {
-		t.Error(err)
-	}
 	s.Kill()
 	s.Machine.Binary = *released
 	refusedWith(t, s, newerFormat)

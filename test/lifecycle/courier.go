@@ -27,7 +27,7 @@ type tourDelivery struct {
 	retained bool
 }
 
-// mqttEnvironment turns the listener on. A release without MQTT would refuse flags, but ignores variables.
+// mqttEnvironment turns the listener on.
 func (n *node) mqttEnvironment() []string {
 	return []string{
 		"POLYLOG_MQTT_TLS_LISTEN=" + n.mqttAddress,
@@ -35,8 +35,7 @@ func (n *node) mqttEnvironment() []string {
 	}
 }
 
-// wakeCourier checks that the waiting tour arrives in both ways, and then publishes the next one. The
-// upgrade must be final.
+// wakeCourier checks that the waiting tour arrives in both ways, and then publishes the next one.
 func (w *world) wakeCourier() {
 	c := &w.courier
 	w.withMQTT("courier", func(client paho.Client) error {

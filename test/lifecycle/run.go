@@ -65,9 +65,7 @@ func Run(t *testing.T, o Options) {
 			w.openShop()
 			w.startStandby(binary)
 			w.startChain()
-			if binary == "" {
-				w.wakeCourier()
-			}
+			w.wakeCourier()
 			for _, e := range schedule {
 				w.apply(e)
 			}

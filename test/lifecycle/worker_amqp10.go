@@ -11,8 +11,7 @@ import (
 	amqp10 "github.com/Azure/go-amqp"
 )
 
-// secondPacker names the AMQP 1.0 worker, which shares the queue packing with the 0-9-1 worker. It is
-// refused until the upgrade is finished.
+// secondPacker names the AMQP 1.0 worker, which shares the queue packing with the 0-9-1 worker.
 const secondPacker = "packing over AMQP 1.0"
 
 // errUnconfirmed is the result of an outcome that was sent: the server does not confirm its commit.

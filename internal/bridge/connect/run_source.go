@@ -15,7 +15,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/access"
-	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
@@ -78,8 +77,6 @@ func (r sourceRun) backdate(own *plugin.Record, to *target) {
 func keepsOlder(s *topic.Settings, by int64) bool {
 	return by <= s.TimestampBeforeMs/2 && (!s.Delete || s.RetentionMs < 0 || by <= s.RetentionMs/2)
 }
-
-func (r sourceRun) StoresLatest() bool { return r.task.service.broker.Has(member.ExactTables) }
 
 func (r sourceRun) PartitionedBySchema() bool {
 	last := &r.pipeline.record

@@ -15,24 +15,6 @@ func (h Hooks) ShareGroupActive(id string, done func(bool, error)) {
 	})
 }
 
-// CheckShareGroupEmpty answers with nil if a share group has no members at this moment. It works on any node.
-// Errors: group.ErrUnknownGroup (also for a group of another type), group.ErrNotEmpty,
-// ErrUnavailable, ErrClosed.
-func (co *Coordinator) CheckShareGroupEmpty(id string, done func(error)) {
-	q := &summaryQuery{co: co, name: id}
-	co.node.Query(co.node.Home(id), q, shard.Fresh, func(err error) {
-		switch {
-		case err != nil:
-			err = co.node.Explain(err)
-		case q.summary.Type != group.Share:
-			err = group.ErrUnknownGroup
-		case q.summary.Phase != group.Empty:
-			err = group.ErrNotEmpty
-		}
-		done(err)
-	})
-}
-
 // summaryQuery asks for the summary of a group, which is zero if the group does not exist.
 type summaryQuery struct {
 	co      *Coordinator

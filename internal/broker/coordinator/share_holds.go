@@ -8,7 +8,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/state/group"
-	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // holdWait is how long a change of a share group waits for another one to end.
@@ -28,21 +27,13 @@ const (
 )
 
 // WhileShareGroupEmpty runs change, which alters a share group's offsets, if the group has no members. Until change has
-// called finished, no member can join and no other change begins; without member.ShareGroupHolds both can. It works on
-// any node. change and done must not block.
+// called finished, no member can join and no other change begins. It works on any node. change and done must not block.
 //
 // done receives the error of change, one of group.Hold or shard.Proposer, or group.ErrHoldLost if the change
 // took so long that a member has prevented the deletion.
 func (co *Coordinator) WhileShareGroupEmpty(client shard.Client, id string, p Purpose, change func(finished func(error)), done func(error)) {
 	c := &shareChange{co: co, client: client, id: id, purpose: p, change: change, done: done, since: co.node.Clock.Mono()}
-	switch {
-	case co.node.Has(member.ShareGroupHolds):
-		c.hold()
-	case p == CreateGroup:
-		co.groupCommand(client, id, &group.EnsureShare{Group: id}, func(_ group.Reply, err error) { c.run(err) })
-	default:
-		co.CheckShareGroupEmpty(id, c.run)
-	}
+	c.hold()
 }
 
 // shareChange is one call of WhileShareGroupEmpty.
@@ -93,19 +84,16 @@ func (c *shareChange) run(refusal error) {
 }
 
 func (c *shareChange) changed(err error) {
-	switch {
-	case err != nil || c.purpose != DeleteGroup:
+	if err != nil || c.purpose != DeleteGroup {
 		c.answer(err)
-	case c.token == 0:
-		c.co.DeleteGroup(c.client, c.id, c.done)
-	default:
-		c.co.groupCommand(c.client, c.id, &group.Release{Group: c.id, Token: c.token, Delete: true}, func(_ group.Reply, err error) {
-			if err == nil {
-				c.token = 0
-			}
-			c.answer(err)
-		})
+		return
 	}
+	c.co.groupCommand(c.client, c.id, &group.Release{Group: c.id, Token: c.token, Delete: true}, func(_ group.Reply, err error) {
+		if err == nil {
+			c.token = 0
+		}
+		c.answer(err)
+	})
 }
 
 // answer ends the hold and calls done. After a success the caller waits for that, so that it can join at once.

@@ -7,7 +7,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/codec"
 	"github.com/polylog-mq/polylog/internal/record"
-	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // OpenTransaction links a producer id, which is all that a partition knows of a transaction, to its transactional id.
@@ -17,18 +16,10 @@ type OpenTransaction struct {
 }
 
 // OpenTransactions answers with the unfinished transactions that a shard coordinates, ordered by producer id. It is for
-// monitoring, like SurveyGroups. Without member.TransactionNames, a remote shard has none.
+// monitoring, like SurveyGroups.
 func (co *Coordinator) OpenTransactions(id record.ShardID, done func([]OpenTransaction, error)) {
 	q := &openQuery{co: co}
-	answered := func(err error) { done(q.found, err) }
-	switch s := co.node.Shard(id); {
-	case co.node.Has(member.TransactionNames):
-		co.node.Query(id, q, shard.Recent, answered)
-	case s == nil || s.Remote():
-		done(nil, nil)
-	default:
-		q.Answer(s, answered)
-	}
+	co.node.Query(id, q, shard.Recent, func(err error) { done(q.found, err) })
 }
 
 // openQuery is OpenTransactions.

@@ -8,7 +8,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/clock"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/intent"
-	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // Start lets this node finish transactions, and begins with those of its earlier incarnations. The locks of open
@@ -23,18 +22,15 @@ func (x *Intents) Start(f Finisher, ready func()) {
 
 func (x *Intents) resume(ready *wait) {
 	x.node.ReadBarrier(record.MetadataShard, func(err error) {
-		switch {
-		case err != nil:
+		if err != nil {
 			ready.end()
 			x.retry(func() { x.resume(ready) })
-		case !x.node.Has(member.Intents):
-			ready.end()
-		default:
-			for _, id := range x.node.Shards() {
-				x.adoptOwn(id)
-			}
-			x.await(func(intent.Open) bool { return true }, ready)
+			return
 		}
+		for _, id := range x.node.Shards() {
+			x.adoptOwn(id)
+		}
+		x.await(func(intent.Open) bool { return true }, ready)
 	})
 }
 
@@ -61,14 +57,10 @@ func (x *Intents) adoptOwn(id record.ShardID) {
 }
 
 // AwaitNode is called when another node's connection has ended. It calls release once the transactions that it had
-// begun are finished, or as Start calls ready. It returns false instead if the node cannot have any.
-func (x *Intents) AwaitNode(node record.NodeID, release func()) bool {
-	if !x.node.Has(member.Intents) {
-		return false
-	}
+// begun are finished, or as Start calls ready.
+func (x *Intents) AwaitNode(node record.NodeID, release func()) {
 	w := newWait(x.node.Clock, release)
 	x.node.Clock.AfterFunc(arrivalTime, func() { x.await(func(o intent.Open) bool { return o.Node == node }, w) })
-	return true
 }
 
 // wait is a caller that waits for transactions. It ends by itself after StallTime without progress.
@@ -124,10 +116,6 @@ func (x *Intents) await(match func(intent.Open) bool, w *wait) {
 // List passes done the transactions whose intents are stored, including those that are running, ordered by id. Progressed
 // covers all shards. done and the errors are as for shard.Node.Query.
 func (x *Intents) List(done func([]intent.Open, error)) {
-	if !x.node.Has(member.Intents) {
-		done(nil, nil)
-		return
-	}
 	x.list(shard.Recent, func(all []intent.Open, err error) {
 		if err != nil {
 			all = nil

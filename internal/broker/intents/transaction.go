@@ -41,7 +41,7 @@ type Transaction struct {
 	others   []record.ShardID
 }
 
-// New returns a transaction, on which the caller must call End or Abandon. It needs the capability member.Intents.
+// New returns a transaction, on which the caller must call End or Abandon.
 func (x *Intents) New() *Transaction {
 	x.mu.Lock()
 	defer x.mu.Unlock()

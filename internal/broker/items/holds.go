@@ -8,13 +8,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/item"
 )
 
-// EndHold ends a hold of RunWithHold. done runs on any goroutine, and must not block. Errors: those of
-// shard.Proposer; the hold may then expire, which restores its members.
-func (x *Items) EndHold(client shard.Client, c *item.EndHold, done func(error)) {
-	x.node.Proposer(x.home(c.Key, true)).Propose(client, shard.KindItem, c.AppendTo(nil), func(_ any, err error) { done(err) })
-}
-
-// applyEndHold is Apply for an item.EndHold.
+// applyEndHold is Apply for an item.EndHold, which only the logs of feature level 3 have.
 func (c *component) applyEndHold(now record.LogTime, payload []byte) error {
 	cmd, err := item.DecodeEndHold(payload)
 	if err != nil {

@@ -16,8 +16,8 @@ const (
 	// in ms.
 	longestMulti = 60_000
 	markLifetime = 3_600_000
-	// splitPeriod is how long new transactions share a SplitMark.
-	splitPeriod = time.Second
+	// overlapRetry is the pause before a failed write of an overlap is repeated.
+	overlapRetry = time.Second
 
 	// An iteration reads firstPage items of each shard at first, and doubles that up to maxPage.
 	firstPage = 8

@@ -46,7 +46,7 @@ func (x *Items) putOverlap(node record.NodeID, c item.Put) {
 			x.node.Log.Warn("Redis transactions were not isolated between this node and another, which had no connection; "+
 				"writes to keys that their clients share may be lost or repeated", "node", uint64(node))
 		case !errors.Is(err, item.ErrChanged) && !errors.Is(err, replica.ErrStopped) && x.now() < c.Ends:
-			x.node.Clock.AfterFunc(splitPeriod, func() { x.putOverlap(node, c) })
+			x.node.Clock.AfterFunc(overlapRetry, func() { x.putOverlap(node, c) })
 		}
 	})
 }

@@ -31,9 +31,9 @@ type Options struct {
 	// Absent reports that this node has used locks without a connection to another. It must not block, and is not called
 	// for that node again before it has called done.
 	Absent func(node record.NodeID, a Absence, done func())
-	// Orphaned reports that a node's connection has ended while it held locks here. If it returns true, they stay until
+	// Orphaned reports that a node's connection has ended while it held locks here. They stay until
 	// release is called, so that their transactions can be finished first. It must neither block nor call release itself.
-	Orphaned func(node record.NodeID, release func()) bool
+	Orphaned func(node record.NodeID, release func())
 }
 
 // Locks holds the locks of one node. It is safe for concurrent use. A method that blocks may be called only by a

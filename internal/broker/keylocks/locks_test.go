@@ -62,11 +62,12 @@ func (n *network) start(id record.NodeID) {
 	n.nodes[id] = New(Options{
 		Node: id, Clock: clock.System(), Others: func() []record.NodeID { return others },
 		Overlap: func(node record.NodeID) { n.overlaps = append(n.overlaps, fmt.Sprintf("%d over %d", node, id)) },
-		Orphaned: func(_ record.NodeID, release func()) bool {
+		Orphaned: func(_ record.NodeID, release func()) {
 			if n.keepsOrphans {
 				n.orphans = append(n.orphans, release)
+			} else {
+				go release()
 			}
-			return n.keepsOrphans
 		},
 		Absent: func(node record.NodeID, a Absence, done func()) {
 			defer done()
@@ -382,10 +383,17 @@ func FuzzReceived(f *testing.F) {
 		f.Add(body)
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
-		l := New(Options{Clock: clock.System(), Overlap: func(record.NodeID) {}, Orphaned: func(record.NodeID, func()) bool { return false }})
+		var releases []func()
+		l := New(Options{
+			Clock: clock.System(), Overlap: func(record.NodeID) {},
+			Orphaned: func(_ record.NodeID, release func()) { releases = append(releases, release) },
+		})
 		_ = l.Received(2, lockMessage(7, []Key{2, 3}))
 		_ = l.Received(2, body)
 		l.Linked(2, false)
+		for _, release := range releases {
+			release()
+		}
 		if keys, _ := l.Count(); keys > 0 {
 			t.Errorf("%d keys stay locked", keys)
 		}

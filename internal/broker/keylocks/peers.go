@@ -145,8 +145,8 @@ func (l *Locks) dropRequests(node record.NodeID) {
 		defer l.unlock()
 		l.releaseAll(granted)
 	}
-	if len(granted) > 0 && !l.o.Orphaned(node, release) {
-		l.releaseAll(granted)
+	if len(granted) > 0 {
+		l.o.Orphaned(node, release)
 	}
 }
 

@@ -5,12 +5,11 @@ import (
 	"errors"
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
-	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
 // DeleteUnchanged is DeleteTopics for one topic whose protocol attributes the caller has checked. It fails with
-// ErrChanged if the topic has changed since. Without member.UnchangedDeletion it misses a change that is in flight.
+// ErrChanged if the topic has changed since.
 func (x *Metadata) DeleteUnchanged(client shard.Client, seen *shard.Topic, done func(error)) {
 	r := x.newRequest(client, 1, false, func(results []TopicResult) {
 		if err := results[0].Err; errors.Is(err, topic.ErrStale) {
@@ -29,8 +28,8 @@ func (x *Metadata) DeleteUnchanged(client shard.Client, seen *shard.Topic, done 
 			return nil, ErrChanged
 		}
 		cmd, err := x.deletion(client, t)
-		if err != nil || !x.node.Has(member.UnchangedDeletion) {
-			return cmd, err
+		if err != nil {
+			return nil, err
 		}
 		if trash, ok := cmd.(*topic.TrashTopic); ok {
 			return &topic.DeleteUnchanged{UUID: t.UUID, After: t.Revision, KeepMs: trash.KeepMs}, nil

@@ -9,7 +9,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/state/lease"
 	"github.com/polylog-mq/polylog/internal/state/route"
-	"github.com/polylog-mq/polylog/internal/state/topic"
 )
 
 // Hooks is the metadata's internal API for the shards, the queues, the coordinator, SNS and
@@ -55,20 +54,6 @@ func (h Hooks) Gone(ids []record.TopicID, done func(gone []record.TopicID)) {
 			}
 		}
 		done(gone)
-	})
-}
-
-// DeleteUnused deletes a queue unless used() returns true; that callback runs on the metadata
-// group's loop. The leader of the queue's shard calls DeleteUnused, since that node knows the
-// consumers. Failures are ignored. It is for a cluster without member.Seals.
-func (h Hooks) DeleteUnused(queue *shard.Topic, used func() bool) {
-	m := h.meta.machine
-	m.Post(func() {
-		if used() {
-			return
-		}
-		cmd := &topic.DeleteTopic{UUID: queue.UUID}
-		m.Proposer().ProposeOwn(shard.KindCatalog, cmd.AppendTo(nil), func(any, error) {})
 	})
 }
 

@@ -7,7 +7,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/item"
-	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // Claim is a connection's request for a session. It must not be modified after Connect.
@@ -124,10 +123,6 @@ func (s *Session) connect(client shard.Client, next entry, done func(error)) {
 // DeleteSession closes a session's connection, publishes its will, and deletes it with its queues. Errors:
 // ErrUnknownSession, and those of Connect, after which the deletion may still follow.
 func (x *Store) DeleteSession(client shard.Client, tenant, clientID string, done func(error)) {
-	if !x.node.Has(member.MQTT) {
-		done(ErrUnknownSession)
-		return
-	}
 	t, existed := x.newTakeover(client, sessionKey(tenant, clientID), done), false
 	t.discard, t.byOperator = true, true
 	t.check = func(f *found) error {

@@ -11,7 +11,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
-// The kinds of messages between nodes. They need member.MQTT.
+// The kinds of messages between nodes.
 const (
 	msgEvict    byte = 64 + iota // asks an owner to release its session
 	msgReleased                  // the owner has released it, has failed to, or is unknown

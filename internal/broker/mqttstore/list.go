@@ -10,7 +10,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/codec"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/item"
-	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // pageQuery asks for a page of one shard's sessions or retained messages, ordered by name.
@@ -87,10 +86,6 @@ type SessionInfo struct {
 // ListSessions passes done a page of a tenant's sessions, ordered by client id and starting at from. next is the from
 // of the next page, or "" after the last one. Errors: those of shard.Node.Query.
 func (x *Store) ListSessions(tenant, from string, done func(page []SessionInfo, next string, err error)) {
-	if !x.node.Has(member.MQTT) {
-		done(nil, "", nil)
-		return
-	}
 	create := func() *pageQuery { return &pageQuery{store: x, from: sessionKey(tenant, from)} }
 	shard.QueryAll(x.node, shard.Fresh, create, func(replies []*pageQuery, err error) {
 		if err != nil {

@@ -8,7 +8,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/codec"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/item"
-	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // Retained is the retained message of a topic.
@@ -101,10 +100,6 @@ func (x *Store) writeRetained(w *retainedWrite) {
 // matches all. It sees every acknowledged Retain. after is "" or the previous page's next, which is "" after the last
 // page. Any page may be empty. The messages' bytes are read only. Errors: those of shard.Node.Query.
 func (x *Store) FindRetained(tenant, filter, after string, done func(page []Retained, next string, err error)) {
-	if !x.node.Has(member.MQTT) {
-		done(nil, "", nil)
-		return
-	}
 	q := &pageQuery{store: x, from: retainedKey(tenant, after), filter: filter}
 	fail := func(err error) { done(nil, "", err) }
 	x.node.Query(x.items.ItemShard(q.from, false), q, shard.Fresh, then(fail, func() {

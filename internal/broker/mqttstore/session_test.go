@@ -14,7 +14,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/state/access"
-	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/testkit/brokertest"
 )
 
@@ -29,9 +28,6 @@ type node struct {
 
 func start(t *testing.T) *node {
 	n := brokertest.Start(t, brokertest.Options{})
-	if err := n.Await(func(done func(error)) { n.RequireLevel(member.MQTT.Level(), done) }); err != nil {
-		t.Fatal(err)
-	}
 	return (&node{t: t, wills: new([]*mqttstore.DueWill)}).wrap(n)
 }
 
@@ -282,7 +278,6 @@ func TestListSessions(t *testing.T) {
 // BenchmarkReconnect takes over one of 10,000 sessions with a will, on a node whose disk is in memory.
 func BenchmarkReconnect(b *testing.B) {
 	n := brokertest.Start(b, brokertest.Options{})
-	n.Await(func(done func(error)) { n.RequireLevel(member.MQTT.Level(), done) })
 	n.MQTT.PublishWillsWith(func(_ *mqttstore.DueWill, done func(error)) { done(nil) })
 	for i := 0; b.Loop(); i++ {
 		claim := mqttstore.Claim{ClientID: strconv.Itoa(i % 10_000), Expiry: time.Hour, Will: &mqttstore.Will{}}

@@ -14,7 +14,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/item"
-	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
@@ -87,8 +86,6 @@ func (x *Store) checkWrite(tenant string) error {
 	switch name := route.TenantName(tenant); {
 	case x.node.Closed():
 		return replica.ErrStopped
-	case !x.node.Has(member.MQTT):
-		return shard.ErrUpgradeUnfinished
 	case !x.meta.Tenant(name):
 		return fmt.Errorf("%w: '%s'", route.ErrUnknownTenant, name)
 	}

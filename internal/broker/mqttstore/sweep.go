@@ -11,7 +11,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/item"
-	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // sweep finds the delayed wills and the orphaned or expired sessions in the shards that this node leads. It reads all
@@ -86,9 +85,6 @@ func (x *Store) scheduleSweep() {
 // runSweep runs on the metadata group's loop. It cleans nothing while the cluster is paused after a restore.
 func (x *Store) runSweep() {
 	defer x.scheduleSweep()
-	if !x.node.Has(member.MQTT) {
-		return
-	}
 	live := x.incarnations()
 	x.followLeadership(live)
 	x.verifyOwners(live)

@@ -5,9 +5,7 @@ import (
 	"fmt"
 
 	"github.com/polylog-mq/polylog/internal/broker/deadletter"
-	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
-	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
@@ -16,15 +14,13 @@ import (
 // Delivery.Annotations, and a dead letter in deadletter.HeaderAnnotations. The slice is not retained.
 //
 // done may be nil. After these errors, the outcome is committed and the record keeps its earlier
-// annotations: ErrAnnotationsFull, ErrInvalidArgument for more than MaxAnnotations bytes, and
-// ErrUpgradeUnfinished without member.AMQP10. The other errors are those of Settle.
+// annotations: ErrAnnotationsFull, and ErrInvalidArgument for more than MaxAnnotations bytes. The
+// other errors are those of Settle.
 func (x *Queues) SettleAnnotated(s *Session, v Outcome, id LeaseID, annotations []byte, done func(error)) {
 	ids := []LeaseID{id}
 	switch q := x.shardOf(id.Partition); {
 	case q == nil:
 		x.Settle(s, v, ids, done)
-	case !x.node.Has(member.AMQP10):
-		x.Settle(s, v, ids, withRefusal(done, shard.ErrUpgradeUnfinished))
 	case len(annotations) > MaxAnnotations:
 		refusal := fmt.Errorf("%w: annotations of %d bytes exceed the limit of %d", route.ErrInvalidArgument, len(annotations), MaxAnnotations)
 		x.Settle(s, v, ids, withRefusal(done, refusal))

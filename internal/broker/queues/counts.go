@@ -10,7 +10,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/codec"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
-	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // Only the leader knows a queue's current counts. It sends the counts that have
@@ -126,7 +125,7 @@ func (q *Queue) appendCounts(dst []byte) []byte {
 	if q.unusedCredit.Load() {
 		flags |= flagUnusedCredit
 	}
-	if q.use.ttls.Load() && q.owner.all.node.Has(member.ReportedTTLs) {
+	if q.use.ttls.Load() {
 		flags |= flagMessageTTLs
 	}
 	return append(dst, byte(q.Draining()), flags)

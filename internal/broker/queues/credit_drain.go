@@ -15,7 +15,7 @@ import (
 
 // Drain delivers the records that are ready, within the consumer's credit, and then sets the credit to 0.
 // It is ordered behind earlier calls of Grant and Settle, and behind confirmed publishes. Without credit it
-// only waits for the deliveries in transit. It needs member.AMQP10.
+// only waits for the deliveries in transit.
 //
 // Drain waits for the disk, the bucket, memory and a new leader. It does not wait for records that are
 // held back by a rate limit, an in-flight limit, a reservation, a failed read or another single active

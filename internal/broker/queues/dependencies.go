@@ -124,9 +124,6 @@ type Definitions interface {
 	// SettingsFor calls done with the lease settings for a topic's partition, nil if the topic
 	// is not known.
 	SettingsFor(p *shard.Partition, done func(*QueueSettings))
-	// DeleteUnused deletes a queue if used() still returns false when the metadata group calls
-	// it. Failures are not reported.
-	DeleteUnused(queue *shard.Topic, used func() bool)
 	// HoldsExpiry reports whether idle queues must be kept for now.
 	HoldsExpiry() bool
 	// Owner returns the owner identity of a session of this node or, if its

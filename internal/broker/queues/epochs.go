@@ -7,7 +7,7 @@ import "github.com/polylog-mq/polylog/internal/broker/shard"
 // queue back when both attach to a new leader. A consumer without an epoch neither displaces nor is displaced.
 
 // UseEpochs sets the function that returns the epoch of a new exclusive consumer on this node, or 0 for none.
-// Epochs need member.MQTT. It must be called before the shards open.
+// It must be called before the shards open.
 func (h Hooks) UseEpochs(epochOf func(*shard.Topic) uint64) { h.x.epochOf = epochOf }
 
 // displaceBefore cancels the consumers of earlier epochs with ErrExclusive, and requeues their records.

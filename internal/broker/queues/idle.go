@@ -5,11 +5,11 @@ import (
 	"time"
 	"weak"
 
+	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/atomicptr"
 	"github.com/polylog-mq/polylog/internal/lib/codec"
 	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/state/lease"
-	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/route"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
@@ -110,24 +110,14 @@ func (x *Queues) deleteUnused(q *Queue, used func() bool) {
 	if q.part.MirrorRefusal() != nil {
 		return
 	}
-	if x.node.Has(member.Seals) && !fault.On(fault.ExpireByOwnCount) {
-		deletion := topic.DeleteSealed{UUID: t.UUID, Count: t.Settings.TrashCount}
-		q.seal(&sealRequest{DeleteIf{Unused: true}, deletion, used}, func(had Contents, err error) {
-			if err == nil && used != nil && had.Held > 0 {
-				x.node.Log.Info("an unused queue has expired with its messages", "vhost", route.TenantName(t.Tenant), "queue", t.Name, "messages", had.Held)
-			}
-		})
+	deletion := topic.DeleteSealed{UUID: t.UUID, Count: t.Settings.TrashCount}
+	if fault.On(fault.ExpireByOwnCount) {
+		Hooks{x}.Seal(shard.NoClient, q, DeleteIf{}, deletion, func(Contents, error) {})
 		return
 	}
-	if !q.owner.shard.Shared() || fault.On(fault.ExpireByOwnCount) {
-		x.definitions.DeleteUnused(t, func() bool { return q.Stats().Consumers > 0 })
-		return
-	}
-	// Confirm the leadership first, because a deposed leader does not know the consumers that
-	// attached to its successor.
-	q.owner.shard.ConfirmLead(func(err error) {
-		if err == nil && q.owner.failover == nil {
-			x.definitions.DeleteUnused(t, func() bool { return !q.decidesExpiry() || q.Stats().Consumers > 0 })
+	q.seal(&sealRequest{DeleteIf{Unused: true}, deletion, used}, func(had Contents, err error) {
+		if err == nil && used != nil && had.Held > 0 {
+			x.node.Log.Info("an unused queue has expired with its messages", "vhost", route.TenantName(t.Tenant), "queue", t.Name, "messages", had.Held)
 		}
 	})
 }

@@ -53,11 +53,10 @@ const (
 
 	reqStatuses // any node sends it
 
-	// These need member.Seals.
 	reqSeal
 	reqLiveStats // reqStats that fails for a sealed queue
 
-	reqDrain // needs member.AMQP10
+	reqDrain
 )
 
 // Responses from the leader to the client's node.
@@ -199,7 +198,7 @@ func readErrors(r *codec.Reader) []error {
 }
 
 // appendDeliveries appends deliveries, each with its record as a batch. They must end the message, because
-// their annotations follow only if there are any, which needs member.AMQP10.
+// their annotations follow only if there are any.
 func appendDeliveries(dst []byte, ds []Delivery) []byte {
 	dst = codec.AppendUvarint(dst, uint(len(ds)))
 	var b record.Builder

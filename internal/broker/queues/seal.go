@@ -7,7 +7,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/codec"
 	"github.com/polylog-mq/polylog/internal/replica"
-	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/route"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
@@ -48,7 +47,7 @@ type sealRequest struct {
 	used func() bool
 }
 
-// Seal seals a queue or stream if the conditions hold; its shard then has it deleted. It needs member.Seals. A
+// Seal seals a queue or stream if the conditions hold; its shard then has it deleted. A
 // queue that is already sealed has no contents. Errors: ErrInUse, ErrNotEmpty, ErrUnknownQueue, ErrNotLeader,
 // ErrUnavailable, ErrUnknownFate.
 func (h Hooks) Seal(client shard.Client, q *Queue, c DeleteIf, deletion topic.DeleteSealed, done func(Contents, error)) {
@@ -169,14 +168,11 @@ func (q *Queue) proposeSeal(x *sealRequest, done func(Contents, error)) {
 // RecountLive is Recount for a caller that must not take a sealed queue for an existing one. It waits for a
 // seal that is under way, and fails with ErrUnknownQueue if the queue is sealed or deleted.
 func (q *Queue) RecountLive(done func(error)) {
-	switch {
-	case !q.owner.all.node.Has(member.Seals):
-		q.Count(func() { done(nil) })
-	case q.owner.shard.Shared():
+	if q.owner.shard.Shared() {
 		q.recountWith(reqLiveStats, q.awaitLiveCounts, done)
-	default:
-		q.owner.shard.Post(func() { q.checkLive(done) })
+		return
 	}
+	q.owner.shard.Post(func() { q.checkLive(done) })
 }
 
 // CatchUpLive is CatchUp with RecountLive.

@@ -12,7 +12,7 @@ type Usage struct {
 	// Polled is the time of the latest Receive or Get that this node has served as the leader, or zero.
 	Polled time.Time
 	// MessageTTLs is set if the queue's latest messages have a TTL, their own or the queue's. A node without
-	// a replica learns it with the counts, from feature level 4 on.
+	// a replica learns it with the counts.
 	MessageTTLs bool
 }
 

@@ -8,7 +8,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/atomicptr"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
-	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/redisstream"
 	"github.com/polylog-mq/polylog/internal/state/topic"
 )
@@ -64,7 +63,7 @@ type component struct {
 	log       partitionLog   // see logOf
 	trimLog   entryLog       // see trimLogOf
 	holdUntil record.LogTime // nothing expires before this time
-	// startingCount is set while this node proposes redisstream.CountMissed or CountLosses.
+	// startingCount is set while this node proposes redisstream.CountLosses.
 	startingCount bool
 	// expiredAt has each topic's TrashCount at the time when its TTL passed; see expiryCancelled.
 	expiredAt map[record.PartitionID]topic.TrashCount
@@ -205,19 +204,11 @@ func (c *component) Tick(e *replica.Entry) {
 
 // startCounting has the groups count missed entries. After a failure the next entry tries again.
 func (c *component) startCounting() {
-	var cmd redisstream.Command
-	switch {
-	case c.startingCount || !c.shard.Leads():
-		return
-	case c.state.NeedsCountLosses() && c.x.node.Has(member.RedisLosses):
-		cmd = new(redisstream.CountLosses)
-	case c.state.NeedsCountMissed():
-		cmd = new(redisstream.CountMissed)
-	default:
+	if c.startingCount || !c.shard.Leads() || !c.state.NeedsCountLosses() {
 		return
 	}
 	c.startingCount = true
-	c.shard.ProposeOwn(shard.KindRedisStream, cmd.AppendTo(nil), func(any, error) {
+	c.shard.ProposeOwn(shard.KindRedisStream, new(redisstream.CountLosses).AppendTo(nil), func(any, error) {
 		c.shard.Post(func() { c.startingCount = false })
 	})
 }

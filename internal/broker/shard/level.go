@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 
 	"github.com/polylog-mq/polylog/internal/lib/atomicptr"
-	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/replica"
 	"github.com/polylog-mq/polylog/internal/state/member"
@@ -55,9 +54,7 @@ func (n *Node) FeatureLevel() uint32 {
 }
 
 // Has reports whether the logged feature level has a capability. See FeatureLevel.
-func (n *Node) Has(c member.Capability) bool {
-	return n.FeatureLevel() >= c.Level() || fault.On(fault.IgnoreLevel)
-}
+func (n *Node) Has(c member.Capability) bool { return n.FeatureLevel() >= c.Level() }
 
 // RaiseAlone is called when this node has become the leader of a metadata group without other members. It logs
 // the level that the node must have to serve clients. Outside a cluster, that is also the folder's data format, which

@@ -191,7 +191,7 @@ func (m *Manager) Received(from record.NodeID, _ uint64, body []byte) {
 	case kind >= sayBroker:
 		err = m.broker.Received(from, body)
 	case kind == sayReport:
-		err = m.reports.take(from, rest)
+		err = m.takeReport(from, rest)
 	case kind == sayOldest || kind == sayOlder:
 		m.meetOlder(from)
 	case kind == sayCall || kind == sayReturn:

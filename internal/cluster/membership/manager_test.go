@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"errors"
 	"maps"
 	"testing"
 	"time"
@@ -82,5 +83,30 @@ func TestALiveRetiredNodeKeepsItsConnectionsBriefly(t *testing.T) {
 	n.now = n.now.Add(lingerTime)
 	if m.disconnectRetired(); n.addresses[live] != "" {
 		t.Error("a retired node that does not stop stays connected")
+	}
+}
+
+func TestAnOlderProgramBelowTheOldestLevelEndsTheNode(t *testing.T) {
+	const oldest, highest = member.OldestLevel, member.HighestLevel
+	for _, c := range []struct {
+		name              string
+		supported, logged uint32
+		ends              bool
+	}{
+		{"the release before the previous one", oldest - 1, oldest - 1, true},
+		{"the previous release, whose upgrade is not final", oldest, oldest - 1, true},
+		{"the previous release at its own level", oldest, oldest, false},
+		{"this program before the raise", highest, oldest - 1, false},
+	} {
+		m, _ := startManager(t, open(t, newDisk(t)))
+		var fatal error
+		m.env.Level, m.o.Fatal = highest, func(err error) { fatal = err }
+		r := report{Level: c.supported, upgrade: upgrade{Logged: c.logged}}
+		if err := m.takeReport(2, r.encode()[1:]); err != nil {
+			t.Fatal(err)
+		}
+		if errors.Is(fatal, ErrOlderNode) != c.ends {
+			t.Errorf("%s: got %v", c.name, fatal)
+		}
 	}
 }

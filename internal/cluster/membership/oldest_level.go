@@ -15,13 +15,27 @@ import (
 // Meanwhile the groups log only changes of membership; see replica.Host.AwaitUpgrade.
 
 // ErrOlderNode ends a process that has met another version in a cluster below member.OldestLevel.
-var ErrOlderNode = errors.New("this version upgrades a cluster node by node only from 1.0.0, once that upgrade is final")
+var ErrOlderNode = errors.New("this version upgrades a cluster node by node only from 1.1.0, once that upgrade is final")
 
 // errOnlyReplacement refuses a command that the cluster's level does not have.
 var errOnlyReplacement = fmt.Errorf("%w. Until then a lost node can only be replaced, with --cluster-replace, "+
 	"and a lost majority needs 'polylog cluster recover --data-dir'", broker.ErrUpgradeUnfinished)
 
-// meetOlder handles a report in a form that only other programs send, and only below member.OldestLevel.
+// takeReport stores another node's report. Releases since 1.0.0 send the same form, so the levels in it reveal an
+// older program in a cluster below member.OldestLevel.
+func (m *Manager) takeReport(from record.NodeID, body []byte) error {
+	r, err := decodeReport(body)
+	if err != nil {
+		return err
+	}
+	m.reports.put(from, r)
+	if r.Level < m.env.Level && r.Logged < member.OldestLevel {
+		m.meetOlder(from)
+	}
+	return nil
+}
+
+// meetOlder handles the report of an older program that has not applied member.OldestLevel.
 func (m *Manager) meetOlder(node record.NodeID) {
 	stop := func() { m.o.Fatal(fmt.Errorf("node %d runs an older version, and %w", node, ErrOlderNode)) }
 	if m.o.Data.Format() < member.OldestLevel {

@@ -122,14 +122,6 @@ type reports struct {
 	measured map[record.ShardID]measured
 }
 
-func (r *reports) take(from record.NodeID, body []byte) error {
-	got, err := decodeReport(body)
-	if err == nil {
-		r.put(from, got)
-	}
-	return err
-}
-
 func (r *reports) put(from record.NodeID, got *report) {
 	got.at = r.env.Now()
 	r.mu.Lock()

@@ -288,8 +288,6 @@ const (
 	// LevelBeforeFormat logs the feature level before all nodes have raised their data format
 	// (cluster/membership).
 	LevelBeforeFormat
-	// IgnoreLevel uses the new capabilities while an upgrade is not final (broker/shard).
-	IgnoreLevel
 	// WelcomeRetired accepts the connections of a retired node (cluster/transport).
 	WelcomeRetired
 	// MirrorClosesGaps appends a copied batch at the partition's end instead of its own offset (state/topic).
@@ -419,7 +417,7 @@ var names = [...]string{
 	"cut-unchecked", "base-valid-too-early", "delete-under-backup", "copy-deletes", "two-owners", "recover-keeps-numbers",
 	"drop-before-placed", "drop-on-replay", "same-rack",
 	"flapping-plan", "vote-before-copy", "join-twice", "forget-replaces", "stale-placement", "flapping-leader",
-	"forget-start", "level-without-absent", "level-before-format", "ignore-level", "welcome-retired",
+	"forget-start", "level-without-absent", "level-before-format", "welcome-retired",
 	"mirror-closes-gaps", "mirror-keeps-epoch", "foreign-producer-in-dedup", "offsets-before-records", "offsets-before-marker",
 	"overwrite-moved-group", "promote-before-drained", "open-transaction-after-failover",
 	"trash-forgets-offsets", "trash-skips-marker", "recover-drops-trash", "stale-handle", "erase-after-restore", "trash-fills-disk",

@@ -8,14 +8,12 @@ import (
 	"strings"
 	"time"
 
-	"github.com/polylog-mq/polylog/internal/bridge/mirror"
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/ops/health"
-	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // healthRuleInfo is an expectation or a permanent mute in definitions.
@@ -59,16 +57,6 @@ func (x *healthRuleInfo) remove(b *broker.Broker, done func(error)) {
 		return
 	}
 	b.Metadata.DeleteParameter(shard.NoClient, ops.HealthRuleKey(&r), done)
-}
-
-// settleHealthRules drops the source's rules if this cluster cannot store them yet, and then reports that.
-func (d *sharedDocument) settleHealthRules(b *broker.Broker) []mirror.Skipped {
-	isRule := func(x sharedDefinition) bool { _, is := x.value.(*healthRuleInfo); return is }
-	if b.Has(member.HealthRules) || !slices.ContainsFunc(d.entries, isRule) {
-		return nil
-	}
-	d.entries = slices.DeleteFunc(d.entries, isRule)
-	return []mirror.Skipped{{Topic: "health rules", Reason: "this cluster's upgrade is not final: run 'polylog cluster finish-upgrade'"}}
 }
 
 func (x *healthRuleInfo) definition(im *importing) definition {

@@ -197,7 +197,7 @@ func loadBothSides(n ops.Node, document []byte) (source *sharedDocument, local [
 	}
 	owned, local = mirror.LoadOwned(b, source.Cluster), localShared(newExport(n, ""))
 	disownReplacedUsers(local, n.Mirrors().Following(source.Cluster), owned)
-	source.skipped = append(source.settleJobs(local, owned), source.settleHealthRules(b)...)
+	source.skipped = source.settleJobs(local, owned)
 	return source, local, owned, nil
 }
 

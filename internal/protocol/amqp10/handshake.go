@@ -11,7 +11,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/rabbit"
 	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
 	"github.com/polylog-mq/polylog/internal/protocol/rabbit/refusal"
-	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // step is what a connection awaits from its client.
@@ -113,9 +112,6 @@ func (c *connection) open(f wire.Frame) error {
 	}
 	if err := c.Open(vhost); err != nil {
 		return err
-	}
-	if err := c.Require(member.AMQP10); err != nil {
-		return fmt.Errorf("AMQP 1.0 is not available yet: %w", err)
 	}
 	if _, ok := c.properties.Get("connection_name"); !ok {
 		c.properties = c.properties.AppendString("connection_name", m.ContainerID)

@@ -11,7 +11,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/mqtt/wire"
 	"github.com/polylog-mq/polylog/internal/protocol/rabbit"
 	"github.com/polylog-mq/polylog/internal/protocol/rabbit/refusal"
-	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // connect handles CONNECT.
@@ -111,8 +110,5 @@ func (c *connection) login(m *wire.Connect) error {
 		}
 		return err
 	}
-	if err := c.Open(cmp.Or(vhost, metadata.DefaultTenant)); err != nil {
-		return err
-	}
-	return c.Require(member.MQTT)
+	return c.Open(cmp.Or(vhost, metadata.DefaultTenant))
 }

@@ -8,7 +8,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/protocol/rabbit/refusal"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/access"
-	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // This file keeps a cluster node from answering with stale definitions, and from executing
@@ -94,14 +93,6 @@ func (s *Client) confirmed(handle func() error) (err error) {
 	})
 	if unconfirmed != nil {
 		return unconfirmed
-	}
-	return err
-}
-
-// Require returns nil once the cluster has a capability that the protocol needs; see Broker.AwaitCapability.
-func (s *Client) Require(c member.Capability) (err error) {
-	if b := s.Broker(); !b.Has(c) {
-		s.await(func(done func()) { b.AwaitCapability(c, func(e error) { err = e; done() }) })
 	}
 	return err
 }

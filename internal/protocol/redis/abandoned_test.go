@@ -31,19 +31,17 @@ type scriptedClock struct {
 
 func (c scriptedClock) Mono() time.Duration { return c.mono() }
 
-// In a cluster without intents, EXEC stops if it is held up halfway and its client has disconnected. Neither the
-// remaining commands nor the appends that wait for the transaction's commit take effect.
-func TestAnAbandonedExecStops(t *testing.T) {
-	const stopped, completed = ":1 :1 :0", ":1 :2 :1"
+// In a cluster, EXEC stops if it is held up halfway and its client has disconnected. A finisher then does the remaining
+// writes.
+func TestAnAbandonedExecIsLeftToAFinisher(t *testing.T) {
 	for _, c := range []struct {
-		name                    string
-		cluster, heldUp, closed bool
-		want                    string
+		name                           string
+		cluster, heldUp, closed, stops bool
 	}{
-		{"abandoned", true, true, true, stopped},
-		{"the client waits", true, true, false, completed},
-		{"not held up", true, false, true, completed},
-		{"single node", false, true, true, completed},
+		{"abandoned", true, true, true, true},
+		{"the client waits", true, true, false, false},
+		{"not held up", true, false, true, false},
+		{"single node", false, true, true, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			b, end := openBroker(t, vfs.NewMem())
@@ -61,7 +59,6 @@ func TestAnAbandonedExecStops(t *testing.T) {
 				}
 				return now
 			}}})
-			withoutIntents(server)
 			server.inCluster = func() bool { return c.cluster }
 			s = newSession(server, fakePeer{closed: c.closed}, access.Principal{})
 			memory := server.opts.Budget.Open("client", nil, func() {})
@@ -72,9 +69,10 @@ func TestAnAbandonedExecStops(t *testing.T) {
 			}
 			s.close()
 
-			got := other.do("EXISTS", "before") + " " + other.do("XLEN", "stream") + " " + other.do("EXISTS", "after")
-			if got != c.want || s.over != (c.want == stopped) {
-				t.Errorf("EXISTS before, XLEN stream, EXISTS after: got %s, want %s; the connection ends: %t", got, c.want, s.over)
+			// The first read waits for the transaction's lock.
+			got := other.do("EXISTS", "after") + " " + other.do("XLEN", "stream") + " " + other.do("EXISTS", "before")
+			if got != ":1 :2 :1" || s.over != c.stops {
+				t.Errorf("EXISTS after, XLEN stream, EXISTS before: got %s; the connection ends: %t", got, s.over)
 			}
 		})
 	}

@@ -133,7 +133,6 @@ func (s *session) proposeBatch(a *adding) {
 	limit := &a.Conditions.Trim.Limit // LIMIT applies to each XADD, so multiply it by the batch's entries
 	*limit = min(*limit, math.MaxInt64/maxBatchCount) * int64(a.builder.Count())
 	if b := s.bundle(a.part); b != nil {
-		s.multi.noteAppend(b)
 		b.Append(a.part, &a.Append)
 		return
 	}

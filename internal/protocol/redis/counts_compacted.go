@@ -87,7 +87,7 @@ func (s *session) trimByReading(st *stream, t *redisstream.Trim, adding int64) e
 // trimCompacted answers an XTRIM of a compacted stream, which commits by itself.
 func (s *session) trimCompacted(st *stream, c *redisstream.Shorten) {
 	s.settle()
-	if s.refused(s.multi.haltRefusal(s.answering)) || s.multi.running && s.failed(s.beginSplit()) {
+	if s.refused(s.multi.haltRefusal(s.answering)) {
 		return
 	}
 	n, err := s.trimAndCount(st, c)

@@ -98,7 +98,7 @@ func (s *session) runExclusively(c *command, args [][]byte, keys []keylocks.Key)
 	}
 	l := &transactionLocks{hold: hold}
 	defer s.unlockTransaction(l)
-	if c.deletesKeys() && len(keys) > 1 && s.server.hasIntents() {
+	if c.deletesKeys() && len(keys) > 1 {
 		s.runAsTransaction(queued{command: c, args: args}, l)
 	} else {
 		s.run(c, args)
@@ -114,6 +114,15 @@ func (s *session) runAsTransaction(q queued, l *transactionLocks) {
 	s.multi = transaction{steps: s.numberSteps(queue)}
 	s.runCommands(queue, l)
 	s.multi.watched = watched
+}
+
+// joinsBundle reports whether a write is known to commit with the transaction's bundle.
+func (s *session) joinsBundle(q queued) bool {
+	if !q.command.has(prompt) || q.command.onlyForStreams() {
+		return q.command.has(prompt)
+	}
+	_, is, _ := s.find(q.args[1]) // the command reports an error
+	return is == isStream
 }
 
 // runOnEntries is session.run for a command outside a transaction for which changesEntries is true. Its key is not in

@@ -26,7 +26,7 @@ func del(s *session, args [][]byte) {
 		case is == nothing:
 			continue
 		case is.isValue():
-			deleted, err := s.deleteOrHold(key, is)
+			deleted, err := s.delValue(key)
 			if s.failed(err) {
 				return
 			}
@@ -53,21 +53,14 @@ func del(s *session, args [][]byte) {
 // those that were read.
 func (s *session) deleteStream(key []byte, st *stream) (deleted bool, err error) {
 	b, read := s.server.opts.Broker, s.multi.read.stream(st.part, key)
-	switch {
-	case !s.multi.steps.enabled:
-		if err = s.beforeDeletion(key); err == nil {
-			err = s.checkStream(st, key)
-		}
-	case read != nil && read.foreign && read.added == 0:
+	if read != nil && read.foreign && read.added == 0 {
 		return false, nil
-	default:
-		err = s.beforeUnrecordedStep(st)
 	}
-	if err != nil {
+	if err := s.beforeUnrecordedStep(st); err != nil {
 		return false, err
 	}
 	defer delete(s.streams, string(key))
-	if read == nil || !s.multi.steps.enabled {
+	if read == nil {
 		return true, s.await(func(done func(error)) { b.DeleteKey(s.client(), st.topic, done) })
 	}
 	log, err := st.part.Log()

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
-	"github.com/polylog-mq/polylog/internal/broker/items"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/item"
@@ -34,27 +33,8 @@ type transaction struct {
 	watched []watched
 	// bundles gather the writes of a running transaction, one for each shard.
 	bundles []*shard.Bundle
-	// appended holds the shards whose bundles add entries.
-	appended []record.ShardID
-	// keepsBundles is set once the bundles hold more than acknowledgements and deletions of entries. overtaken is set
-	// once a later addition has run before them; see overtakes.
-	keepsBundles, overtaken bool
-
-	// holding is set while the running command's removals need a hold. hold is the number of the transaction's holds,
-	// and held has their keys. See multi_holds.go.
-	holding bool
-	hold    uint64
-	held    map[string]bool
-	// addsLater is set until the last command that can store a message has run. entriesFrom is a stream whose entries
-	// the bundles acknowledge or delete, or nil. move is set once a removal without a hold may have been committed.
-	addsLater   bool
-	entriesFrom []byte
-	move        *items.Mark
-
-	// writesLater is set until the last write has run. split is set once the writes are known to take several commits; see
-	// multi_splits.go.
+	// writesLater is set until the last write has run.
 	writesLater bool
-	split       *items.SplitMark
 
 	// guard is the watched key that the running command must find unchanged, and conflict is set if it has not.
 	guard    *watched
@@ -209,9 +189,7 @@ func execCommand(s *session, _ [][]byte) {
 		}
 	}
 	s.sendAll()
-	if s.server.hasIntents() {
-		s.multi.steps = s.numberSteps(t.queue)
-	}
+	s.multi.steps = s.numberSteps(t.queue)
 	release, refused := s.admitExec(&t, locks)
 	if refused != "" {
 		s.abortTransaction(refused)
@@ -250,10 +228,7 @@ func (s *session) runTransaction(queue []queued, locks *transactionLocks) {
 // runCommands is runTransaction without the reply's header. It returns false if a watched key has changed, and
 // nothing was written.
 func (s *session) runCommands(queue []queued, locks *transactionLocks) (ran bool) {
-	t, addition, last := &s.multi, -1, lastWrite(queue)
-	if !t.steps.enabled {
-		addition = lastAddition(queue)
-	}
+	t, last := &s.multi, lastWrite(queue)
 	s.server.transactions.Add(1)
 	defer s.server.transactions.Add(-1)
 	t.running, t.started = true, s.server.opts.Clock.Mono()
@@ -265,17 +240,11 @@ func (s *session) runCommands(queue []queued, locks *transactionLocks) (ran bool
 		if n = s.overlapStrings(queue[at:]); n > 0 {
 			continue
 		}
-		n, t.addsLater = max(setCommandsAt(queue[at:]), 1), at <= addition
-		t.holding, t.writesLater = at+n <= addition, at <= last
+		n, t.writesLater = max(setCommandsAt(queue[at:]), 1), at <= last
 		t.steps.enter(queue[at : at+n])
-		switch err := s.markStep(queue[at:at+n], at+n <= last); {
-		case err != nil:
-			for range n {
-				s.failed(err)
-			}
-		case queue[at].command.onSet != nil:
+		if queue[at].command.onSet != nil {
 			s.runSetCommands(queue[at : at+n])
-		default:
+		} else {
 			s.run(queue[at].command, queue[at].args)
 		}
 		if t.guard = nil; t.conflict {
@@ -284,26 +253,26 @@ func (s *session) runCommands(queue []queued, locks *transactionLocks) (ran bool
 		if q := queue[at]; len(t.read.strings) > 0 && lastWrite(queue[at:at+n]) >= 0 {
 			t.read.forgetStrings(q.command.keysOf(q.args)...)
 		}
-		switch c := queue[at].command; {
-		case len(t.bundles) == 0:
-		case c.removesEntries():
-			t.entriesFrom = queue[at].args[1]
-		case !c.isForValues():
-			t.keepsBundles = true
-		}
 		s.reserveWritten()
 	}
 	if t.steps.delay == nil {
 		locks.releaseBefore(len(queue))
 	}
-	t.addsLater, t.writesLater, t.steps.first, t.steps.end = false, false, t.steps.count, t.steps.count
+	t.writesLater, t.steps.first, t.steps.end = false, t.steps.count, t.steps.count
 	s.commit()
 	s.endSteps(locks)
-	s.endHolds()
-	s.endMove()
-	s.settleSplit()
 	ran, s.multi = !t.conflict, transaction{}
 	return ran
+}
+
+// lastWrite returns the index of a transaction's last write, or -1.
+func lastWrite(queue []queued) int {
+	for i, q := range slices.Backward(queue) {
+		if q.command.has(write) {
+			return i
+		}
+	}
+	return -1
 }
 
 // reserveWritten reserves memory for the replies of a running transaction.
@@ -350,15 +319,14 @@ func (s *session) bundle(p *shard.Partition) *shard.Bundle {
 // commit submits all pending writes.
 func (s *session) commit() {
 	s.sendAll()
+	if !s.multi.steps.enabled {
+		return
+	}
 	var refusal error
 	if s.abandoned {
 		refusal = broker.ErrAbandoned
 	}
-	if s.multi.steps.enabled {
-		s.commitSteps(refusal)
-	} else {
-		s.commitInOrder(refusal)
-	}
+	s.commitSteps(refusal)
 }
 
 // lockWatchers takes a lock that excludes all other transactions with WATCH, so that two of

@@ -15,7 +15,7 @@ import (
 // admitExec returns why a transaction is refused, or "". In that case the caller calls release after its last command.
 func (s *session) admitExec(t *transaction, locks *transactionLocks) (release func(), refused string) {
 	queue := t.queue
-	several := s.multi.steps.enabled && s.takesSeveralCommits(queue)
+	several := s.takesSeveralCommits(queue)
 	if several || s.multi.steps.count > 1 {
 		refused = s.missingRight(t)
 	}
@@ -23,8 +23,6 @@ func (s *session) admitExec(t *transaction, locks *transactionLocks) (release fu
 	case refused != "":
 	case several:
 		refused = s.stepsRefusal(queue, locks.waited)
-	case !s.multi.steps.enabled && spansCommits(queue):
-		refused = s.moveRefusal(queue)
 	default:
 		return func() {}, ""
 	}

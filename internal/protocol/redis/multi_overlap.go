@@ -29,7 +29,7 @@ func worthOverlapping(queue []queued) bool {
 // overlapStrings runs the leading commands of a queue if they can overlap, and returns how many it has run.
 func (s *session) overlapStrings(queue []queued) (n int) {
 	t := &s.multi
-	if !t.steps.enabled || !worthOverlapping(queue) {
+	if !worthOverlapping(queue) {
 		return 0
 	}
 	t.steps.enter(queue[:1])

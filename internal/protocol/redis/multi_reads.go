@@ -15,12 +15,9 @@ import (
 //
 //   - Its first read of a stream fixes the stream's end. Later reads and trims stop there, as if the entries that others
 //     add had come after the transaction.
-//   - DEL of such a stream only trims it if it has grown, or fails without intents. SET or DEL of a string fails if it has changed.
+//   - DEL of such a stream only trims it if it has grown. SET or DEL of a string fails if it has changed.
 
-var (
-	errChangedSinceRead = errors.New("not done, because another client has changed the key since the transaction read it: repeat the transaction")
-	errUnreadEntries    = errors.New("not done, because the stream has entries that the transaction could not read: empty it with XTRIM, which keeps those")
-)
+var errChangedSinceRead = errors.New("not done, because another client has changed the key since the transaction read it: repeat the transaction")
 
 // readSet is what a running transaction has read before a write. The zero value is empty.
 type readSet struct {
@@ -172,19 +169,6 @@ func (s *session) othersHaveAdded(st *stream, read *streamRead) (bool, error) {
 		return false, err
 	}
 	return int64(log.HighWatermark()-read.end) > read.added, nil
-}
-
-// checkStream returns errUnreadEntries if the transaction has read a stream, but not up to its present end.
-func (s *session) checkStream(st *stream, key []byte) error {
-	read := s.multi.read.stream(st.part, key)
-	if read == nil {
-		return nil
-	}
-	grown, err := s.othersHaveAdded(st, read)
-	if grown {
-		return errUnreadEntries
-	}
-	return err
 }
 
 // noteString remembers the string that a read has returned, or nil, if a write follows.

@@ -67,15 +67,6 @@ func TestADrainKeepsWhatAnOpenKafkaTransactionHides(t *testing.T) {
 	c.expectEntries("open hidden")
 }
 
-func TestWithoutIntentsADrainRefusesToDeleteUnreadEntries(t *testing.T) {
-	b, end := openBroker(t, vfs.NewMem())
-	t.Cleanup(end)
-	_, x := transactionalStream(t, b)
-	x.write("open")
-	address, _ := serveOver(t, b, b, withoutIntents)
-	dial(t, address).transact("*2 *0 -"+errorText(errUnreadEntries), "XRANGE s - +", "DEL s")
-}
-
 func TestAKafkaTransactionEndsJustBeforeATrim(t *testing.T) {
 	b, end := openBroker(t, vfs.NewMem())
 	t.Cleanup(end)

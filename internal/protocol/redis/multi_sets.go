@@ -3,7 +3,6 @@ package redis
 import (
 	"cmp"
 	"errors"
-	"slices"
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
@@ -16,19 +15,6 @@ import (
 // A delay queue moves a message with one transaction, which adds it to one key and removes it from another. If either
 // is a sorted set, those are two commits, and the removal must not succeed while the addition is refused. So the limits
 // are checked for the whole transaction before it starts, and no write follows a commit that has failed all the same.
-
-// spansCommits reports whether a transaction writes to a sorted set, and also writes in another commit.
-func spansCommits(queue []queued) bool {
-	commits, toSet := 0, false
-	for len(queue) > 0 {
-		n := max(setCommandsAt(queue), 1)
-		if slices.ContainsFunc(queue[:n], func(q queued) bool { return q.command.has(write) }) {
-			commits, toSet = commits+1, toSet || queue[0].command.onSet != nil
-		}
-		queue = queue[n:]
-	}
-	return toSet && commits > 1
-}
 
 // admitTransaction returns nil if there is room for what a transaction adds. The caller then calls release after the
 // last command.
@@ -58,31 +44,6 @@ func (s *session) admitTransaction(queue []queued) (release func(), err error) {
 		return nil, err
 	}
 	return b.Items.AdmitToSets(writes)
-}
-
-// moveRefusal returns why the server would refuse an XADD that follows a removal from a sorted set, "" if it would not.
-// Running the XADD first instead could lose a message too: its consumer may put it back before the removal.
-func (s *session) moveRefusal(queue []queued) string {
-	first := slices.IndexFunc(queue, func(q queued) bool { return q.command.onSet != nil && q.command.needs == access.Delete })
-	if first < 0 {
-		return ""
-	}
-	refreshed := map[string]bool{}
-	for _, q := range queue[first:] {
-		if q.command.name != "xadd" {
-			continue
-		}
-		if key := q.args[1]; !refreshed[string(key)] {
-			if err := s.refreshKey(key); err != nil {
-				return errorText(err)
-			}
-			refreshed[string(key)] = true
-		}
-		if text := cmp.Or(s.commandDenial(q.command, q.args), s.addRefusal(q)); text != "" {
-			return text
-		}
-	}
-	return ""
 }
 
 // addRefusal returns the permission or limit that an XADD would fail on, or "". It ignores the errors after which

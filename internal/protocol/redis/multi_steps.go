@@ -17,7 +17,7 @@ import (
 // The writes of a transaction are numbered steps. A commit that leaves steps for later also stores those, as the
 // transaction's intent (multi_intent.go). If the session then cannot go on, a finisher runs them (multi_finish.go).
 
-// steps is the progress of a running transaction. The zero value stands for a cluster without intents.
+// steps is the progress of a running transaction. Outside a transaction it has the zero value.
 type steps struct {
 	enabled bool
 	// exec numbers the session's transactions from 1, since the writes of earlier commands may still be in flight.
@@ -227,6 +227,9 @@ var temporaryErrors = []error{
 func isAny(err error, list []error) bool {
 	return slices.ContainsFunc(list, func(e error) bool { return errors.Is(err, e) })
 }
+
+// errSkipped fails the writes that were gathered for a commit when their transaction was halted.
+var errSkipped = errors.New("not done, because a later command of the transaction has failed")
 
 // errDelayed is the reply to the steps that are left to a finisher. Its code must not be one on which clients retry.
 var errDelayed = errors.New("the transaction has begun, and its remaining writes will follow: do not repeat it")

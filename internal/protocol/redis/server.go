@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
-	"github.com/polylog-mq/polylog/internal/broker/items"
 	"github.com/polylog-mq/polylog/internal/broker/keylocks"
 	"github.com/polylog-mq/polylog/internal/lib/budget"
 	"github.com/polylog-mq/polylog/internal/lib/clock"
@@ -19,7 +18,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/security/audit"
 	"github.com/polylog-mq/polylog/internal/state/access"
-	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // Authorizer checks the permissions of every command. Authorize returns nil if the principal
@@ -65,9 +63,7 @@ type Server struct {
 	countedBytes int
 	// inCluster reports whether this node has peers. Tests replace it.
 	inCluster func() bool
-	// hasIntents reports whether transactions can be rolled forward. Tests replace it.
-	hasIntents func() bool
-	finishers  finishers
+	finishers finishers
 	// transactions counts those that are running, and overlapping their commands in overlapStrings.
 	transactions, overlapping atomic.Int64
 
@@ -81,7 +77,6 @@ type Server struct {
 	tuning          tuning
 	watchers        sync.Mutex      // see lockWatchers
 	keyLocks        *keylocks.Locks // the broker's; tests replace it
-	splits          *items.SplitMarks
 	// creations are shared by the keys with the same hash; see creationLock.
 	creations [creationLocks]sync.RWMutex
 
@@ -114,10 +109,9 @@ func New(opts Options) *Server {
 		opts: opts, table: newTable(), log: opts.Logger.With("protocol", protocolName), started: opts.Clock.Now(),
 		readTimeout: readTimeout, poller: listen.NewPoller(max(1, runtime.GOMAXPROCS(0)/2)),
 		flushers: listen.NewFlushers(runtime.GOMAXPROCS(0) / 2), countedBytes: maxCountedBytes,
-		keyLocks: opts.Broker.KeyLocks, splits: opts.Broker.Items.NewSplitMarks(),
+		keyLocks: opts.Broker.KeyLocks,
 	}
 	s.inCluster = func() bool { return opts.Broker.Replicated(record.MetadataShard) }
-	s.hasIntents = func() bool { return opts.Broker.Has(member.Intents) }
 	s.tuning.init()
 	s.screen = mismatch.NewScreen(mismatch.Redis, s.log)
 	s.gate = listen.New(listen.Clients(), s.log, s.newConn)
@@ -137,10 +131,8 @@ func (s *Server) Shutdown(ctx context.Context) {
 	finished := s.finishers.stop()
 	s.gate.Shutdown(ctx)
 	s.poller.Close()
-	for _, ended := range []<-chan struct{}{finished, s.splits.Close()} {
-		select {
-		case <-ended:
-		case <-ctx.Done():
-		}
+	select {
+	case <-finished:
+	case <-ctx.Done():
 	}
 }

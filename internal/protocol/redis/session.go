@@ -243,7 +243,7 @@ func (s *session) run(c *command, args [][]byte) {
 // waitsForWrites reports whether a command that is about to run must wait for the earlier writes of its pipeline.
 func (s *session) waitsForWrites(c *command) bool {
 	switch {
-	case s.overtakes(c), c.has(prompt):
+	case c.has(prompt):
 		return false
 	case c.has(blocking):
 		return !s.onlyAcks()

@@ -88,11 +88,6 @@ func (s *session) change(key []byte, use valueUse, fn func(was *item.Item) (*ite
 		if c.Ends < 0 {
 			return errors.New("invalid expire time") // it has overflowed
 		}
-		if c.Delete {
-			if err := s.beforeDeletion(key); err != nil {
-				return err
-			}
-		}
 		if c.Key = s.itemKey(key); was != nil {
 			c.Was = was.Version
 		}

@@ -40,9 +40,7 @@ func setCommandsAt(queue []queued) (n int) {
 // runSetCommands is session.run for consecutive commands of a transaction on one sorted set. They are applied as
 // one, because delay queues rely on ZRANGEBYSCORE and ZREMRANGEBYSCORE seeing the same members.
 func (s *session) runSetCommands(commands []queued) {
-	if !slices.ContainsFunc(commands, func(q queued) bool { return s.overtakes(q.command) }) {
-		s.settle()
-	}
+	s.settle()
 	for _, q := range commands {
 		s.track(q.command)
 		s.streak.calls++
@@ -160,7 +158,7 @@ func (s *session) operate(key []byte, operations []item.Operation) ([]item.Resul
 
 func addsToSet(op item.Operation) bool { return op.Kind == item.Add }
 
-// runOperations calls items.Items.RunWithHold, and waits for its results.
+// runOperations calls items.Items.RunOnSet, and waits for its results.
 func (s *session) runOperations(key []byte, was *item.Item, operations []item.Operation, room int64) (results []item.Result, err error) {
 	client := s.client()
 	if slices.ContainsFunc(operations, writesSet) {
@@ -169,7 +167,7 @@ func (s *session) runOperations(key []byte, was *item.Item, operations []item.Op
 		}
 	}
 	err = s.awaitValue(key, slices.ContainsFunc(operations, addsToSet), func(done func(error)) {
-		s.server.opts.Broker.Items.RunWithHold(client, s.holdFor(key, operations), s.itemKey(key), was, operations, room, func(r []item.Result, err error) {
+		s.server.opts.Broker.Items.RunOnSet(client, s.itemKey(key), was, operations, room, func(r []item.Result, err error) {
 			results = r
 			done(err)
 		})

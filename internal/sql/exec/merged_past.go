@@ -24,7 +24,7 @@ func (p Period) Cover(o Period) Period {
 // Merged returns the period in which the task's table has had rows that its topic lacks.
 func (m *WriterMark) Merged() Period { return m.mark.merged }
 
-// KeepMergedPast makes the task keep that period in its position from now on, which earlier releases cannot read.
+// KeepMergedPast makes the task keep that period in its position from now on. Only a task that writes a table needs it.
 func (t *Task) KeepMergedPast() { t.c.order.keepsMerged = true }
 
 // noteMerged notes that the sink lacks the row that a key had between two times.

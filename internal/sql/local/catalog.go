@@ -116,6 +116,3 @@ func (s *Sandbox) register(subject plan.Subject) (int32, error) {
 
 // Reserve implements plan.Catalog. A sandbox has no memory budget.
 func (*Sandbox) Reserve(int) error { return nil }
-
-// RunsLatest implements plan.Catalog.
-func (*Sandbox) RunsLatest() bool { return true }

@@ -5,13 +5,10 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/sql/exec"
-	"github.com/polylog-mq/polylog/internal/sql/plan"
-	"github.com/polylog-mq/polylog/internal/sql/syntax"
 )
 
 const declareItems = `
@@ -198,18 +195,4 @@ func TestWithheldResultsAreNotAnnounced(t *testing.T) {
 			}
 		}
 	})
-}
-
-// previousLevel is a catalog whose cluster has not finished its upgrade.
-type previousLevel struct{ *Sandbox }
-
-func (previousLevel) RunsLatest() bool { return false }
-
-func TestRebuildWaitsForTheFeatureLevel(t *testing.T) {
-	s := newTestSandbox(Tuning{})
-	execute(t, s, declareItems+"CREATE TABLE t AS SELECT id, n FROM items;")
-	_, err := plan.Statement(&syntax.Refresh{Name: syntax.Name{Text: "T"}}, "", previousLevel{s}, nil)
-	if err == nil || !strings.Contains(err.Error(), "a rebuild needs feature level 4") {
-		t.Errorf("got %v", err)
-	}
 }

@@ -10,29 +10,22 @@ import (
 )
 
 // withSource is a CaptureCatalog whose every table has only a key.
-type withSource struct {
-	*memory
-	upgraded bool
-}
-
-func (c withSource) RunsLatest() bool { return c.upgraded }
+type withSource struct{ *memory }
 
 func (withSource) SourceTable(*syntax.FromConnector, bool) (string, *feed.Table, error) {
 	return "shop", &feed.Table{Columns: []feed.Column{{Name: "id", Class: feed.Int}}, Key: []int{0}}, nil
 }
 
-func TestCaptureNeedsAnUpgradedServer(t *testing.T) {
+func TestCaptureNeedsAServer(t *testing.T) {
 	const text = "CREATE TABLE t FROM CONNECTOR shop TABLE 'public.t'"
 	s, err := syntax.Parse(text)
 	if err != nil {
 		t.Fatal(err)
 	}
-	for want, catalog := range map[string]Catalog{"needs a server": newMemory(), "needs feature level 4": withSource{newMemory(), false}} {
-		if _, err := Statement(s, text, catalog, nil); !strings.Contains(fmt.Sprint(err), want) {
-			t.Errorf("got %v, want %q", err, want)
-		}
+	if _, err := Statement(s, text, newMemory(), nil); !strings.Contains(fmt.Sprint(err), "needs a server") {
+		t.Errorf("without a server: %v", err)
 	}
-	r, err := Statement(s, text, withSource{newMemory(), true}, nil)
+	r, err := Statement(s, text, withSource{newMemory()}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

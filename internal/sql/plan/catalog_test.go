@@ -35,7 +35,6 @@ func newMemory() *memory {
 
 func (m *memory) Relation(name string) *Relation                  { return m.relations[name] }
 func (*memory) Reserve(int) error                                 { return nil }
-func (*memory) RunsLatest() bool                                  { return true }
 func (m *memory) RelationNames() []string                         { return slices.Sorted(maps.Keys(m.relations)) }
 func (m *memory) Type(name string) *types.Type                    { return m.types[name] }
 func (m *memory) Queries() []Query                                { return m.queries }

@@ -7,21 +7,16 @@ import (
 	"github.com/polylog-mq/polylog/internal/sql/syntax"
 )
 
-// upgrading is a catalog of a cluster whose upgrade is not final.
-type upgrading struct{ *memory }
-
-func (upgrading) RunsLatest() bool { return false }
-
 func TestWhichPlansReadConnectsRecords(t *testing.T) {
 	const count = "CREATE OR REPLACE TABLE counts AS SELECT region, COUNT(*) AS n FROM customers GROUP BY region"
 	m := shop(t)
-	want := func(catalog Catalog, text, want string) *Plan {
+	want := func(text, want string) *Plan {
 		t.Helper()
 		s, err := syntax.Parse(text)
 		if err != nil {
 			t.Fatal(err)
 		}
-		r, err := Statement(s, text, catalog, nil)
+		r, err := Statement(s, text, m, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -31,14 +26,16 @@ func TestWhichPlansReadConnectsRecords(t *testing.T) {
 		}
 		return r.Plan
 	}
-	want(m, count, "true true true")
-	want(upgrading{m}, "SELECT * FROM customers", "true true true")
-	stored := want(upgrading{m}, count, "false false false")
+	want("SELECT * FROM customers", "true true true")
+	stored := want(count, "true true true")
+	// Release 1.0.0 has stored the plan without the flags.
+	source := stored.Sources()[0]
+	stored.Version, source.KeyFormat.Connect, source.ValueFormat.Connect = standardVersion, false, false
 	if _, err := m.execute(count); err != nil {
 		t.Fatal(err)
 	}
-	want(m, count, "true true true")
+	want(count, "true true true")
 	m.queries[0].Plan = stored
-	want(m, count, "true false true")
-	want(m, "CREATE TABLE copied AS SELECT * FROM counts", "false false false")
+	want(count, "true false true")
+	want("CREATE TABLE copied AS SELECT * FROM counts", "false false false")
 }

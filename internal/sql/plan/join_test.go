@@ -1,13 +1,12 @@
 package plan
 
 import (
-	"strings"
 	"testing"
 
 	"github.com/polylog-mq/polylog/internal/sql/syntax"
 )
 
-func TestNewJoinsAndAggregatesWaitForTheUpgrade(t *testing.T) {
+func TestWhichJoinsAndAggregatesNeedTheLatestVersion(t *testing.T) {
 	const sums = "(SELECT region, SUM(credit) AS total FROM customers GROUP BY region) s"
 	for text, form := range map[string]string{
 		"STREAM x AS SELECT o.id, name FROM orders o JOIN customers c ON o.id = c.id":                         "a join of INT with BIGINT",
@@ -22,15 +21,16 @@ func TestNewJoinsAndAggregatesWaitForTheUpgrade(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		after, err := Statement(statement, text, shop(t), nil)
+		catalog := shop(t)
+		for _, r := range catalog.relations {
+			r.Derived = true // a source that may have Connect's records would need the latest version by itself
+		}
+		r, err := Statement(statement, text, catalog, nil)
 		if err != nil {
 			t.Fatalf("%s: %v", text, err)
 		}
-		switch before, err := Statement(statement, text, upgrading{shop(t)}, nil); {
-		case form == "" && (err != nil || stateChange(before.Plan, after.Plan) != ""):
-			t.Errorf("%s: the upgrade changes the plan (%v)", text, err)
-		case form != "" && (err == nil || !strings.Contains(err.Error(), form+" needs feature level 4") || after.Plan.Version != Version):
-			t.Errorf("%s: got %v, and then version %d", text, err, after.Plan.Version)
+		if (r.Plan.Version == Version) != (form != "") {
+			t.Errorf("%s: the plan has version %d; its new form: %q", text, r.Plan.Version, form)
 		}
 	}
 }

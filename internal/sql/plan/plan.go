@@ -9,7 +9,7 @@ import (
 
 const (
 	// Version is the highest version of the plans that this program writes and runs. A plan has it only if it uses
-	// a form that the previous release would misread (version.go).
+	// a form that release 1.0.0 would misread (version.go).
 	Version = 3
 	// standardVersion is the first version with standard semantics.
 	standardVersion = 2

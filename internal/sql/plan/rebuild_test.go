@@ -15,7 +15,7 @@ func TestTablesOverCapturedTablesAreRebuiltByDefault(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		return Statement(s, text, withSource{m, true}, nil)
+		return Statement(s, text, withSource{m}, nil)
 	}
 	r, err := planned("CREATE TABLE ids FROM CONNECTOR shop TABLE 'public.ids'")
 	if err != nil {

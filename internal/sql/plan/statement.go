@@ -35,8 +35,6 @@ type Catalog interface {
 	Sample(topic string, past bool, visit func(*record.Record)) (complete bool, _ error)
 	// Reserve is called as the plan grows, with Result.Parts so far. Its error ends the planning.
 	Reserve(parts int) error
-	// RunsLatest reports whether every node can run a stored plan of the highest Version.
-	RunsLatest() bool
 }
 
 // Query is a persistent query.

@@ -5,7 +5,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/sql/exec"
 	"github.com/polylog-mq/polylog/internal/sql/plan"
 	jobstate "github.com/polylog-mq/polylog/internal/state/job"
-	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // incidentCounter returns the number of the job's counter that sums an incident. Those of exec.Counter begin at the
@@ -19,9 +18,6 @@ func (t *task) countIncidents() {
 		if source := env.kind.opts.Broker.Jobs.Topic(env.spec.Sources[env.id.Stage]); source == nil || !source.Settings.Compact {
 			incidents[exec.TableGap] = 0
 		}
-	}
-	if incidents[exec.Placeholder] > 0 && !env.kind.opts.Broker.Has(member.ExactTables) { // an earlier release would forget its acceptance
-		incidents[exec.Placeholder] = 0
 	}
 	for i, n := range incidents {
 		env.job.Count(incidentCounter(exec.Incident(i)), n)
@@ -61,7 +57,6 @@ type Losses struct {
 	Merged       int64 `json:"merged,omitempty"`
 	Placeholders int64 `json:"placeholders,omitempty"`
 	// Undecodable includes the records with a bad timestamp, and is 0 in a query with a dead-letter topic.
-	// Storing it needs member.UndecodableAccepted.
 	Undecodable int64 `json:"undecodable,omitempty"`
 }
 

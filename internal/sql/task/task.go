@@ -10,7 +10,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/sql/exec"
 	"github.com/polylog-mq/polylog/internal/sql/format"
 	"github.com/polylog-mq/polylog/internal/sql/store"
-	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // task implements job.Task with an exec.Task.
@@ -95,9 +94,7 @@ func (t *task) runBatch(now int64) (more bool, err error) {
 	t.exec.SetFlushing(t.flushed || env.FlushAsked())
 	if spec := t.env.spec; spec.Plan.Sink.Table {
 		t.exec.SetLookedUpFrom(t.env.kind.writers().lookedUpFrom(spec.Sink))
-		if t.env.kind.opts.Broker.Has(member.ExactTables) {
-			t.exec.KeepMergedPast()
-		}
+		t.exec.KeepMergedPast()
 	}
 	status, err := t.exec.Step(now)
 	if err != nil {

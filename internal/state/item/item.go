@@ -208,7 +208,7 @@ type Put struct {
 	KeepMembers bool
 	// Overwrite, unless it is nil, is the condition in place of Was. It excludes Mirror and KeepMembers.
 	Overwrite *Overwrite
-	// Unconditional ignores Was. It excludes the three fields above, and needs feature level 4.
+	// Unconditional ignores Was. It excludes the three fields above.
 	Unconditional bool
 }
 

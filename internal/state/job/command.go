@@ -72,7 +72,7 @@ type Update struct {
 	Tasks    []Task
 }
 
-// Supersede is Delete and Create in one step, and needs feature level 4. The new job has a new id, and may have
+// Supersede is Delete and Create in one step. The new job has a new id, and may have
 // the old one's name. Other errors: ErrInvalid, ErrExists.
 type Supersede struct {
 	ID   ID

@@ -7,9 +7,9 @@ import "fmt"
 // of feature level n is marked with data format n (ADR 34).
 const (
 	// OldestLevel is the level of the previous release, and the lowest at which this program serves clients.
-	OldestLevel = 3
+	OldestLevel = 4
 	// HighestLevel is this program's own level.
-	HighestLevel = 4
+	HighestLevel = 5
 )
 
 // Capability is something that a cluster has from a certain feature level on.
@@ -28,30 +28,6 @@ const (
 	DeadLetterStrategy
 	// LastingSubscriptions means that an SNS subscription outlives its queue.
 	LastingSubscriptions
-	// HealthRules means that expectations and mutes may be stored.
-	HealthRules
-	// TransactionNames means that a node can ask another for the transactional ids of open transactions.
-	TransactionNames
-	// UndecodableAccepted means that a query's spec can say how many undecodable records a user has accepted.
-	UndecodableAccepted
-	// RedisLosses means that Redis groups count trimmed pending entries as missed, and not deleted entries.
-	RedisLosses
-	// Intents means that a transaction over several shards can store its intent.
-	Intents
-	// Seals means that a conditional deletion is decided by the shard, which seals the partition.
-	Seals
-	// ShareGroupHolds means that a share group can be kept empty while its offsets are changed.
-	ShareGroupHolds
-	// UnchangedDeletion means that a topic can be deleted on the condition that it has not changed.
-	UnchangedDeletion
-	// ExactTables means that SQL may store captured tables, rebuilds, and plans that level 3 would misread.
-	ExactTables
-	// AMQP10 means that clients may use AMQP 1.0, so consumers can drain their credit and annotate records.
-	AMQP10
-	// MQTT means that clients may use MQTT, so items hold sessions and retained messages, and consumers have epochs.
-	MQTT
-	// ReportedTTLs means that a queue's counts tell other nodes whether its messages have a TTL.
-	ReportedTTLs
 	capabilities
 )
 
@@ -61,18 +37,6 @@ var levels = [capabilities]uint32{
 	Trash:                3,
 	DeadLetterStrategy:   3,
 	LastingSubscriptions: 3,
-	HealthRules:          4,
-	TransactionNames:     4,
-	UndecodableAccepted:  4,
-	RedisLosses:          4,
-	Intents:              4,
-	Seals:                4,
-	ShareGroupHolds:      4,
-	UnchangedDeletion:    4,
-	ExactTables:          4,
-	AMQP10:               4,
-	MQTT:                 4,
-	ReportedTTLs:         4,
 }
 
 // Level returns the feature level that brings the capability.

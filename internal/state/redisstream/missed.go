@@ -43,9 +43,6 @@ func (*CountLosses) apply(s *State, _ record.LogTime, _ Log) (any, error) {
 	return nil, nil
 }
 
-// NeedsCountMissed reports whether the shard has groups, and has not applied CountMissed.
-func (s *State) NeedsCountMissed() bool { return !s.counting && len(s.groups) > 0 }
-
 // NeedsCountLosses reports whether the shard has groups, and has not applied CountLosses.
 func (s *State) NeedsCountLosses() bool { return !s.countingLosses && len(s.groups) > 0 }
 

@@ -65,7 +65,7 @@ type Relation struct {
 	OwnerDeleted bool
 	// Topic names a table's topic, which need not exist, if the table may keep its tombstones from compaction.
 	Topic string
-	// Captured marks a captured table (ADR 93): while a job writes it, Topic refuses other writers. It needs feature level 4.
+	// Captured marks a captured table (ADR 93): while a job writes it, Topic refuses other writers.
 	Captured bool
 	// Definition is not interpreted.
 	Definition []byte

@@ -103,15 +103,6 @@ func TestAnnotationsOfAShardAreBounded(t *testing.T) {
 	wantErr(t, "after an annotated record has gone", w.annotate(queues.Release, large), nil)
 }
 
-func TestAnnotationsNeedTheirLevel(t *testing.T) {
-	n := startAtOldestLevel(t)
-	q := n.MustDeclare("q")
-	mustPublish(t, n, q, "a")
-	w := work(t, n, q, nil)
-	wantErr(t, "releasing", w.annotate(queues.Release, "one"), broker.ErrUpgradeUnfinished)
-	want(t, "the deliveries", w.take(), "a a*")
-}
-
 // A classic queue without a delivery limit does not log returns; a quorum queue has CountOnly.
 func TestAttemptsWithoutADeliveryLimit(t *testing.T) {
 	n := Start(t, Options{})

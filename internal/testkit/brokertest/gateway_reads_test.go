@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/coordinator"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/redisgroups"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
@@ -194,7 +195,9 @@ func TestGatewayNeverTakesSilenceForEmpty(t *testing.T) {
 	_, failures["the number of items"] = g.Items.CountItems("", "t")
 	_, _, failures["a reader"] = g.QueueOf(seen.remote).Browse(0).FillWithin(1000)
 	failures["deleting a tenant's items"] = g.Ask(func(done func(error)) { g.Items.DeleteItemsOf("tenant", done) })
-	failures["a share group"] = g.Ask(func(done func(error)) { g.Groups.CheckShareGroupEmpty("g", done) })
+	failures["a share group"] = g.Ask(func(done func(error)) {
+		g.Groups.WhileShareGroupEmpty(shard.NoClient, "g", coordinator.KeepGroup, func(finished func(error)) { finished(nil) }, done)
+	})
 	for _, err := range g.Items.ItemsFrom("", "t", 0) {
 		failures["a scan"] = err
 	}

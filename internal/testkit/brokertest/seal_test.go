@@ -11,7 +11,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/record"
-	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
@@ -185,25 +184,5 @@ func TestDeleteTopicIfEnd(t *testing.T) {
 		if !try(2) || n.Metadata.Topic("t") == nil {
 			t.Error("a repeat deletes the restored topic, or denies its deletion")
 		}
-	}
-}
-
-// A new folder has seals. An upgraded node deletes without them, and keeps its way back.
-func TestSealsNeedTheirLevel(t *testing.T) {
-	if !Start(t, Options{}).Has(member.Seals) {
-		t.Error("a new folder has no seals")
-	}
-	n := startAtOldestLevel(t)
-	mustPublish(t, n, n.MustDeclare("full"), "m")
-	n.MustDeclare("empty")
-	full, empty := beginDeletion(n, "full", true, true), beginDeletion(n, "empty", true, true)
-	n.Settle()
-	wantErr(t, "deleting a queue with a message", *full, broker.ErrNotEmpty)
-	wantErr(t, "deleting an empty queue", *empty, nil)
-	wantErr(t, "deleting a topic", n.Await(func(done func(error)) {
-		n.DeleteTopicIfEnd(shard.NoClient, n.Metadata.Topic("full"), 1, func(_ bool, err error) { done(err) })
-	}), broker.ErrUpgradeUnfinished)
-	if !n.isAt(member.OldestLevel) {
-		t.Errorf("level %d and format %d", n.FeatureLevel(), n.Store.Format())
 	}
 }

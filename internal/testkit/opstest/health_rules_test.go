@@ -6,13 +6,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/cockroachdb/pebble/v2/vfs"
-
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/ops/health"
 	"github.com/polylog-mq/polylog/internal/state/access"
-	"github.com/polylog-mq/polylog/internal/state/member"
 	"github.com/polylog-mq/polylog/internal/state/unroutable"
 )
 
@@ -83,24 +80,6 @@ func refuseRules(n *node) {
 		n.as("team:secret").wantStatus(status, "POST", "/v1/health/rules", body)
 	}
 	n.wantStatus(http.StatusNotFound, "POST", "/v1/health/rules/remove", `{"kind":"queue","name":"own"}`)
-}
-
-func TestRulesNeverRaiseTheLevel(t *testing.T) {
-	t.Parallel()
-	n := startOn(t, vfs.NewMem(), member.OldestLevel, &sharedLog{})
-	_, errs, code := n.tryCLI("", "health", "expect", "queue/mails")
-	if n.contains(errs, "finish-upgrade"); code == 0 || n.Broker().FeatureLevel() != member.OldestLevel {
-		t.Errorf("the exit code is %d, and the level %d", code, n.Broker().FeatureLevel())
-	}
-	n.cli("check", "flows")
-
-	source := single(t)
-	source.cli("health", "expect", "queue/mails")
-	n.cli("mirror", "create", "main", "--from", "http://"+source.Address("http", false))
-	n.reports("mirrors", apitypes.HarmStopped, `"health rules" is not copied`, "finish-upgrade")
-	if level := n.Broker().FeatureLevel(); level != member.OldestLevel {
-		t.Errorf("a mirror has raised the level to %d", level)
-	}
 }
 
 func TestAStandbyCopiesRules(t *testing.T) {

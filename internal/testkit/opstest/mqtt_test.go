@@ -15,7 +15,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/record/removal"
-	"github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // connectDevice stores a session as an MQTT connection does.
@@ -29,19 +28,12 @@ func (n *node) connectDevice(id string) {
 	}
 }
 
-func (n *node) requireMQTT() {
-	n.eventually("the feature level has MQTT", func() bool {
-		return broker.Await(func(done func(error)) { n.Broker().RequireLevel(member.MQTT.Level(), done) }) == nil
-	})
-}
-
 func TestMQTTOperations(t *testing.T) {
 	t.Parallel()
 	everywhere(t, map[string]func(*node){"sessions": manageSessions, "retained messages": manageRetained})
 }
 
 func manageSessions(n *node) {
-	n.requireMQTT()
 	for _, id := range texts("pump/1", "pump/2", "valve") {
 		n.connectDevice(id)
 	}
@@ -63,7 +55,6 @@ func manageSessions(n *node) {
 }
 
 func manageRetained(n *node) {
-	n.requireMQTT()
 	topics := texts("/hall//door", "$app/state")
 	for i := range 1001 { // more than a page
 		topics = append(topics, fmt.Sprint("plant/", i))

@@ -9,7 +9,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/record"
-	memberstate "github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // sealBugs names the scenario that is written to catch each planted bug of conditional deletions.
@@ -99,10 +98,6 @@ func (c *emptyDeleter) race(name string, then func(acked, deleted bool)) {
 		b.Queues.Publish(&queues.Publish{Batch: batch, Targets: []*queues.Queue{q}, Done: func(p *queues.Publish) { done(p.Err) }})
 	})
 	start("deleting", &deleted, func(b *broker.Broker, q *queues.Queue, done func(error)) {
-		if !b.Has(memberstate.Seals) {
-			done(broker.ErrUpgradeUnfinished)
-			return
-		}
 		b.DeleteQueue(nil, q, false, true, func(_ int64, err error) { done(err) })
 	})
 }

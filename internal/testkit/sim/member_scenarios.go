@@ -20,7 +20,7 @@ var memberBugs = map[fault.Bug]string{
 	fault.WelcomeRetired: "replaced-node", fault.FlappingLeader: "reattach",
 	fault.EarlyVote: "lagging-newcomer", fault.StalePlacement: "stale-placement", fault.TrustOldFolder: "old-folder",
 	fault.DropBeforePlaced: "lost-target", fault.DropOnReplay: "away-and-back", fault.SameRack: "repair", fault.ReuseRaftID: "away-and-back",
-	fault.LevelWithoutAbsent: "slow-upgrade", fault.LevelBeforeFormat: "slow-upgrade", fault.IgnoreLevel: "slow-upgrade",
+	fault.LevelWithoutAbsent: "slow-upgrade", fault.LevelBeforeFormat: "slow-upgrade",
 	fault.RecoverKeepsNumbers: "recover-shard",
 }
 
@@ -137,7 +137,7 @@ func oldPrograms(o *Options) {
 }
 
 // upgradeSlowly upgrades two nodes while the third is down with the old program. The third node follows much
-// later. Meanwhile clients register schemas, and read in a Redis group, for which the new level has a new command.
+// later. Meanwhile clients register schemas, and read in a Redis group.
 func (w *world) upgradeSlowly() {
 	r := newRegistrar(w)
 	w.actors = append(w.actors, r)

@@ -12,7 +12,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/lib/fault"
 	"github.com/polylog-mq/polylog/internal/record"
-	memberstate "github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // mqttBugs names the scenario that is written to catch each planted bug of MQTT sessions.
@@ -126,9 +125,6 @@ func (d *device) checkStatus(c *deviceConn) {
 		return
 	}
 	d.w.ask(d.w.servingNode(), time.Second, func(b *broker.Broker, reply func(func())) {
-		if !b.Has(memberstate.MQTT) {
-			return
-		}
 		b.MQTT.FindRetained("", d.id+"/#", "", func(page []mqttstore.Retained, _ string, err error) {
 			if err == nil && len(page) != 1 {
 				d.w.fail("the retained message of %v is lost", c)

@@ -8,10 +8,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/fault"
 )
 
-// atomicLevel is the feature level from which a Redis transaction is all or nothing. A transaction that is sent to a
-// node below it is not checked.
-const atomicLevel = 4
-
 // multiBugs are the planted bugs that the clients of Redis transactions catch.
 var multiBugs = []fault.Bug{fault.StepAppliedTwice, fault.StepAfterFence, fault.IntentClearedEarly, fault.LateRemovalUnbounded}
 
@@ -121,10 +117,7 @@ func (m *multiClients) busy() string {
 	return ""
 }
 
-// atomic reports whether the connection's node is at atomicLevel.
-func (c *redisConn) atomic() bool { return c.p.broker.Metadata.Members().FeatureLevel() >= atomicLevel }
-
-// count notes the outcome of a transaction that is checked.
+// count notes the outcome of a transaction.
 func (m *multiClients) count(client string, number int, exec reply) {
 	if m.w.note("%s, transaction %d: %s", client, number, exec.outcome()); exec.succeeded() {
 		m.w.cover.Multis++

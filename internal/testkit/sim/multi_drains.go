@@ -46,8 +46,6 @@ type backlog struct {
 	// messages are numbered by their index.
 	messages []backlogMessage
 	drains   int // that were acknowledged
-	// unchecked is set if a drain was sent below atomicLevel.
-	unchecked bool
 	// last is the connection of the drain that has failed, or nil.
 	last *redisConn
 	// unseen is set if that drain's client has not seen what it has read.
@@ -86,11 +84,8 @@ func (d *drainer) step(next func()) {
 	}
 	var conn *redisConn
 	d.transact(func(c *redisConn) []string {
-		if conn = c; d.current().unchecked && c.atomic() {
-			d.addBacklog()
-		}
+		conn = c
 		b := d.current()
-		b.unchecked = !c.atomic()
 		for i := range b.messages {
 			b.messages[i].due = b.messages[i].acknowledged
 		}
@@ -100,8 +95,8 @@ func (d *drainer) step(next func()) {
 		}
 		return commands
 	}, func(exec reply) {
-		if b := d.current(); conn != nil && !b.unchecked {
-			d.drained(b, conn, exec)
+		if conn != nil {
+			d.drained(d.current(), conn, exec)
 		}
 		next()
 	})
@@ -139,9 +134,8 @@ func (d *drainer) audit() (commands []string, check func([]reply)) {
 	}
 	return commands, func(replies []reply) {
 		for i, b := range d.backlogs {
-			if r := replies[perBacklog*i:]; !b.unchecked {
-				d.check(b, r[0].numbers(), r[1].number(), r[2].number())
-			}
+			r := replies[perBacklog*i:]
+			d.check(b, r[0].numbers(), r[1].number(), r[2].number())
 		}
 	}
 }

@@ -78,14 +78,11 @@ func (c *incrementer) key(i int) string { return fmt.Sprintf("%s.%s-%d", c.name,
 
 func (c *incrementer) step(next func()) {
 	number := 0
-	c.transact(func(conn *redisConn) (commands []string) {
-		prefix := "unchecked."
-		if conn.atomic() {
-			c.fates = append(c.fates, inDoubt)
-			prefix, number = "", len(c.fates)
-		}
+	c.transact(func(*redisConn) (commands []string) {
+		c.fates = append(c.fates, inDoubt)
+		number = len(c.fates)
 		for _, i := range c.w.clients.Perm(len(c.keys)) {
-			commands = append(commands, strings.NewReplacer("KEY", prefix+c.key(i), "NUMBER", strconv.Itoa(number)).Replace(c.keys[i].write))
+			commands = append(commands, strings.NewReplacer("KEY", c.key(i), "NUMBER", strconv.Itoa(number)).Replace(c.keys[i].write))
 		}
 		return commands
 	}, func(exec reply) {

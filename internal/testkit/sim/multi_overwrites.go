@@ -30,16 +30,16 @@ type doubtful struct {
 func (o *overwriter) step(next func()) {
 	o.sent++
 	marker := fmt.Sprint("marker-", o.generation)
-	t, atomic := &doubtful{key: fmt.Sprint("overwritten-", o.generation)}, false
+	t := &doubtful{key: fmt.Sprint("overwritten-", o.generation)}
 	o.transact(func(conn *redisConn) []string {
-		t.conn, t.sessions, atomic = conn, o.w.sessions, conn.atomic()
+		t.conn, t.sessions = conn, o.w.sessions
 		second := "SET " + t.key + " older"
 		if o.sent%3 == 0 {
 			second = "DEL " + t.key
 		}
 		return []string{fmt.Sprint("SET ", marker, " ", o.sent), second}
 	}, func(exec reply) {
-		if atomic {
+		if t.conn != nil {
 			o.w.multi.count(t.key, o.sent, exec)
 		}
 		if t.conn == nil || exec.succeeded() {
@@ -48,7 +48,7 @@ func (o *overwriter) step(next func()) {
 		}
 		o.generation++
 		o.read([]string{"GET " + marker}, func(replies []reply) {
-			if atomic && replies[0].text == strconv.Itoa(o.sent) {
+			if replies[0].text == strconv.Itoa(o.sent) {
 				o.overwrite(t, next)
 			} else {
 				next()

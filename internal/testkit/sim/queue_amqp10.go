@@ -6,7 +6,6 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/record"
-	memberstate "github.com/polylog-mq/polylog/internal/state/member"
 )
 
 // Workers sometimes act like AMQP 1.0 consumers: they drain their credit, and annotate the messages that they return.
@@ -39,7 +38,7 @@ func (k *worker) drain() {
 			l.drained = false
 			l.Grant(int32(l.credit))
 		})
-	case !k.ending && k.turns%drainEvery == 0 && k.p.broker.Has(memberstate.AMQP10):
+	case !k.ending && k.turns%drainEvery == 0:
 		l.draining = true
 		k.drains[l] = k.p
 		k.p.run(func() {
@@ -74,7 +73,7 @@ func (k *worker) useCredit(l *link, n int) {
 
 // sendOutcome settles messages. A single returned message is annotated with its id and its lease.
 func (k *worker) sendOutcome(b *broker.Broker, s *queues.Session, v queues.Outcome, some []*ownership, ids []queues.LeaseID, done func(error)) {
-	if len(some) > 1 || v == queues.Accept || !b.Has(memberstate.AMQP10) {
+	if len(some) > 1 || v == queues.Accept {
 		b.Queues.Settle(s, v, ids, done)
 		return
 	}

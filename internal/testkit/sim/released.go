@@ -27,17 +27,17 @@ var released = struct {
 	commands: map[shard.Kind][]byte{
 		shard.KindAppend: nil, shard.KindMark: nil, shard.KindMove: nil, shard.KindSchedule: nil, shard.KindSequenced: nil, shard.KindBundle: nil,
 		shard.KindCountedMove: nil, shard.KindClaim: nil, shard.KindGuarded: nil,
-		shard.KindTopic: tagsTo(3, 5, 6, 14, 23, 40, 60, 61), shard.KindGroup: tagsTo(21),
-		shard.KindCatalog: tagsTo(12, 14, 20, 21, 22, 23, 24, 40, 41, 42, 50, 51, 52, 53), shard.KindTxn: tagsTo(6),
-		shard.KindLease: tagsTo(4), shard.KindRedisStream: tagsTo(16), shard.KindItem: tagsTo(9), shard.KindShare: tagsTo(8),
+		shard.KindTopic: tagsTo(3, 5, 6, 14, 23, 40, 60, 61, 62), shard.KindGroup: tagsTo(23),
+		shard.KindCatalog: tagsTo(12, 14, 20, 21, 22, 23, 24, 40, 41, 42, 50, 51, 52, 53, 54, 55), shard.KindTxn: tagsTo(6),
+		shard.KindLease: tagsTo(5), shard.KindRedisStream: tagsTo(17), shard.KindItem: tagsTo(10), shard.KindShare: tagsTo(8),
 		shard.KindRoute: tagsTo(16), shard.KindAccess: tagsTo(21), shard.KindParameter: tagsTo(3), shard.KindMember: tagsTo(16, 20),
 		shard.KindSetting: tagsTo(1), shard.KindTask: tagsTo(7), shard.KindTier: tagsTo(4), shard.KindMirror: tagsTo(4),
-		shard.KindSubject: tagsTo(6), shard.KindJob: tagsTo(8), shard.KindRelation: tagsTo(1), shard.KindTierLocation: tagsTo(4),
-		shard.KindBackup: tagsTo(6), shard.KindUnroutable: tagsTo(1),
+		shard.KindSubject: tagsTo(6), shard.KindJob: tagsTo(9), shard.KindRelation: tagsTo(1), shard.KindTierLocation: tagsTo(4),
+		shard.KindBackup: tagsTo(6), shard.KindUnroutable: tagsTo(1), shard.KindIntent: tagsTo(5),
 	},
-	messages:     tagsTo(8, 16, 17, 18, 19, 20, 24, 25, 26, 32, 40, 41, 42, 43, 44, 45, 46, 48, 49, 56, 57, 58, 59),
+	messages:     tagsTo(8, 16, 17, 18, 19, 20, 24, 25, 26, 32, 40, 41, 42, 43, 44, 45, 46, 48, 49, 56, 57, 58, 59, 64, 65),
 	lastSnapshot: replica.SendRetained,
-	lastQuery:    shard.QueryLogStarts + 1,
+	lastQuery:    shard.QueryMQTT,
 }
 
 // tagsTo returns the tags from 1 to last, and the others.

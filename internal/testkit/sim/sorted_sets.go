@@ -72,9 +72,9 @@ func (q *delayQueue) pop() {
 	last := q.ending && q.running < 3 // the producer has stopped
 	q.run(item.Operation{Kind: item.Pop, Range: item.Range{Count: 1}}, func(results []item.Result, err error) {
 		switch {
-		case err != nil && !is(err, broker.ErrUpgradeUnfinished):
+		case err != nil:
 			q.lostPops++
-		case err == nil && len(results[0].Members) > 0:
+		case len(results[0].Members) > 0:
 			name := results[0].Members[0].Name
 			if q.w.note("member %s is popped", name); q.popped[name] {
 				q.w.fail("the member %s of the sorted set is popped twice", name)

@@ -30,7 +30,7 @@ var (
 	history = []string{releaseNotes, "docs/format"}
 
 	// namedCommit matches the released commits, and any other that is introduced as one.
-	namedCommit = regexp.MustCompile("(?i)\\b(e10f93a|2fcfbc7|11a9b49|3c98118|commits? `?[0-9a-f]{7})[0-9a-f]*\\b")
+	namedCommit = regexp.MustCompile("(?i)\\b(e10f93a|2fcfbc7|11a9b49|3c98118|270e247|commits? `?[0-9a-f]{7})[0-9a-f]*\\b")
 	// namedLevel matches a level's number, and the word before it if that marks a feature level.
 	namedLevel = regexp.MustCompile(`(?i)\b(feature |below )?levels? (\d+)\b`)
 )

@@ -40,7 +40,7 @@ func TestClustersOfEarlierReleases(t *testing.T) { //nolint:tparallel // the cas
 			n.continueWork(release)
 			wantLevel(t, n.s, member.HighestLevel)
 		})
-		if !hasLevel3(release) {
+		if !hasLevel4(release) {
 			t.Run(filepath.Base(release)+"/lost node", func(t *testing.T) { replaceLostNode(t, path) })
 		}
 	}

@@ -24,6 +24,7 @@ func (n *node) contents() object {
 		"share groups": n.shareGroups(), "access": n.access(), "schemas": n.schemas(),
 		"topics": n.topics(func(name string) bool { return !queues[name] && !readElsewhere(name) }, by),
 		"groups": n.groups(), "transactions": transactions,
+		"health rules": n.healthRules(), "mqtt sessions": n.mqttSessions(), "retained messages": n.retainedMessages(),
 		"schedules": n.schedules(), "messages": n.messages(),
 	}
 }

@@ -79,6 +79,9 @@ func (n *node) continueWork(release string) {
 		if hasLevel3(release) {
 			n.continueLevel3(era)
 		}
+		if hasLevel4(release) {
+			n.continueLevel4(era)
+		}
 		if status := n.call("guest:guest", "POST", "/v1/topics/"+era+".checked/records", "no schema", nil); status != http.StatusBadRequest {
 			n.t.Errorf("a record without a schema gets %d", status)
 		}

@@ -44,7 +44,10 @@ func replaceLostNode(t *testing.T, path string) {
 
 	waiting := &node{folder: f, http: waitingHTTP}
 	level := uint32(1)
-	if hasLevel2(release) {
+	switch {
+	case hasLevel3(release):
+		level = 3
+	case hasLevel2(release):
 		level = 2
 	}
 	answered := waiting.wantNoService(level)

@@ -43,7 +43,7 @@ func TestStoredByEarlierReleases(t *testing.T) {
 		t.Fatal("there are no folders:", err)
 	}
 	for _, path := range folders {
-		if name := filepath.Base(path); name == clusterArchive || name == bucketArchive || name == standbyArchive || name == semanticsArchive {
+		if name := filepath.Base(path); name != "stopped.tar.zst" && name != "killed.tar.zst" {
 			continue
 		}
 		release := filepath.Dir(path)
@@ -63,6 +63,9 @@ func TestStoredByEarlierReleases(t *testing.T) {
 			t.Parallel()
 			n := open(t, path, latest)
 			compare(t, filepath.Join(release, "later.json"), n.afterwards(), write)
+			if hasLevel4(release) {
+				n.awaitWills()
+			}
 		})
 	}
 }
@@ -145,7 +148,7 @@ func (f *folder) open(name string, adjust ...func(*config.Config)) *node {
 }
 
 // previousLevel is the feature level and data format of the previous release.
-const previousLevel = 3
+const previousLevel = 4
 
 // wantPreviousLevel checks that the node serves at the previous release's level, so that this
 // release can open the folder, however old the folder was.

@@ -15,7 +15,7 @@ const snapshotTimeTag = 3
 
 // appendSnapshotTime appends the part of the position that precedes position.append.
 func (r *run) appendSnapshotTime(dst []byte) []byte {
-	if r.at.snapshotTime == 0 || !r.task.StoresLatest() {
+	if r.at.snapshotTime == 0 {
 		return dst
 	}
 	return codec.AppendUvarint(append(dst, snapshotTimeTag), uint64(r.at.snapshotTime))

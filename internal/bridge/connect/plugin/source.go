@@ -49,8 +49,6 @@ type SourceTask interface {
 	// the last Advance are committed together or not at all, and wait in memory until this call. It is
 	// cheap enough for each record. It may also be called without records.
 	Advance(position []byte)
-	// StoresLatest reports whether a position may have a form that the previous release cannot read.
-	StoresLatest() bool
 	// Gathered returns about the bytes of the records since the last Advance, after conversion. A source
 	// bounds its memory by advancing before that grows large.
 	Gathered() int

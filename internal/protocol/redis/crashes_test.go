@@ -59,7 +59,7 @@ type crashingFile struct {
 func (f crashingFile) Sync() error     { return f.disk.synced(f.File.Sync()) }
 func (f crashingFile) SyncData() error { return f.disk.synced(f.File.SyncData()) }
 
-// laterClock is two minutes ahead, so that all holds have expired.
+// laterClock is two minutes ahead.
 type laterClock struct{ clock.Clock }
 
 func (c laterClock) Now() time.Time { return c.Clock.Now().Add(2 * time.Minute) }
@@ -69,9 +69,6 @@ func restart(t *testing.T, fs vfs.FS) *client {
 	c, _ := restartBroker(t, fs)
 	return c
 }
-
-// withoutIntents makes a server run transactions as in a cluster whose upgrade is not final.
-func withoutIntents(s *Server) { s.hasIntents = func() bool { return false } }
 
 func restartBroker(t *testing.T, fs vfs.FS) (*client, *broker.Broker) {
 	b, end := openBroker(t, fs, func(o *broker.Options) { o.Clock = laterClock{clock.System()} })
@@ -116,7 +113,7 @@ func TestACrashNeverLosesAMessageThatIsBeingMoved(t *testing.T) {
 			disk := &crashingDisk{MemFS: vfs.NewCrashableMem()}
 			b, end := openBroker(t, disk)
 			t.Cleanup(end)
-			address, _ := serveOver(t, b, b, withoutIntents)
+			address, _ := serveOver(t, b, b)
 			c := dial(t, address)
 			c.doAll("INCR n", "ZADD due 1 job", "XADD in 1-1 a job", "XGROUP CREATE in g 0", "XREADGROUP GROUP g c STREAMS in >")
 			out := strings.NewReplacer("OUT", streamInAnotherShard(b, c))
@@ -141,64 +138,10 @@ func TestACrashNeverLosesAMessageThatIsBeingMoved(t *testing.T) {
 	}
 }
 
-// A removal that can neither wait nor be undone is reported if a crash separates it from the addition.
-func TestAnInterruptedMoveIsReported(t *testing.T) {
-	for _, move := range []struct {
-		commands, from, key string
-	}{
-		{"DEL value;XADD out * a job", "GET value", "value"},
-		{"DEL in;XADD out * a job", "XRANGE in - +", "in"},
-		{"XDEL in 1-1;XLEN in;XADD out * a job", "XRANGE in - +", "in"},
-		{"XDEL in 1-1;XADD out * a job", "XRANGE in - +", ""},
-		{"XADD out * a job;DEL value", "GET value", ""},
-	} {
-		t.Run(move.commands, func(t *testing.T) {
-			disk := &crashingDisk{MemFS: vfs.NewCrashableMem()}
-			b, end := openBroker(t, disk)
-			t.Cleanup(end)
-			address, _ := serveOver(t, b, b, withoutIntents)
-			c := dial(t, address)
-			c.doAll("SET value job", "XADD in 1-1 a job", "XADD out 1-1 a other")
-			disk.record(true)
-			c.transact("*", strings.Split(move.commands, ";")...)
-			crashes, losses := disk.record(false), 0
-			for i, fs := range append(crashes, disk.CrashClone(vfs.CrashCloneCfg{})) {
-				t.Run("crash", func(t *testing.T) {
-					c, b := restartBroker(t, fs)
-					lost := !strings.Contains(c.do(strings.Fields(move.from)...)+c.do("XRANGE", "out", "-", "+"), "job")
-					keys, err := broker.AwaitValueContext(t.Context(), b.Items.InterruptedMoves)
-					switch reported := strings.Join(keys, " "); {
-					case err != nil:
-						t.Fatal(err)
-					case lost && reported != move.key, reported != "" && (move.key == "" || i == len(crashes)):
-						t.Errorf("after sync %d of %d, the job is lost: %t; reported: %q", i+1, len(crashes), lost, reported)
-					case lost:
-						losses++
-					}
-				})
-			}
-			if (losses > 0) != (move.key != "") {
-				t.Errorf("%d crashes lose the job", losses)
-			}
-		})
-	}
-}
-
 // The consumer of a moved message may schedule it again before the transaction has ended.
 func TestAMemberThatIsPutBackDuringItsMoveStays(t *testing.T) {
 	got, c := interleave(t, []string{"ZADD due 1 job"}, []string{"ZREM due job", "XADD out 1-1 a job", "ZCARD last"}, "last", "ZADD due 1 job")
 	if got += " " + c.do("ZCARD", "due"); got != "*3 :1 $3 1-1 :0 :1" {
 		t.Errorf("EXEC and ZCARD give %s", got)
 	}
-}
-
-func TestAFailedAdditionUndoesTheRemovalBeforeIt(t *testing.T) {
-	b, end := openBroker(t, vfs.NewMem())
-	t.Cleanup(end)
-	address, _ := serveOver(t, b, b, withoutIntents)
-	c, refused := dial(t, address), "SET kept "+strings.Repeat("x", 1<<20)
-	c.doAll("ZADD due 1 job", "XADD in 1-1 a job")
-	c.transact("*2 :1 -ERR string exceeds", "ZREM due job", refused)
-	c.transact("*2 -ERR "+errSkipped.Error()+" -ERR string exceeds", "XDEL in 1-1", refused)
-	c.transact("*2 :1 :1", "ZCARD due", "XLEN in")
 }
