@@ -8,6 +8,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/polylog-mq/polylog/internal/cli/command"
 	"github.com/polylog-mq/polylog/internal/server"
 	"github.com/polylog-mq/polylog/internal/server/config"
 )
@@ -21,19 +22,19 @@ func TestDescribeShowsWhereMessagesWent(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(s.Stop)
-	run := func(command string, want ...string) {
+	run := func(line string, want ...string) {
 		t.Helper()
 		var out bytes.Buffer
-		env := []string{"POLYLOG_BROKERS=" + s.Address("kafka", false), httpEnv + "=http://" + s.Address("http", false)}
+		env := []string{"POLYLOG_BROKERS=" + s.Address("kafka", false), command.HTTPEnv + "=http://" + s.Address("http", false)}
 		app := &App{Version: "test", In: strings.NewReader("a\nb\nc\n"), Out: &out, Err: &out, Environ: env}
-		code := app.Run(t.Context(), strings.Fields(command))
+		code := app.Run(t.Context(), strings.Fields(line))
 		for _, text := range want {
 			if !strings.Contains(strings.Join(strings.Fields(out.String()), " "), text) {
-				t.Errorf("polylog %s lacks %q:\n%s", command, text, &out)
+				t.Errorf("polylog %s lacks %q:\n%s", line, text, &out)
 			}
 		}
 		if code != 0 {
-			t.Fatalf("polylog %s: exit %d, %s", command, code, &out)
+			t.Fatalf("polylog %s: exit %d, %s", line, code, &out)
 		}
 	}
 	run("queue create short --set max-length=2")

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/polylog-mq/polylog/internal/cli/command"
 )
 
 // fields runs a command and returns the words of the output line that begins with prefix.
@@ -65,7 +67,7 @@ func TestTopicTrim(t *testing.T) {
 	if out := s.ok("", "consume", "t", "-e"); out != "" {
 		t.Errorf("left: %q", out)
 	}
-	if _, errs, code := s.run("", "topic", "trim", "t", "--before", "9"); code != exitRefused || !strings.Contains(errs, "offset 9 ") || !strings.Contains(errs, "OFFSET_OUT_OF_RANGE") {
+	if _, errs, code := s.run("", "topic", "trim", "t", "--before", "9"); code != command.ExitRefused || !strings.Contains(errs, "offset 9 ") || !strings.Contains(errs, "OFFSET_OUT_OF_RANGE") {
 		t.Errorf("beyond the end: exit %d, %q", code, errs)
 	}
 }
@@ -74,7 +76,7 @@ func TestGroupSeek(t *testing.T) {
 	s := serve(t)
 	s.ok("", "topic", "create", "t", "-p", "2")
 	s.ok("1\n2\n3\n4\n", "produce", "t", "-p", "1")
-	if _, errs, code := s.run("", "group", "seek", "g", "--to", "start"); code != exitNotFound || !strings.Contains(errs, "--topic") {
+	if _, errs, code := s.run("", "group", "seek", "g", "--to", "start"); code != command.ExitNotFound || !strings.Contains(errs, "--topic") {
 		t.Errorf("a group that is not: exit %d, %q", code, errs)
 	}
 	committed := func() string { return s.fields("t  ", "group", "describe", "g")[2] }
@@ -94,13 +96,13 @@ func TestGroupSeek(t *testing.T) {
 	if got := committed(); got != "4" {
 		t.Errorf("beyond the end: %s", got)
 	}
-	if _, errs, code := s.run("", "group", "seek", "g", "--to", "start", "--shift", "1"); code != exitUsage || !strings.Contains(errs, "one of --to and --shift") {
+	if _, errs, code := s.run("", "group", "seek", "g", "--to", "start", "--shift", "1"); code != command.ExitUsage || !strings.Contains(errs, "one of --to and --shift") {
 		t.Errorf("both: exit %d, %q", code, errs)
 	}
 	s.ok("", "group", "delete", "g", "--topic", "t")
 	s.ok("", "group", "seek", "g", "--topic", "t", "--to", "start")
 	s.ok("", "group", "delete", "g")
-	if _, _, code := s.run("", "group", "describe", "g"); code != exitNotFound {
+	if _, _, code := s.run("", "group", "describe", "g"); code != command.ExitNotFound {
 		t.Errorf("describing a deleted group: exit %d", code)
 	}
 }
@@ -109,7 +111,10 @@ func TestLag(t *testing.T) {
 	s := serve(t)
 	s.ok("100 a\n200 b\n300 c\n", "produce", "t", "-f", `%d %v\n`)
 	s.ok("", "group", "seek", "g", "--topic", "t", "--to", "1")
-	var d groupDetail
+	var d struct {
+		Lag        int64
+		LagSeconds *float64
+	}
 	if err := json.Unmarshal([]byte(s.ok("", "group", "describe", "g", "-o", "json")), &d); err != nil {
 		t.Fatal(err)
 	}
@@ -137,7 +142,7 @@ func TestConsumeInGroup(t *testing.T) {
 	if out := s.ok("", "consume", "t", "-g", "h", "-o", "end", "-e"); out != "" {
 		t.Errorf("a new group from the end: %q", out)
 	}
-	if _, errs, code := s.run("", "consume", "t", "-g", "g", "-p", "0"); code != exitUsage || !strings.Contains(errs, "--partition") {
+	if _, errs, code := s.run("", "consume", "t", "-g", "g", "-p", "0"); code != command.ExitUsage || !strings.Contains(errs, "--partition") {
 		t.Errorf("both: exit %d, %q", code, errs)
 	}
 }
@@ -159,7 +164,7 @@ func TestGroupOfTwo(t *testing.T) {
 	begin := func(ctx context.Context, out lines) {
 		var errs bytes.Buffer
 		app := &App{Out: out, Err: &errs, In: strings.NewReader(""), Environ: []string{"POLYLOG_BROKERS=" + s.brokers}}
-		if code := app.Run(ctx, []string{"consume", "t", "-g", "g", "-f", `%v\n`}); code != exitInterrupted {
+		if code := app.Run(ctx, []string{"consume", "t", "-g", "g", "-f", `%v\n`}); code != command.ExitInterrupted {
 			t.Errorf("a member ends with %d: %s", code, errs.String())
 		}
 	}
@@ -226,7 +231,11 @@ func TestCompletion(t *testing.T) {
 
 func TestBench(t *testing.T) {
 	s := serve(t)
-	var r benchResult
+	var r struct {
+		Produce, Consume struct{ Records int64 }
+		Ack              struct{ Records int64 } `json:"acknowledged"`
+		Arrive           struct{ Records int64 } `json:"arrived"`
+	}
 	if err := json.Unmarshal([]byte(s.ok("", "bench", "-d", "20ms", "-c", "2", "-o", "json")), &r); err != nil {
 		t.Fatal(err)
 	}

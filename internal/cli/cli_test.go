@@ -3,11 +3,16 @@ package cli
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"net"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/polylog-mq/polylog/internal/cli/command"
 )
 
 // run executes a command line that needs no server.
@@ -32,42 +37,42 @@ func TestUsage(t *testing.T) {
 		{[]string{"version", "--format", "json"}, 0, `"version": "v1.2.3"`},
 		{[]string{"version", "-f", "json"}, 0, `"version": "v1.2.3"`},
 		{[]string{"version", "--output=json"}, 0, `"version": "v1.2.3"`},
-		{[]string{"produce", "x", "-o", "%k%v"}, exitUsage, "cannot be told apart"},
-		{[]string{"consume", "x", "--output", "%q"}, exitUsage, "%q is not known"},
-		{[]string{"topic", "ls", "orders"}, exitUsage, "takes no arguments"},
+		{[]string{"produce", "x", "-o", "%k%v"}, command.ExitUsage, "cannot be told apart"},
+		{[]string{"consume", "x", "--output", "%q"}, command.ExitUsage, "%q is not known"},
+		{[]string{"topic", "ls", "orders"}, command.ExitUsage, "takes no arguments"},
 		{[]string{"version", "-o", "yaml"}, 0, "version: v1.2.3"},
-		{[]string{"version", "-o", "xml"}, exitUsage, `there is no format "xml"`},
-		{[]string{"version", "now"}, exitUsage, "see 'polylog version --help'"},
-		{[]string{"topics"}, exitUsage, "there is no 'polylog topics'; did you mean 'polylog topic'?"},
+		{[]string{"version", "-o", "xml"}, command.ExitUsage, `there is no format "xml"`},
+		{[]string{"version", "now"}, command.ExitUsage, "see 'polylog version --help'"},
+		{[]string{"topics"}, command.ExitUsage, "there is no 'polylog topics'; did you mean 'polylog topic'?"},
 		{[]string{"topic"}, 0, "create"},
-		{[]string{"topic", "make"}, exitUsage, "there is no 'polylog topic make'"},
-		{[]string{"topic", "create"}, exitUsage, "NAME..."},
-		{[]string{"topic", "list", "orders"}, exitUsage, "takes no arguments"},
-		{[]string{"topic", "create", "x", "-c", "novalue"}, exitUsage, "not name=value"},
-		{[]string{"produce", "x", "-z", "rar"}, exitUsage, `--compress "rar"`},
-		{[]string{"produce", "x", "--acks", "2"}, exitUsage, `--acks "2"`},
-		{[]string{"produce", "x", "-f", "%k%v"}, exitUsage, "cannot be told apart"},
-		{[]string{"produce", "x", "-f", "%v", "-k", ":"}, exitUsage, "exclude each other"},
-		{[]string{"consume", "x", "-o", "noon"}, exitUsage, `--offset "noon"`},
-		{[]string{"consume", "x", "-f", "%q"}, exitUsage, "%q is not known"},
-		{[]string{"serve", "--kafka-lisen", "x"}, exitUsage, "did you mean --kafka-listen?"},
-		{[]string{"serve", "--kafka-listen", "127.0.0.1"}, exitUsage, "is not an address"},
-		{[]string{"topic", "trim", "x"}, exitUsage, `required flag(s) "before" not set`},
-		{[]string{"queue", "create", "x", "--dead-letter-queue", "a", "--dead-letter-exchange", "b"}, exitUsage, "none of the others can be"},
-		{[]string{"consume", "x", "-p", "one"}, exitUsage, `--partition "one" is not a valid number`},
-		{[]string{"topic", "delete", ""}, exitUsage, "the first argument is empty"},
-		{[]string{"completion", "tcsh"}, exitUsage, "there is no 'polylog completion tcsh'"},
+		{[]string{"topic", "make"}, command.ExitUsage, "there is no 'polylog topic make'"},
+		{[]string{"topic", "create"}, command.ExitUsage, "NAME..."},
+		{[]string{"topic", "list", "orders"}, command.ExitUsage, "takes no arguments"},
+		{[]string{"topic", "create", "x", "-c", "novalue"}, command.ExitUsage, "not name=value"},
+		{[]string{"produce", "x", "-z", "rar"}, command.ExitUsage, `--compress "rar"`},
+		{[]string{"produce", "x", "--acks", "2"}, command.ExitUsage, `--acks "2"`},
+		{[]string{"produce", "x", "-f", "%k%v"}, command.ExitUsage, "cannot be told apart"},
+		{[]string{"produce", "x", "-f", "%v", "-k", ":"}, command.ExitUsage, "exclude each other"},
+		{[]string{"consume", "x", "-o", "noon"}, command.ExitUsage, `--offset "noon"`},
+		{[]string{"consume", "x", "-f", "%q"}, command.ExitUsage, "%q is not known"},
+		{[]string{"serve", "--kafka-lisen", "x"}, command.ExitUsage, "did you mean --kafka-listen?"},
+		{[]string{"serve", "--kafka-listen", "127.0.0.1"}, command.ExitUsage, "is not an address"},
+		{[]string{"topic", "trim", "x"}, command.ExitUsage, `required flag(s) "before" not set`},
+		{[]string{"queue", "create", "x", "--dead-letter-queue", "a", "--dead-letter-exchange", "b"}, command.ExitUsage, "none of the others can be"},
+		{[]string{"consume", "x", "-p", "one"}, command.ExitUsage, `--partition "one" is not a valid number`},
+		{[]string{"topic", "delete", ""}, command.ExitUsage, "the first argument is empty"},
+		{[]string{"completion", "tcsh"}, command.ExitUsage, "there is no 'polylog completion tcsh'"},
 		{[]string{"completion", "bash"}, 0, "bash completion"},
-		{[]string{"help", "topic", "nope"}, exitUsage, "there is no 'polylog topic nope'"},
+		{[]string{"help", "topic", "nope"}, command.ExitUsage, "there is no 'polylog topic nope'"},
 		{[]string{"help", "topic", "list"}, 0, "List all topics"},
-		{[]string{"topic", "list", "-b", ""}, exitUsage, "no server is named"},
-		{[]string{"topic", "list", "-b", "http://127.0.0.1:1"}, exitUsage, "is not the address of a server"},
-		{[]string{"topic", "list", "-b", "127.0.0.1:0"}, exitUsage, "is not the address of a server"},
-		{[]string{"topic", "list", "--timeout", "0s"}, exitUsage, "--timeout is 0s"},
-		{[]string{"topic", "list", "-b", ",127.0.0.1:1", "--timeout", "1s"}, exitUnreachable, "cannot reach the server at 127.0.0.1:1"},
-		{[]string{"topic", "list", "-b", "127.0.0.1:1", "--timeout", "1s"}, exitUnreachable, "'polylog serve' starts a server"},
-		{[]string{"debug", "wal", "dump", "/nowhere.wal"}, exitFailed, "/nowhere.wal"},
-		{[]string{"debug", "wal", "dump", t.TempDir()}, exitUsage, "name the files in it: "},
+		{[]string{"topic", "list", "-b", ""}, command.ExitUsage, "no server is named"},
+		{[]string{"topic", "list", "-b", "http://127.0.0.1:1"}, command.ExitUsage, "is not the address of a server"},
+		{[]string{"topic", "list", "-b", "127.0.0.1:0"}, command.ExitUsage, "is not the address of a server"},
+		{[]string{"topic", "list", "--timeout", "0s"}, command.ExitUsage, "--timeout is 0s"},
+		{[]string{"topic", "list", "-b", ",127.0.0.1:1", "--timeout", "1s"}, command.ExitUnreachable, "cannot reach the server at 127.0.0.1:1"},
+		{[]string{"topic", "list", "-b", "127.0.0.1:1", "--timeout", "1s"}, command.ExitUnreachable, "'polylog serve' starts a server"},
+		{[]string{"debug", "wal", "dump", "/nowhere.wal"}, command.ExitFailed, "/nowhere.wal"},
+		{[]string{"debug", "wal", "dump", t.TempDir()}, command.ExitUsage, "name the files in it: "},
 	} {
 		out, errs, code := run(t, nil, c.args...)
 		got := out
@@ -85,7 +90,7 @@ func TestUsage(t *testing.T) {
 
 func TestBrokersFromTheEnvironment(t *testing.T) {
 	_, errs, code := run(t, []string{"POLYLOG_BROKERS=127.0.0.1:2"}, "topic", "list", "--timeout", "1s")
-	if code != exitUnreachable || !strings.Contains(errs, "127.0.0.1:2") {
+	if code != command.ExitUnreachable || !strings.Contains(errs, "127.0.0.1:2") {
 		t.Errorf("exit %d: %s", code, errs)
 	}
 }
@@ -116,11 +121,11 @@ func TestConfigCommands(t *testing.T) {
 		says  string
 	}{
 		{nil, 0, "warning: kafka.listen: another program listens on " + taken},
-		{[]string{"--definitions", "none.json"}, exitFailed, "none.json"},
-		{[]string{"--log-audit-file", "none/audit.log"}, exitFailed, "log.audit-file"},
-		{[]string{"--strict"}, exitFailed, "another program listens on " + taken},
-		{[]string{"--amqp-listen", taken}, exitFailed, "kafka.listen has the address " + taken + " too"},
-		{[]string{"--http-tls-listen", "127.0.0.1:0", "--http-tls-cert", "none.pem", "--http-tls-key", "none.pem"}, exitFailed, "none.pem"},
+		{[]string{"--definitions", "none.json"}, command.ExitFailed, "none.json"},
+		{[]string{"--log-audit-file", "none/audit.log"}, command.ExitFailed, "log.audit-file"},
+		{[]string{"--strict"}, command.ExitFailed, "another program listens on " + taken},
+		{[]string{"--amqp-listen", taken}, command.ExitFailed, "kafka.listen has the address " + taken + " too"},
+		{[]string{"--http-tls-listen", "127.0.0.1:0", "--http-tls-cert", "none.pem", "--http-tls-key", "none.pem"}, command.ExitFailed, "none.pem"},
 	} {
 		if _, errs, code := run(t, environ, append([]string{"config", "check", "--kafka-listen", taken}, c.flags...)...); code != c.code || !strings.Contains(errs, c.says) {
 			t.Errorf("config check %v of a busy port: exit %d, %s", c.flags, code, errs)
@@ -131,13 +136,13 @@ func TestConfigCommands(t *testing.T) {
 	}
 	_, errs, code = run(t, environ, "config", "check", "--strict", "--kafka-listen", taken)
 	for _, want := range []string{"another program listens on " + busy.Addr().String(), "--kafka-listen ''", "no folder can be made there"} {
-		if code != exitFailed || !strings.Contains(errs, want) {
+		if code != command.ExitFailed || !strings.Contains(errs, want) {
 			t.Errorf("config check of what serve refuses: exit %d, no mention of %q in\n%s", code, want, errs)
 		}
 	}
 	_, errs, code = run(t, []string{"POLYLOG_LOG_LEVEL=loud", "POLYLOG_DATA_SHARDS=0"}, "config", "check")
 	for _, want := range []string{"POLYLOG_LOG_LEVEL", "POLYLOG_DATA_SHARDS", "config print"} {
-		if code != exitUsage || !strings.Contains(errs, want) {
+		if code != command.ExitUsage || !strings.Contains(errs, want) {
 			t.Errorf("config check: exit %d, no mention of %q in\n%s", code, want, errs)
 		}
 	}
@@ -163,6 +168,36 @@ func TestPrintedConfigIsAFile(t *testing.T) {
 	for _, want := range []string{"127.0.0.1:19092", "3GiB", "file " + path} {
 		if !strings.Contains(again, want) {
 			t.Errorf("no mention of %q in\n%s", want, again)
+		}
+	}
+}
+
+func TestErrorsAreEscaped(t *testing.T) {
+	var errs strings.Builder
+	(&App{Out: &errs, Err: &errs}).Run(t.Context(), []string{"\x1b]0;title\a"})
+	if !strings.Contains(errs.String(), `\u001b]0;title\u0007`) {
+		t.Errorf("got %q", errs.String())
+	}
+}
+
+// A response with progress has the status 200 even if the work fails, so only its last line tells.
+func TestLastLineDecidesTheOutcome(t *testing.T) {
+	for _, c := range []struct {
+		last, want string
+		code       int
+	}{
+		{`{"result":{"timeline":"ab","sequence":7,"time":"2030-01-02T03:04:05.6Z"}}`, "cut 7 of timeline ab is in the bucket: 2030-01-02T03:04:05.600Z", command.ExitOK},
+		{`{"error":"access is denied"}`, "access is denied", command.ExitRefused},
+		{"", "ended without a result", command.ExitFailed},
+	} {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			fmt.Fprintf(w, "%s\n%s\n", `{"progress":{"bytes":5}}`, c.last)
+		}))
+		var out bytes.Buffer
+		code := (&App{Out: &out, Err: &out}).Run(t.Context(), []string{"backup", "now", "--http", server.URL})
+		server.Close()
+		if code != c.code || !strings.Contains(out.String(), c.want) {
+			t.Errorf("after %s: exit %d, %s", c.last, code, &out)
 		}
 	}
 }

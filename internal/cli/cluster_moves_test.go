@@ -9,6 +9,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/polylog-mq/polylog/internal/cli/command"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 )
 
@@ -59,22 +60,22 @@ func TestCommandsFollowMoves(t *testing.T) {
 		code    int
 		want    []string
 	}{
-		{"retire d:7633", states{staying, blocked, gone}, exitOK, []string{"2 replicas left", "blocked: shard 7: no room", "node 4 is retired", "POST /v1/cluster/nodes/4/retire"}},
-		{"retire 4", states{staying, starting, staying}, exitRefused, []string{"was cancelled"}},
-		{"retire 4 --timeout 1s", states{staying, blocked}, exitRefused, []string{"not finished after 1s"}},
-		{"retire 4 --cancel", states{blocked}, exitOK, []string{"node 4 stays", "DELETE /v1/cluster/nodes/4/retire"}},
-		{"retire 4 --cancel", states{staying}, exitOK, []string{"node 4 was not retiring"}},
-		{"retire 4 3 --no-wait", states{staying}, exitOK, []string{"node 3 is retired", "node 4 is retiring", "POST /v1/cluster/nodes/3,4/retire"}},
-		{"retire 0", states{staying}, exitUsage, []string{`"0" is not a node id`}},
-		{"retire 1", states{staying}, exitUsage, []string{"ask a node that stays"}},
-		{"retire e:7633", states{staying}, exitNotFound, []string{`no node has the id or address "e:7633"`}},
-		{"retire e:7633 --ignore-missing", states{staying}, exitOK, nil},
-		{"retire e:7633 --ignore-missing", states{starting}, exitRefused, []string{"the node is starting"}},
-		{"move 8 --from 4 --to 1", states{blocked, staying, gone}, exitOK, []string{"shard 8 has moved from node 4 to node 1"}},
-		{"move 8 --from 4", states{gone}, exitUsage, []string{"--from and --to"}},
-		{"status", states{blocked}, exitOK, []string{"alive,retiring", "blocked: no room", "1.0 MiB of 4.0 MiB"}},
-		{"status -o wide", states{busy}, exitOK, []string{"3.0 MiB", "5.0 MiB", "777", "orders/2 (7.0 MiB/s), q/0 in shop"}},
-		{"safe-to-stop 4 --rack a", states{gone}, exitUsage, []string{"either a node's id or --rack"}},
+		{"retire d:7633", states{staying, blocked, gone}, command.ExitOK, []string{"2 replicas left", "blocked: shard 7: no room", "node 4 is retired", "POST /v1/cluster/nodes/4/retire"}},
+		{"retire 4", states{staying, starting, staying}, command.ExitRefused, []string{"was cancelled"}},
+		{"retire 4 --timeout 1s", states{staying, blocked}, command.ExitRefused, []string{"not finished after 1s"}},
+		{"retire 4 --cancel", states{blocked}, command.ExitOK, []string{"node 4 stays", "DELETE /v1/cluster/nodes/4/retire"}},
+		{"retire 4 --cancel", states{staying}, command.ExitOK, []string{"node 4 was not retiring"}},
+		{"retire 4 3 --no-wait", states{staying}, command.ExitOK, []string{"node 3 is retired", "node 4 is retiring", "POST /v1/cluster/nodes/3,4/retire"}},
+		{"retire 0", states{staying}, command.ExitUsage, []string{`"0" is not a node id`}},
+		{"retire 1", states{staying}, command.ExitUsage, []string{"ask a node that stays"}},
+		{"retire e:7633", states{staying}, command.ExitNotFound, []string{`no node has the id or address "e:7633"`}},
+		{"retire e:7633 --ignore-missing", states{staying}, command.ExitOK, nil},
+		{"retire e:7633 --ignore-missing", states{starting}, command.ExitRefused, []string{"the node is starting"}},
+		{"move 8 --from 4 --to 1", states{blocked, staying, gone}, command.ExitOK, []string{"shard 8 has moved from node 4 to node 1"}},
+		{"move 8 --from 4", states{gone}, command.ExitUsage, []string{"--from and --to"}},
+		{"status", states{blocked}, command.ExitOK, []string{"alive,retiring", "blocked: no room", "1.0 MiB of 4.0 MiB"}},
+		{"status -o wide", states{busy}, command.ExitOK, []string{"3.0 MiB", "5.0 MiB", "777", "orders/2 (7.0 MiB/s), q/0 in shop"}},
+		{"safe-to-stop 4 --rack a", states{gone}, command.ExitUsage, []string{"either a node's id or --rack"}},
 	} {
 		transcript, code := againstCluster(t, c.command, c.states...)
 		if code != c.code {
@@ -85,25 +86,5 @@ func TestCommandsFollowMoves(t *testing.T) {
 				t.Errorf("%s: no %q in:\n%s", c.command, want, transcript)
 			}
 		}
-	}
-}
-
-func TestAMoveThatWasGivenUpFails(t *testing.T) {
-	watch := watchMove(8, apitypes.NewMove{From: 4, To: 1})
-	unmoved := &apitypes.Cluster{Shards: []apitypes.ClusterShard{{ID: 8, Voters: []uint64{2, 3, 4}}}}
-	for poll := range maxMoveDoubts + 1 {
-		if doing, _, err := watch(unmoved); (err != nil) != (poll == maxMoveDoubts) || err == nil && doing == "" {
-			t.Fatalf("poll %d: %q, %v", poll, doing, err)
-		}
-	}
-}
-
-func TestRecoveryLabelsEveryRow(t *testing.T) {
-	var out strings.Builder
-	plan := apitypes.Recovery{Shard: 3, Lost: []uint64{3, 4}, Source: "replica", AlsoLost: []uint32{4, 7}, Topics: make([]apitypes.RecoveredTopic, shownTopics+1)}
-	plan.Queries = []apitypes.RecoveredQuery{{Tenant: "/", ID: "Q"}}
-	if err := showRecovery(&out, &plan, shownTopics); err != nil || strings.Contains(out.String(), "\n-") || !strings.Contains(out.String(), "shards 4,7") ||
-		!strings.Contains(out.String(), `"Q" in vhost "/" may lack`) {
-		t.Errorf("%v:\n%s", err, &out)
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/cli/command"
 	"github.com/polylog-mq/polylog/internal/cli/kafkaclient"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/txn"
@@ -104,7 +105,7 @@ func TestStartDeletedAfterItWasResolved(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	reading, err := planReading(t.Context(), c, "t", nil, span{from: place{kind: 's'}, to: &place{kind: 'e'}})
+	reading, err := command.PlanReading(t.Context(), c, "t", nil, command.Span{From: command.Place{Kind: 's'}, To: &command.Place{Kind: 'e'}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -117,7 +118,7 @@ func TestStartDeletedAfterItWasResolved(t *testing.T) {
 	if err := c.Read(t.Context(), reading, collect); !errors.Is(err, kafkaclient.OffsetOutOfRange.Err()) {
 		t.Fatalf("a read from the deleted offset: %v", err)
 	}
-	if err := readRetained(t.Context(), c, reading, collect); err != nil || !slices.Equal(values, []string{"c"}) {
+	if err := command.ReadRetained(t.Context(), c, reading, collect); err != nil || !slices.Equal(values, []string{"c"}) {
 		t.Errorf("read %q, %v", values, err)
 	}
 }

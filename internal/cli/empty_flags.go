@@ -6,6 +6,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/polylog-mq/polylog/internal/cli/command"
 )
 
 var (
@@ -35,7 +37,7 @@ func checkEmptyFlags(cmd *cobra.Command) error {
 			values = list.GetSlice()
 		}
 		if len(values) == 0 || slices.Contains(values, "") {
-			return usageError{fmt.Errorf("--%s is empty; is a variable not set?", name), cmd.CommandPath()}
+			return command.Usage(fmt.Errorf("--%s is empty; is a variable not set?", name), cmd.CommandPath())
 		}
 	}
 	return nil

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/polylog-mq/polylog/internal/cli/command"
 )
 
 func TestServerSurvivesSIGHUP(t *testing.T) {
@@ -36,7 +38,7 @@ func TestServerSurvivesSIGHUP(t *testing.T) {
 			stop()
 		}
 	}
-	if c := <-code; c != exitOK || !logged {
+	if c := <-code; c != command.ExitOK || !logged {
 		t.Errorf("exit code %d; the signal was logged: %t", c, logged)
 	}
 }

@@ -6,12 +6,14 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/polylog-mq/polylog/internal/cli/command"
 )
 
 func TestHelpGroupsEveryCommand(t *testing.T) {
 	var out strings.Builder
 	code := (&App{Out: &out, Err: &out}).Run(t.Context(), []string{"--help"})
-	if help := out.String(); code != exitOK || !strings.Contains(help, "Get started:\n  consume") || strings.Contains(help, "Additional Commands") {
+	if help := out.String(); code != command.ExitOK || !strings.Contains(help, "Get started:\n  consume") || strings.Contains(help, "Additional Commands") {
 		t.Errorf("exit code %d; every command must be in helpGroups:\n%s", code, help)
 	}
 }
@@ -21,7 +23,6 @@ func TestCommandsDocumented(t *testing.T) {
 	const path, begin, end = "../../docs/reference/command-line.md", "<!-- commands -->\n", "\n<!-- end of commands -->"
 	root := (&App{Out: io.Discard, Err: io.Discard}).root()
 	strictVerbs(root)
-	groupCommands(root)
 	var tables strings.Builder
 	for _, g := range root.Groups() {
 		fmt.Fprintf(&tables, "\n| %s | purpose | verbs |\n|---|---|---|\n", g.ID)

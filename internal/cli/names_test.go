@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/polylog-mq/polylog/internal/cli/command"
 )
 
 // Completion offers existing objects, and the error for an unknown name explains how to list
@@ -24,14 +26,14 @@ func TestNamesFromTheServer(t *testing.T) {
 		}
 	}))
 	defer s.Close()
-	environ := []string{httpEnv + "=" + s.URL}
+	environ := []string{command.HTTPEnv + "=" + s.URL}
 	for command, want := range map[string]bool{"queue describe": true, "queue redrive": true, "schedule list": true, "queue create": false, "exchange delete": false} {
 		out, _, _ := run(t, environ, append(append([]string{"__complete"}, strings.Fields(command)...), "")...)
 		if got := strings.Contains(out, "failed\nwork\n"); got != want {
 			t.Errorf("%s: %q", command, out)
 		}
 	}
-	if _, errs, code := run(t, environ, "queue", "describe", "wrk"); code != exitNotFound || !strings.Contains(errs, "'polylog queue list' shows the existing ones") {
+	if _, errs, code := run(t, environ, "queue", "describe", "wrk"); code != command.ExitNotFound || !strings.Contains(errs, "'polylog queue list' shows the existing ones") {
 		t.Errorf("exit %d: %s", code, errs)
 	}
 }
@@ -48,14 +50,14 @@ func TestRefusals(t *testing.T) {
 		server, answer, says string
 		code                 int
 	}{
-		{s.URL, `{"error":"inequivalent arg 'x-max-priority' for queue 'q'"}`, "'polylog policy set'", exitRefused},
-		{s.URL, `{"error":"not recognised as policy settings: max-lengt"}`, "'polylog policy set --help' lists", exitRefused},
-		{s.URL, "Client sent an HTTP request to an HTTPS server.\n", "--tls, or https://", exitRefused},
-		{"http://127.0.0.1:1", "", "cannot reach the server at http://127.0.0.1:1: dial tcp", exitUnreachable},
-		{"ftp://x", "", "--http takes host:port or a URL", exitUsage},
+		{s.URL, `{"error":"inequivalent arg 'x-max-priority' for queue 'q'"}`, "'polylog policy set'", command.ExitRefused},
+		{s.URL, `{"error":"not recognised as policy settings: max-lengt"}`, "'polylog policy set --help' lists", command.ExitRefused},
+		{s.URL, "Client sent an HTTP request to an HTTPS server.\n", "--tls, or https://", command.ExitRefused},
+		{"http://127.0.0.1:1", "", "cannot reach the server at http://127.0.0.1:1: dial tcp", command.ExitUnreachable},
+		{"ftp://x", "", "--http takes host:port or a URL", command.ExitUsage},
 	} {
 		answer = x.answer
-		if _, errs, code := run(t, []string{httpEnv + "=" + x.server}, "queue", "create", "q"); code != x.code || !strings.Contains(errs, x.says) {
+		if _, errs, code := run(t, []string{command.HTTPEnv + "=" + x.server}, "queue", "create", "q"); code != x.code || !strings.Contains(errs, x.says) {
 			t.Errorf("%s %s: exit %d: %s", x.server, x.answer, code, errs)
 		}
 	}
@@ -63,19 +65,19 @@ func TestRefusals(t *testing.T) {
 
 // TestInputInterrupted: Ctrl-C ends a command that waits for its input.
 func TestInputInterrupted(t *testing.T) {
-	for _, command := range []string{"user create app", "definitions import -"} {
+	for _, line := range []string{"user create app", "definitions import -"} {
 		in, w := io.Pipe()
 		defer w.Close()
 		ctx, cancel := context.WithCancel(t.Context())
 		app := &App{In: in, Out: io.Discard, Err: io.Discard}
 		code := make(chan int, 1)
-		go func() { code <- app.Run(ctx, strings.Fields(command)) }()
+		go func() { code <- app.Run(ctx, strings.Fields(line)) }()
 		if _, err := w.Write([]byte("{")); err != nil { // returns once the command is reading
 			t.Fatal(err)
 		}
 		cancel()
-		if got := <-code; got != exitInterrupted {
-			t.Errorf("%s: exit %d", command, got)
+		if got := <-code; got != command.ExitInterrupted {
+			t.Errorf("%s: exit %d", line, got)
 		}
 	}
 }
@@ -88,12 +90,12 @@ func TestImportOfAnyLength(t *testing.T) {
 		status, code int
 		says         string
 	}{
-		{"everything", `{"kind":"queues","done":1,"total":3}` + "\n" + `{"report":{"definitions":3,"leftOut":[{"what":"queue 'a'","why":"it stays"}]}}`, 200, exitOK, "imported -: 3 definitions\nqueue 'a': it stays\n"},
-		{"a part", `{"report":{"definitions":1,"failed":1,"leftOut":[{"what":"queue 'a'","why":"it cannot be","failed":true}]}}`, 200, exitRefused, "queue 'a': it cannot be"},
-		{"an end", `{"report":{"error":"the storage has failed","leftOut":[]}}`, 200, exitRefused, "the storage has failed"},
-		{"RabbitMQ", "", 204, exitOK, "imported -\n"},
-		{"a refusal", `{"error":"bad_request","reason":"no"}`, 400, exitRefused, "no"},
-		{"silence", "", 0, exitUnreachable, "has not responded for 50ms"},
+		{"everything", `{"kind":"queues","done":1,"total":3}` + "\n" + `{"report":{"definitions":3,"leftOut":[{"what":"queue 'a'","why":"it stays"}]}}`, 200, command.ExitOK, "imported -: 3 definitions\nqueue 'a': it stays\n"},
+		{"a part", `{"report":{"definitions":1,"failed":1,"leftOut":[{"what":"queue 'a'","why":"it cannot be","failed":true}]}}`, 200, command.ExitRefused, "queue 'a': it cannot be"},
+		{"an end", `{"report":{"error":"the storage has failed","leftOut":[]}}`, 200, command.ExitRefused, "the storage has failed"},
+		{"RabbitMQ", "", 204, command.ExitOK, "imported -\n"},
+		{"a refusal", `{"error":"bad_request","reason":"no"}`, 400, command.ExitRefused, "no"},
+		{"silence", "", 0, command.ExitUnreachable, "has not responded for 50ms"},
 	} {
 		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if c.status == 0 {
@@ -107,7 +109,7 @@ func TestImportOfAnyLength(t *testing.T) {
 			_, _ = w.Write([]byte(c.answer))
 		}))
 		var out, errs strings.Builder
-		app := &App{In: strings.NewReader("{}"), Out: &out, Err: &errs, Environ: []string{httpEnv + "=" + s.URL}}
+		app := &App{In: strings.NewReader("{}"), Out: &out, Err: &errs, Environ: []string{command.HTTPEnv + "=" + s.URL}}
 		args := []string{"definitions", "import", "-"}
 		if c.status == 0 {
 			args = append(args, "--timeout", "50ms")
@@ -128,10 +130,10 @@ func TestChangesAreWaitedFor(t *testing.T) {
 		dies bool
 		code int
 	}{
-		{"a change", []string{"vhost", "delete", "big"}, false, exitOK},
-		{"a change with a limit", []string{"vhost", "delete", "big", "--timeout", "20ms"}, false, exitUnreachable},
-		{"a change on a server that dies", []string{"vhost", "delete", "big"}, true, exitUnreachable},
-		{"a question", []string{"vhost", "list"}, false, exitUnreachable},
+		{"a change", []string{"vhost", "delete", "big"}, false, command.ExitOK},
+		{"a change with a limit", []string{"vhost", "delete", "big", "--timeout", "20ms"}, false, command.ExitUnreachable},
+		{"a change on a server that dies", []string{"vhost", "delete", "big"}, true, command.ExitUnreachable},
+		{"a question", []string{"vhost", "list"}, false, command.ExitUnreachable},
 	} {
 		var asked atomic.Int32
 		enough := make(chan struct{})
@@ -150,7 +152,7 @@ func TestChangesAreWaitedFor(t *testing.T) {
 			}
 		}))
 		var out, errs strings.Builder
-		app := &App{Out: &out, Err: &errs, Environ: []string{httpEnv + "=" + s.URL}, httpTimeout: 20 * time.Millisecond}
+		app := &App{Out: &out, Err: &errs, Environ: []string{command.HTTPEnv + "=" + s.URL}, HTTPTimeout: 20 * time.Millisecond}
 		if code := app.Run(t.Context(), c.args); code != c.code {
 			t.Errorf("%s: exit %d: %s%s", c.name, code, out.String(), errs.String())
 		}

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/polylog-mq/polylog/internal/cli/command"
 )
 
 // echoLogin starts a fake HTTP API that lists one user, whose name contains the server's name
@@ -48,20 +50,20 @@ func TestProfiles(t *testing.T) {
 	expect("POLYLOG_HTTP="+stage, "user list", 0, "stage(:)") // a profile's password is not sent to another server
 	expect("", "user list --profile prod --http "+stage, 0, "stage(ops:typed)")
 	expect("POLYLOG_USER=env:1 POLYLOG_HTTP="+stage, "user list --profile prod", 0, "prod(ops:typed)")
-	expect("", "user list --profile nope", exitNotFound, "there is no profile nope")
-	expect("", "quota list --profile stage --tls-ca missing.pem", exitUsage, "--tls-ca")
-	expect("", "bench", exitUsage, "polylog profile create prod --brokers")
+	expect("", "user list --profile nope", command.ExitNotFound, "there is no profile nope")
+	expect("", "quota list --profile stage --tls-ca missing.pem", command.ExitUsage, "--tls-ca")
+	expect("", "bench", command.ExitUsage, "polylog profile create prod --brokers")
 	if help := expect("POLYLOG_USER=env:hidden", "user list --help", 0, "--profile"); strings.Contains(help, "hidden") {
 		t.Errorf("the help shows a password: %s", help)
 	}
 
 	expect("", "profile create stage --tls-ca missing.pem", 0, "changed")
 	expect("", "profile use stage", 0, "stage")
-	expect("", "user list", exitUsage, "missing.pem")
+	expect("", "user list", command.ExitUsage, "missing.pem")
 	expect("", "user list --tls=false", 0, "stage(dev:pw)")
 	expect("", "profile clear", 0, "no current profile")
 	expect("", "profile delete stage", 0, "deleted")
-	expect("", "profile use stage", exitNotFound, "there is no profile stage")
+	expect("", "profile use stage", command.ExitNotFound, "there is no profile stage")
 
 	path := filepath.Join(home, ".config", "polylog", "profiles.yaml")
 	if info, err := os.Stat(path); err != nil || info.Mode().Perm() != 0o600 {
@@ -70,6 +72,6 @@ func TestProfiles(t *testing.T) {
 	if err := os.Chmod(path, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	expect("", "user list --profile prod", exitUsage, "chmod 600 "+path)
+	expect("", "user list --profile prod", command.ExitUsage, "chmod 600 "+path)
 	expect("", "version", 0, "polylog")
 }

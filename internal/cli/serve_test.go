@@ -6,6 +6,8 @@ import (
 	"net"
 	"path/filepath"
 	"testing"
+
+	"github.com/polylog-mq/polylog/internal/cli/command"
 )
 
 // A systemd unit with Type=notify is notified when the server is ready and when it stops.
@@ -26,7 +28,7 @@ func TestSystemdIsTold(t *testing.T) {
 		c := app.Run(ctx, []string{
 			"serve", "--data-dir", filepath.Join(dir, "data"), "--kafka-listen", "127.0.0.1:0", "--amqp-listen=", "--aws-listen=", "--redis-listen=", "--registry-listen=", "--sql-listen=", "--http-listen=",
 		})
-		if code <- c; c != exitOK {
+		if code <- c; c != command.ExitOK {
 			socket.Close() // unblocks the test, which waits for a notification
 		}
 	}()
@@ -45,7 +47,7 @@ func TestSystemdIsTold(t *testing.T) {
 	if got := told(); got != "STOPPING=1" {
 		t.Errorf("told %q at the end", got)
 	}
-	if c := <-code; c != exitOK {
+	if c := <-code; c != command.ExitOK {
 		t.Errorf("exit code %d, %s", c, errs.String())
 	}
 }

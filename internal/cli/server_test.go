@@ -2,7 +2,6 @@ package cli
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -16,6 +15,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/cli/command"
 	"github.com/polylog-mq/polylog/internal/server"
 	"github.com/polylog-mq/polylog/internal/server/config"
 )
@@ -74,7 +74,10 @@ func TestTopics(t *testing.T) {
 	if wide := s.ok("", "topic", "describe", "a", "-o", "wide"); !strings.Contains(wide, "cleanup.policy") || strings.Contains(out, "cleanup.policy") {
 		t.Errorf("defaults belong into the wide form alone:\n%s\n%s", out, wide)
 	}
-	var d topicDetail
+	var d struct {
+		Name       string
+		Partitions []any
+	}
 	if err := json.Unmarshal([]byte(s.ok("", "topic", "describe", "a", "-o", "json")), &d); err != nil || d.Name != "a" || len(d.Partitions) != 3 {
 		t.Errorf("as JSON: %+v, %v", d, err)
 	}
@@ -84,16 +87,16 @@ func TestTopics(t *testing.T) {
 		code int
 		want string
 	}{
-		{[]string{"topic", "describe", "a"}, exitNotFound, "polylog topic list"},
-		{[]string{"topic", "create", "b"}, exitRefused, "--if-not-exists"},
-		{[]string{"topic", "create", "c", "-c", "no.such.setting=1"}, exitRefused, "INVALID_CONFIG"},
-		{[]string{"consume", "a", "-e"}, exitNotFound, "topic a: "},
-		{[]string{"group", "describe", "g"}, exitNotFound, "polylog group list"},
-		{[]string{"produce", "b", "-p", "7"}, exitFailed, "topic b: it has no partition 7"},
-		{[]string{"produce", "b", "-p", "-2"}, exitUsage, "--partition -2"},
-		{[]string{"produce", "new", "-p", "7"}, exitNotFound, "would be created without partition 7"},
-		{[]string{"topic", "describe", "new"}, exitNotFound, "polylog topic list"},
-		{[]string{"consume", "b", "-p", "7"}, exitFailed, "there is no partition 7"},
+		{[]string{"topic", "describe", "a"}, command.ExitNotFound, "polylog topic list"},
+		{[]string{"topic", "create", "b"}, command.ExitRefused, "--if-not-exists"},
+		{[]string{"topic", "create", "c", "-c", "no.such.setting=1"}, command.ExitRefused, "INVALID_CONFIG"},
+		{[]string{"consume", "a", "-e"}, command.ExitNotFound, "topic a: "},
+		{[]string{"group", "describe", "g"}, command.ExitNotFound, "polylog group list"},
+		{[]string{"produce", "b", "-p", "7"}, command.ExitFailed, "topic b: it has no partition 7"},
+		{[]string{"produce", "b", "-p", "-2"}, command.ExitUsage, "--partition -2"},
+		{[]string{"produce", "new", "-p", "7"}, command.ExitNotFound, "would be created without partition 7"},
+		{[]string{"topic", "describe", "new"}, command.ExitNotFound, "polylog topic list"},
+		{[]string{"consume", "b", "-p", "7"}, command.ExitFailed, "there is no partition 7"},
 	} {
 		out, errs, code := s.run("x\n", c.args...)
 		if code != c.code || !strings.Contains(errs, c.want) || out != "" {
@@ -128,7 +131,7 @@ func TestProduceConsume(t *testing.T) {
 		}
 	}
 	s.ok("", "topic", "trim", "t", "--before", "2")
-	if _, errs, code := s.run("", "consume", "t", "-e", "-o", "1"); code != exitRefused || !strings.Contains(errs, "(kept: 2 to 3)") {
+	if _, errs, code := s.run("", "consume", "t", "-e", "-o", "1"); code != command.ExitRefused || !strings.Contains(errs, "(kept: 2 to 3)") {
 		t.Errorf("an offset that is gone: exit %d, %s", code, errs)
 	}
 	if out, errs, code := s.run("", "topic", "delete", "t", "--dry-run"); code != 0 || !strings.Contains(out, "1 offset in 1 partition") || !strings.Contains(errs, "--http") {
@@ -157,7 +160,7 @@ func TestProduceFiles(t *testing.T) {
 	if out := s.ok("", "consume", "null", "-e", "-f", "%K %V"); out != "1 -1" {
 		t.Errorf("tombstone: %q", out)
 	}
-	if _, errs, code := s.run("", "produce", "lines", filepath.Join(dir, "three")); code != exitFailed || !strings.Contains(errs, "three") {
+	if _, errs, code := s.run("", "produce", "lines", filepath.Join(dir, "three")); code != command.ExitFailed || !strings.Contains(errs, "three") {
 		t.Errorf("a missing file: exit %d, %s", code, errs)
 	}
 }
@@ -183,15 +186,15 @@ func TestProduceTextAsPeopleSaveIt(t *testing.T) {
 		{"\xef\xbb\xbf" + strings.ReplaceAll(lines, "\n", "\r\n") + "\r\n", "-k:", "1=Grüße|2=水|", "", 0},
 		{wide(strings.ReplaceAll(lines, "\n", "\r\n")), "-k:", "1=Grüße|2=水|", "", 0},
 		{"\xef\xbb\xbf" + strings.ReplaceAll(lines, "\n", "\r\n"), `-f%k:%v\n`, "1=Grüße|2=水|", "", 0},
-		{"title\n" + lines, "-k:", "", `line 1: no ":" in "title"`, exitFailed},
+		{"title\n" + lines, "-k:", "", `line 1: no ":" in "title"`, command.ExitFailed},
 		{latin(lines), "-k:", "1=Gr\xfc\xdfe|2=|", "warning: line 1 looks like text in an older encoding", 0},
 		{"\xff\x00\r\n", "--whole", "=\xff\x00\r\n|", "", 0},
 		{object, "-fjson", "1=Grüße|2=水|", "", 0},
 		{"\xef\xbb\xbf" + strings.ReplaceAll(object, "\n", "\r\n"), "-fjson", "1=Grüße|2=水|", "", 0},
 		{wide(object), "-fjson", "1=Grüße|2=水|", "", 0},
-		{latin(object), "-fjson", "", "line 1 is not UTF-8", exitFailed},
+		{latin(object), "-fjson", "", "line 1 is not UTF-8", command.ExitFailed},
 		{`{"value":"x","timestamp":1767225600}`, "-fjson", "=x|", "warning: the timestamp 1767225600 is in 1970", 0},
-		{`{"value":{"id":1}}`, "-fjson", "", `line 1: "value" is an object and should be a text in quotes`, exitFailed},
+		{`{"value":{"id":1}}`, "-fjson", "", `line 1: "value" is an object and should be a text in quotes`, command.ExitFailed},
 	} {
 		topic := fmt.Sprint("saved-", i)
 		_, errs, code := s.run(c.in, "produce", topic, c.flag)
@@ -222,7 +225,7 @@ func TestPasswordIsNotNormalised(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.ok("", "topic", "list", "-u", "ann:m²")
-	if _, errs, code := s.run("", "topic", "list", "-u", "ann:m2"); code != exitRefused || !strings.Contains(errs, "logging in: wrong user or password") {
+	if _, errs, code := s.run("", "topic", "list", "-u", "ann:m2"); code != command.ExitRefused || !strings.Contains(errs, "logging in: wrong user or password") {
 		t.Errorf("exit %d, %s", code, errs)
 	}
 }
@@ -246,44 +249,6 @@ func TestManyRecords(t *testing.T) {
 	s.ok(in, "produce", "many", "-z", "lz4")
 	if out := s.ok("", "consume", "many", "-e"); len(out) != len(in) {
 		t.Errorf("%d bytes came back, want %d", len(out), len(in))
-	}
-}
-
-// The suggested commands use the name under which the program was started.
-func TestWelcome(t *testing.T) {
-	c := config.Default()
-	c.Data.Dir, c.Data.Shards, c.Kafka.Listen, c.AMQP.Listen, c.HTTP.Listen = "data", 2, "127.0.0.1:0", "", ""
-	c.AWS.Listen, c.Redis.Listen, c.Registry.Listen, c.SQL.Listen = "", "", "", ""
-	s, err := server.Start(t.Context(), server.Options{Config: c, FS: vfs.NewMem()})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(s.Stop)
-	for _, name := range []string{"", "./bin/polylog"} {
-		var out bytes.Buffer
-		app := &App{Name: name, Out: &out}
-		if err := app.welcome(s, &c); err != nil {
-			t.Fatal(err)
-		}
-		if want := "\n  " + cmp.Or(name, "polylog") + " topic list -b " + s.Address("kafka", false) + "\n"; !strings.Contains(out.String(), want) {
-			t.Errorf("%q is not in %s", want, out.String())
-		}
-	}
-}
-
-// A server that listens for other machines prints advice on port forwarding.
-func TestForwarding(t *testing.T) {
-	for _, c := range []struct{ listen, advertise, want string }{
-		{"", "", ""},
-		{"127.0.0.1:9092", "", ""},
-		{"[::1]:9092", "", ""},
-		{"[::]:9092", "", "--kafka-advertise localhost:9092\n"},
-		{"10.0.0.7:19092", "", "--kafka-advertise localhost:19092\n"},
-		{"[::]:9092", "localhost:9092", ""},
-	} {
-		if got := forwarding(c.listen, c.advertise, "--kafka-advertise"); (got == "") != (c.want == "") || !strings.HasSuffix(got, c.want) {
-			t.Errorf("%+v: %q", c, got)
-		}
 	}
 }
 

@@ -1,48 +1,11 @@
 package cli
 
 import (
-	"errors"
-	"slices"
 	"strings"
 	"testing"
-)
 
-func TestSeveral(t *testing.T) {
-	bad := errors.New("bad")
-	for _, c := range []struct {
-		names       string
-		check, act  string // the name that fails
-		done, error string
-	}{
-		{"a b c", "", "", "a b c", ""},
-		{"a b a", "", "", "a b", ""},
-		{"a b c", "c", "", "", "bad; nothing was changed"},
-		{"a", "a", "", "", "bad"},
-		{"a b c d", "", "b", "a", "bad; not processed: c, d"},
-		{"a b", "", "b", "a", "bad"},
-	} {
-		var done []string
-		err := several(strings.Fields(c.names), func(name string) error {
-			if name == c.check {
-				return bad
-			}
-			return nil
-		}, func(name string) error {
-			if name == c.act {
-				return bad
-			}
-			done = append(done, name)
-			return nil
-		})
-		text := ""
-		if err != nil {
-			text = err.Error()
-		}
-		if text != c.error || errors.Is(err, bad) != (c.error != "") || !slices.Equal(done, strings.Fields(c.done)) {
-			t.Errorf("%+v: did %v, %v", c, done, err)
-		}
-	}
-}
+	"github.com/polylog-mq/polylog/internal/cli/command"
+)
 
 // A command with several names changes nothing if any one of them is invalid.
 func TestAllOrNothing(t *testing.T) {
@@ -57,14 +20,14 @@ func TestAllOrNothing(t *testing.T) {
 		code int
 		text string
 	}{
-		"topic delete a nope":                   {exitNotFound, "topic nope: "},
-		"topic delete a nope --dry-run":         {exitNotFound, "topic nope: "},
-		"topic create d a":                      {exitRefused, "topic a: "},
-		"topic create d /":                      {exitRefused, "topic /: "},
-		"topic alter a nope -c retention.ms=1":  {exitNotFound, "topic nope: "},
-		"topic alter a -c retention.ms=1 -p 1":  {exitRefused, "INVALID_PARTITIONS"},
-		"group delete g nope":                   {exitNotFound, "group nope: "},
-		"group delete g --topic a --topic nope": {exitNotFound, "topic nope: "},
+		"topic delete a nope":                   {command.ExitNotFound, "topic nope: "},
+		"topic delete a nope --dry-run":         {command.ExitNotFound, "topic nope: "},
+		"topic create d a":                      {command.ExitRefused, "topic a: "},
+		"topic create d /":                      {command.ExitRefused, "topic /: "},
+		"topic alter a nope -c retention.ms=1":  {command.ExitNotFound, "topic nope: "},
+		"topic alter a -c retention.ms=1 -p 1":  {command.ExitRefused, "INVALID_PARTITIONS"},
+		"group delete g nope":                   {command.ExitNotFound, "group nope: "},
+		"group delete g --topic a --topic nope": {command.ExitNotFound, "topic nope: "},
 	} {
 		out, errs, code := s.run("", strings.Fields(line)...)
 		if code != want.code || out != "" || !strings.Contains(errs, want.text) {
@@ -99,7 +62,7 @@ func TestTrimUnevenPartitions(t *testing.T) {
 	s.ok("k:v\n", "produce", "compacted", "-k", ":")
 	for _, args := range [][]string{{}, {"--dry-run"}} {
 		out, errs, code := s.run("", append([]string{"topic", "trim", "compacted", "--before", "end"}, args...)...)
-		if code != exitRefused || out != "" || !strings.Contains(errs, "POLICY_VIOLATION") {
+		if code != command.ExitRefused || out != "" || !strings.Contains(errs, "POLICY_VIOLATION") {
 			t.Errorf("a compacted topic %v: exit %d, %q, %q", args, code, out, errs)
 		}
 	}

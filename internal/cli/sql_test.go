@@ -2,19 +2,16 @@ package cli
 
 import (
 	"bytes"
-	"context"
-	"io"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
-	"sync"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/polylog-mq/polylog/internal/ops/ksqltypes"
+	"github.com/polylog-mq/polylog/internal/cli/command"
 	"github.com/polylog-mq/polylog/internal/server"
 	"github.com/polylog-mq/polylog/internal/server/config"
 )
@@ -30,7 +27,7 @@ func serveSQL(t *testing.T) []string {
 		t.Fatal(err)
 	}
 	t.Cleanup(s.Stop)
-	return []string{httpEnv + "=" + s.Address("http", false), "HOME=" + t.TempDir()}
+	return []string{command.HTTPEnv + "=" + s.Address("http", false), "HOME=" + t.TempDir()}
 }
 
 func writeFiles(t *testing.T, files map[string]string) {
@@ -75,27 +72,27 @@ func TestSQLScripts(t *testing.T) {
 		{[]string{"-e", "SET 'auto.offset.reset' = 'earliest'; CREATE STREAM broken AS SELECT id, 1 / (id - 1) AS n FROM orders; FLUSH; DESCRIBE broken EXTENDED"}, 0, "expression-failed"},
 		{[]string{"-e", "EXPLAIN SELECT id FROM orders"}, 0, "ID       INTEGER"},
 		{[]string{"-e", "DESCRIBE FUNCTION abs; SHOW FUNCTIONS; SHOW PROPERTIES; SHOW QUERIES"}, 0, "RUNNING"},
-		{[]string{"-f", "wrong.sql"}, exitRefused, "\n  5 |   totl FROM orders;\n    |   ^\n"},
+		{[]string{"-f", "wrong.sql"}, command.ExitRefused, "\n  5 |   totl FROM orders;\n    |   ^\n"},
 		{[]string{"-e", "SHOW QUERIES EXTENDED"}, 0, "CSAS_LARGE"}, // the statement after the error has not run
 		{[]string{"-e", "SHOW QUERIES EXTENDED"}, 0, "IN FLIGHT"},
-		{[]string{"-e", "SHOW TYPES; SELECT totl FROM orders"}, exitRefused, "polylog: line 1, column 20: "},
-		{[]string{"-e", "SELECT FROM"}, exitRefused, "  1 | SELECT FROM\n    |        ^\n"},
-		{[]string{"-e", "DESCRIBE nothing"}, exitNotFound, "NOTHING"},
-		{[]string{"-e", "SELECT * FROM nothing"}, exitNotFound, "NOTHING"},
-		{[]string{"-e", "SELECT * FROM 'nothing'"}, exitNotFound, "nothing"},
-		{[]string{"-e", "DROP STREAM nothing"}, exitNotFound, "NOTHING"},
-		{[]string{"-e", "DROP TYPE nothing"}, exitNotFound, "NOTHING"},
-		{[]string{"-e", "INSERT INTO nothing VALUES (1)"}, exitNotFound, "NOTHING"},
-		{[]string{"-e", "SELECT '${x}', totl FROM orders", "-d", "x=" + strings.Repeat("a", 30)}, exitRefused, "line 1, column 16: "},
-		{[]string{"-e", "SHOW TYPES", "--vhost", "none"}, exitNotFound, "none"},
-		{[]string{"-e", "SHOW TYPES", "-u", "ann:wrong"}, exitRefused, "log in with --user"},
-		{[]string{"-e", "SET 'auto.offset.reset' = 'soon'"}, exitRefused, "auto.offset.reset"},
-		{[]string{"-f", "latin.sql"}, exitFailed, "latin.sql: line 1"},
-		{[]string{"-f", "json"}, exitFailed, "--format the output format"},
-		{[]string{"-e", "DROP STREAM large", "-o", "xml"}, exitUsage, `no format "xml"`},
-		{[]string{"-e", ""}, exitUsage, "--execute is empty"},
-		{[]string{"-d", "a"}, exitUsage, "not name=value"},
-		{[]string{"SHOW TYPES"}, exitUsage, "pass statements with -e"},
+		{[]string{"-e", "SHOW TYPES; SELECT totl FROM orders"}, command.ExitRefused, "polylog: line 1, column 20: "},
+		{[]string{"-e", "SELECT FROM"}, command.ExitRefused, "  1 | SELECT FROM\n    |        ^\n"},
+		{[]string{"-e", "DESCRIBE nothing"}, command.ExitNotFound, "NOTHING"},
+		{[]string{"-e", "SELECT * FROM nothing"}, command.ExitNotFound, "NOTHING"},
+		{[]string{"-e", "SELECT * FROM 'nothing'"}, command.ExitNotFound, "nothing"},
+		{[]string{"-e", "DROP STREAM nothing"}, command.ExitNotFound, "NOTHING"},
+		{[]string{"-e", "DROP TYPE nothing"}, command.ExitNotFound, "NOTHING"},
+		{[]string{"-e", "INSERT INTO nothing VALUES (1)"}, command.ExitNotFound, "NOTHING"},
+		{[]string{"-e", "SELECT '${x}', totl FROM orders", "-d", "x=" + strings.Repeat("a", 30)}, command.ExitRefused, "line 1, column 16: "},
+		{[]string{"-e", "SHOW TYPES", "--vhost", "none"}, command.ExitNotFound, "none"},
+		{[]string{"-e", "SHOW TYPES", "-u", "ann:wrong"}, command.ExitRefused, "log in with --user"},
+		{[]string{"-e", "SET 'auto.offset.reset' = 'soon'"}, command.ExitRefused, "auto.offset.reset"},
+		{[]string{"-f", "latin.sql"}, command.ExitFailed, "latin.sql: line 1"},
+		{[]string{"-f", "json"}, command.ExitFailed, "--format the output format"},
+		{[]string{"-e", "DROP STREAM large", "-o", "xml"}, command.ExitUsage, `no format "xml"`},
+		{[]string{"-e", ""}, command.ExitUsage, "--execute is empty"},
+		{[]string{"-d", "a"}, command.ExitUsage, "not name=value"},
+		{[]string{"SHOW TYPES"}, command.ExitUsage, "pass statements with -e"},
 	} {
 		out, errs, code := run(t, environ, append([]string{"sql"}, c.args...)...)
 		if code != c.code || !strings.Contains(map[bool]string{true: out, false: errs}[code == 0], c.want) {
@@ -142,136 +139,14 @@ func TestSQLTestCommand(t *testing.T) {
 		want string
 	}{
 		{[]string{"good"}, 0, "ok    good/a.sql: checked\nok    good/a.sql: unchecked\n      records of COPY that no ASSERT checked: 1\n"},
-		{[]string{"good", "--strict"}, exitFailed, "FAIL  good/a.sql: unchecked"},
-		{[]string{"bad.sql", "good"}, exitFailed, "1 of 3 tests failed"},
-		{[]string{"bad.sql", "-o", "json"}, exitFailed, `"passed": false`},
-		{[]string{"empty"}, exitFailed, "no *.sql files"},
-		{[]string{"none.sql"}, exitFailed, "no such file"},
+		{[]string{"good", "--strict"}, command.ExitFailed, "FAIL  good/a.sql: unchecked"},
+		{[]string{"bad.sql", "good"}, command.ExitFailed, "1 of 3 tests failed"},
+		{[]string{"bad.sql", "-o", "json"}, command.ExitFailed, `"passed": false`},
+		{[]string{"empty"}, command.ExitFailed, "no *.sql files"},
+		{[]string{"none.sql"}, command.ExitFailed, "no such file"},
 	} {
 		if out, errs, code := run(t, nil, append([]string{"sql", "test"}, c.args...)...); code != c.code || !strings.Contains(out+errs, c.want) {
 			t.Errorf("polylog sql test %q: exit %d, want %d with %q\n%s%s", c.args, code, c.code, c.want, out, errs)
-		}
-	}
-}
-
-// screen collects what a shell prints.
-type screen struct {
-	mu      sync.Mutex
-	unseen  string
-	written chan struct{}
-}
-
-func (s *screen) Write(p []byte) (int, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.unseen += string(p)
-	select {
-	case s.written <- struct{}{}:
-	default:
-	}
-	return len(p), nil
-}
-
-// await waits for a text, and forgets everything up to its end.
-func (s *screen) await(t *testing.T, text string) {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 60*completionTimeout)
-	defer cancel()
-	for {
-		s.mu.Lock()
-		before, after, found := strings.Cut(s.unseen, text)
-		if found {
-			s.unseen = after
-		}
-		s.mu.Unlock()
-		if found {
-			return
-		}
-		select {
-		case <-s.written:
-		case <-ctx.Done():
-			t.Fatalf("the shell has not printed %q, but %q", text, before)
-		}
-	}
-}
-
-func TestSQLShell(t *testing.T) {
-	environ := serveSQL(t)
-	keys, typing := io.Pipe()
-	out := &screen{written: make(chan struct{}, 1)}
-	a := &App{In: keys, Out: out, Err: out, Environ: environ, format: formatText}
-	s := &sqlSession{app: a, properties: ksqltypes.Values{}, variables: ksqltypes.Values{}}
-	a.adminFlags(a.versionCommand(), &s.client)
-	ended := make(chan error, 1)
-	go func() { ended <- s.converse(t.Context(), func() (int, int, error) { return 200, 50, nil }) }()
-	for _, step := range [][2]string{
-		{createOrders + "\r", "sql> " + createOrders[:6]},
-		{"INSERT INTO ord\t(id)\r", "  -> "},
-		{"VALUES (77);\r", "Done."},
-		{"SET 'auto.offset.reset' = 'earliest';\r", "Done."},
-		{"SELECT id + 1 FROM orders EMIT CHANGES;\r", "78"},
-		{keyInterrupt, "Stopped."},
-		{"DROP STREAM orders\r" + keyInterrupt, "^C"},
-		{"SELECT nothing FROM orders;\r", "error: line 1, column 8"},
-		{"SELECT 40 + 2 FROM orders;\r", "1 row"},
-		{"\x1b[A\r", "1 row"},
-		{"SELECT -- a comment\r LEN('a\rb') * 111 FROM orders;\r", "333"},
-		{"\x1b[A\r", "333"},
-		{"DEFINE db_password = 'hunter22';\r", "Done."},
-		{"CREATE SINK CONNECTOR c\rWITH ('password' = 'hunter22');\r", "connector.class"},
-		{"SELECT id FROM orders WHERE 1 / (id - 77) > 0 EMIT CHANGES;\r", "warning: an expression failed for 1 row"},
-		{keyInterrupt, "Stopped."},
-		{" SHOW TYPES;\r", "NAME"},
-		{"exit\r", ""},
-	} {
-		if _, err := io.WriteString(typing, step[0]); err != nil {
-			t.Fatal(err)
-		}
-		out.await(t, step[1])
-	}
-	if err := <-ended; err != nil {
-		t.Fatal(err)
-	}
-	history := a.loadSQLHistory()
-	if info, err := os.Stat(history.path); err != nil || info.Mode().Perm() != 0o600 {
-		t.Errorf("the history file: %v, %v", info, err)
-	}
-	if history.Len() != 8 || history.At(6) != "INSERT INTO ORDERS (id) VALUES (77);" {
-		t.Errorf("the history is %q", history.entries)
-	}
-}
-
-func TestSQLHistoryKeepsTheMeaning(t *testing.T) {
-	entry := historyEntry([]string{"SELECT a, -- why", "  'x\t↵␛", "", " y'", "", "  FROM s;"})
-	got := (&sqlHistory{recalled: true}).typed(entry)
-	if want := "SELECT a, -- why\n  'x\t↵␛\n\n y' FROM s;"; got != want || strings.ContainsAny(entry, "\n\t") {
-		t.Errorf("the entry %q stands for %q, want %q", entry, got, want)
-	}
-}
-
-func TestSQLCompletion(t *testing.T) {
-	names := &ksqltypes.Names{
-		Relations: []ksqltypes.RelationNames{{Name: "ORDERS", Columns: []string{"ZIP", "zone"}}, {Name: "USERS", Columns: []string{"ZODIAC"}}},
-		Topics:    []string{"orders", "page-views", "page\x1b"}, Queries: []string{"CSAS_A_1"},
-	}
-	for text, want := range map[string]string{
-		"sel|":                             "SELECT",
-		"SELECT * FROM o|":                 "ORDERS",
-		"SELECT * FROM `page|":             "`page-views`",
-		"SELECT * FROM orders wh|":         "WHEN WHERE",
-		"SELECT z| FROM orders":            "ZIP `zone`",
-		"SELECT z|":                        "ZIP ZODIAC `zone`",
-		"SELECT * FROM 'o|":                "'orders'",
-		"SELECT * FROM 'page-v|'":          "'page-views",
-		"SELECT '`' -- it's\nFROM 'page-|": "'page-views'",
-		"SELECT 'o|":                       "",
-		"SELECT uca|":                      "UCASE(",
-		"SHOW str|":                        "STREAM STREAMS STRING STRUCT",
-		"PAUSE |":                          "CSAS_A_1",
-	} {
-		before, after, _ := strings.Cut(text, "|")
-		if _, got := completeSQL(names, before, after); strings.Join(got, " ") != want {
-			t.Errorf("%s: %q, want %s", text, got, want)
 		}
 	}
 }

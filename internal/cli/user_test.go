@@ -50,13 +50,3 @@ func TestPermissionSetNamesItsDefaults(t *testing.T) {
 		}
 	}
 }
-
-func TestOnlyYesAgrees(t *testing.T) {
-	for typed, want := range map[string]bool{"y\n": true, " YES\r\n": true, "\n": false, "no\n": false, "": false} {
-		var asked bytes.Buffer
-		a := &App{In: strings.NewReader(typed), Err: &asked}
-		if a.agrees(t.Context(), "Grant?") != want || asked.String() != "Grant? [y/N] " {
-			t.Errorf("%q after %q: want %t", typed, asked.String(), want)
-		}
-	}
-}

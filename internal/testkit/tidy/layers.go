@@ -52,7 +52,7 @@ var layers = []layer{
 	{folder: "internal/ops", order: []string{"*", "draft health reach", ".", "browse checkup groups mirrors schemas search", "definitions"}},
 	{folder: "internal/web", order: []string{"*", "api", "."}},
 	{folder: "internal/server", order: []string{"config", "."}},
-	{folder: "internal/cli", order: []string{"*", "."}},
+	{folder: "internal/cli", order: []string{"kafkaclient sqlscript supervisor", "command", "schemacmd", "startcmd", "*", "."}},
 	{folder: "internal/testkit", order: []string{"buckettest compat crashfs script testlog", "brokertest jobtest sqlnaive", "*"}},
 	{folder: "polylogtest", order: []string{"."}, private: true},
 	{folder: "cmd", order: []string{"*"}, private: true},

@@ -1,0 +1,18 @@
+package accesscmd
+
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/polylog-mq/polylog/internal/cli/command"
+)
+
+// app is the receiver of this package's commands.
+type app struct{ *command.Invocation }
+
+// Commands returns the commands that the help lists under "Control access".
+func Commands(inv *command.Invocation) []*cobra.Command {
+	a := &app{inv}
+	return []*cobra.Command{
+		a.userCommand(), a.permissionCommand(), a.tokenCommand(), a.accessKeyCommand(), a.vhostCommand(), a.quotaCommand(),
+	}
+}

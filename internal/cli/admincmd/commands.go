@@ -1,0 +1,18 @@
+package admincmd
+
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/polylog-mq/polylog/internal/cli/command"
+)
+
+// app is the receiver of this package's commands.
+type app struct{ *command.Invocation }
+
+// Commands returns the commands that the help lists under "Configure, scale and back up".
+func Commands(inv *command.Invocation) []*cobra.Command {
+	a := &app{inv}
+	return []*cobra.Command{
+		a.configCommand(), a.definitionsCommand(), a.clusterCommand(), a.clockCommand(), a.tierCommand(), a.backupCommand(), a.trashCommand(),
+	}
+}

@@ -1,0 +1,16 @@
+package datacmd
+
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/polylog-mq/polylog/internal/cli/command"
+)
+
+// app is the receiver of this package's commands.
+type app struct{ *command.Invocation }
+
+// Commands returns the commands that the help lists under "Process and move data".
+func Commands(inv *command.Invocation) []*cobra.Command {
+	a := &app{inv}
+	return []*cobra.Command{a.sqlCommand(), a.connectorCommand(), a.mirrorCommand(), a.shovelCommand(), a.federationCommand()}
+}

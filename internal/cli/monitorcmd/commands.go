@@ -1,0 +1,18 @@
+package monitorcmd
+
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/polylog-mq/polylog/internal/cli/command"
+)
+
+// app is the receiver of this package's commands.
+type app struct{ *command.Invocation }
+
+// Commands returns the commands that the help lists under "Monitor and troubleshoot".
+func Commands(inv *command.Invocation) []*cobra.Command {
+	a := &app{inv}
+	return []*cobra.Command{
+		a.healthCommand(), a.checkCommand(), a.messageCommand(), a.connectionCommand(), a.generateCommand(), a.benchCommand(), a.debugCommand(),
+	}
+}

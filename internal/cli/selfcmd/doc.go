@@ -1,0 +1,2 @@
+// Package selfcmd has the commands about the command line itself: profile and version.
+package selfcmd

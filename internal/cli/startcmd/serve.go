@@ -1,0 +1,210 @@
+package startcmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/netip"
+	"os"
+	"os/signal"
+	"slices"
+	"strings"
+	"syscall"
+
+	"github.com/coreos/go-systemd/v22/daemon"
+	"github.com/spf13/cobra"
+
+	"github.com/polylog-mq/polylog/internal/cli/command"
+	"github.com/polylog-mq/polylog/internal/cluster/membership"
+	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/server"
+	"github.com/polylog-mq/polylog/internal/server/config"
+)
+
+func (a *app) serveCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "serve", Short: "Run the server", Args: command.Args(0, 0),
+		Long: "Run the server until SIGTERM or Ctrl-C, which stop it within a second.\n" +
+			"A cluster's node first hands over its shards, for up to 7 seconds.\n\n" +
+			"Every setting is available as a flag, an environment variable and a YAML key:\n" +
+			"for example --kafka-listen, POLYLOG_KAFKA_LISTEN and kafka.listen.",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			loaded, err := a.LoadConfig(cmd)
+			if err != nil {
+				return err
+			}
+			return a.serve(cmd.Context(), loaded)
+		},
+	}
+	config.AddFlags(cmd.Flags())
+	return cmd
+}
+
+// serve runs a server until ctx is done.
+func (a *app) serve(ctx context.Context, loaded *config.Loaded) error {
+	log := a.Logger(&loaded.Config)
+	for _, w := range loaded.Warnings {
+		log.Warn(w)
+	}
+	defer ignoreHangups(log)()
+	opts := server.Options{Config: loaded.Config, Version: a.Version, Logger: log}
+	opts.Prepare = func(s *server.Server) error { return a.prepare(s, loaded.Definitions) }
+	s, err := server.Start(ctx, opts)
+	if errors.Is(err, context.Canceled) {
+		return nil // interrupted during startup
+	}
+	if err != nil {
+		return a.rebuildOrRefuse(ctx, opts, err)
+	}
+	if err := a.welcome(s, &loaded.Config); err != nil {
+		log.Warn("cannot print the startup message", "error", err)
+	}
+	tellSystemd(log, daemon.SdNotifyReady)
+	err = s.Wait(ctx)
+	if end, ok := errors.AsType[*membership.TurnedAway](err); ok && end.Planned {
+		log.Info("this node is retired; its data folder may be deleted")
+	} else if err != nil {
+		err = fmt.Errorf("the server has failed: %w", err)
+		if s.Stop(); s.StopError() != nil {
+			return errors.Join(err, s.StopError())
+		}
+		return a.rebuildOrRefuse(ctx, opts, err)
+	}
+	tellSystemd(log, daemon.SdNotifyStopping)
+	if s.Stop(); s.StopError() != nil {
+		return s.StopError()
+	}
+	log.Info("stopped")
+	return nil
+}
+
+// rebuildOrRefuse restarts the program if the server has ended with damage that its cluster can
+// repair. Otherwise it returns the error for the operator.
+func (a *app) rebuildOrRefuse(ctx context.Context, opts server.Options, cause error) error {
+	marked, err := server.MarkForRebuild(opts, cause)
+	if !marked {
+		return ExplainRefusal(errors.Join(cause, err))
+	}
+	if a.Restart != nil && ctx.Err() == nil {
+		opts.Logger.Error("this node's data is unusable: it restarts to be rebuilt from the other nodes", "error", cause)
+		err = a.Restart()
+	}
+	return command.Hinted(errors.Join(cause, err), "start the node again: it is then rebuilt from the other nodes", command.ExitFailed)
+}
+
+// ignoreHangups logs each SIGHUP, which would otherwise kill the process, until stop is called.
+func ignoreHangups(log *slog.Logger) (stop func()) {
+	hangups, stopped := make(chan os.Signal, 1), make(chan struct{})
+	signal.Notify(hangups, syscall.SIGHUP)
+	go func() {
+		defer close(stopped)
+		for range hangups {
+			log.Info("ignoring SIGHUP: certificates are reloaded when their files change, and other settings need a restart")
+		}
+	}()
+	return func() {
+		signal.Stop(hangups)
+		close(hangups)
+		<-stopped
+	}
+}
+
+// tellSystemd reports a state to systemd, if the server runs as a unit with Type=notify.
+func tellSystemd(log *slog.Logger, state string) {
+	if _, err := daemon.SdNotify(false, state); err != nil {
+		log.Warn("cannot notify systemd", "state", state, "error", err)
+	}
+}
+
+// prepare creates the first user and imports the definitions file.
+func (a *app) prepare(s *server.Server, definitions string) error {
+	if user := a.Getenv(config.EnvFirstUser, ""); user != "" {
+		if err := s.CreateFirstUser(user); err != nil {
+			return command.Hinted(err, config.EnvFirstUser+" takes name:password", command.ExitUsage)
+		}
+	}
+	if definitions == "" {
+		return nil
+	}
+	f, err := os.Open(definitions)
+	if err != nil {
+		return badDefinitions(err)
+	}
+	defer f.Close()
+	if err := s.ImportDefinitions(f); err != nil {
+		s.Logger().Warn("some definitions were not imported", "file", definitions, "error", err)
+	}
+	return nil
+}
+
+// badDefinitions adds a hint to an error about the file of --definitions.
+func badDefinitions(err error) error {
+	return command.Hinted(fmt.Errorf("reading definitions: %w", err), "--definitions names a definitions file in RabbitMQ's format", command.ExitUsage)
+}
+
+// ExplainRefusal adds a hint to an error that prevents the server from starting.
+func ExplainRefusal(err error) error {
+	if r, ok := errors.AsType[*server.Refusal](err); ok {
+		return command.Hinted(err, r.Way, command.ExitFailed)
+	}
+	return err
+}
+
+// welcome prints where the server listens, one protocol a line ("kafka
+// 127.0.0.1:9092"; programs read these too), and what a person can try next.
+func (a *app) welcome(s *server.Server, c *config.Config) error {
+	var text strings.Builder
+	fmt.Fprintf(&text, "Polylog %s, data in %s\n\n", s.Version(), c.Data.Dir)
+	listeners := s.Listening()
+	for i, l := range listeners {
+		listeners[i].Protocol += command.TextIf("-ws", l.WebSocket)
+	}
+	// localhost is bound to two addresses; the first is shown.
+	listeners = slices.CompactFunc(listeners, func(a, b ops.Listener) bool { return a.Protocol == b.Protocol && a.TLS == b.TLS })
+	for _, l := range listeners {
+		if l.Protocol == "amqp" && c.RequireLogin {
+			l.Hint = "" // it names the user guest
+		}
+		if !l.TLS {
+			fmt.Fprintln(&text, strings.TrimRight(fmt.Sprintf("  %-9s %s   %s", l.Protocol, l.Address, l.Hint), " "))
+		}
+	}
+	for _, l := range listeners {
+		if l.TLS {
+			fmt.Fprintf(&text, "  %-9s %s   TLS\n", l.Protocol+"s", l.Address)
+		}
+	}
+	if b := s.Broker(); b.Gateway() {
+		fmt.Fprintf(&text, "\nNode %d is a gateway: it holds no messages, and Kafka clients can only bootstrap here.\n", b.NodeID())
+	}
+	kafka := s.Address("kafka", false)
+	if kafka != "" && !c.RequireLogin {
+		own := ""
+		if kafka != command.DefaultBrokers {
+			own = " -b " + kafka
+		}
+		fmt.Fprintf(&text, "\nTry, in another terminal:\n"+
+			"  echo hello | kcat -P -b %[1]s -t greetings\n"+
+			"  kcat -C -b %[1]s -t greetings -o beginning\n"+
+			"  %[3]s topic list%[2]s\n", kafka, own, cmp.Or(a.Name, "polylog"))
+	}
+	text.WriteString(forwarding(kafka, c.Kafka.Advertise, "--kafka-advertise"))
+	text.WriteString(forwarding(s.Address("kafka", true), c.Kafka.TLSAdvertise, "--kafka-tls-advertise"))
+	_, err := fmt.Fprint(a.Out, text.String()+"\nReady.\n")
+	return err
+}
+
+// forwarding returns advice for Kafka clients that connect through a forwarded port, as with a
+// container. The server cannot detect port forwarding, because a request does not carry the
+// address that the client dialled.
+func forwarding(listen, advertise, flag string) string {
+	at, err := netip.ParseAddrPort(listen)
+	if err != nil || at.Addr().IsLoopback() || advertise != "" {
+		return ""
+	}
+	return fmt.Sprintf("\nKafka advertises the local address of each connection. If a port is\n"+
+		"forwarded to this one (docker run -p), set the address that clients can reach:\n"+
+		"  %s localhost:%d\n", flag, at.Port())
+}

@@ -1,0 +1,52 @@
+package startcmd
+
+import (
+	"bytes"
+	"cmp"
+	"strings"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/polylog-mq/polylog/internal/cli/command"
+	"github.com/polylog-mq/polylog/internal/server"
+	"github.com/polylog-mq/polylog/internal/server/config"
+)
+
+// The suggested commands use the name under which the program was started.
+func TestWelcome(t *testing.T) {
+	c := config.Default()
+	c.Data.Dir, c.Data.Shards, c.Kafka.Listen, c.AMQP.Listen, c.HTTP.Listen = "data", 2, "127.0.0.1:0", "", ""
+	c.AWS.Listen, c.Redis.Listen, c.Registry.Listen, c.SQL.Listen = "", "", "", ""
+	s, err := server.Start(t.Context(), server.Options{Config: c, FS: vfs.NewMem()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(s.Stop)
+	for _, name := range []string{"", "./bin/polylog"} {
+		var out bytes.Buffer
+		a := &app{&command.Invocation{Name: name, Out: &out}}
+		if err := a.welcome(s, &c); err != nil {
+			t.Fatal(err)
+		}
+		if want := "\n  " + cmp.Or(name, "polylog") + " topic list -b " + s.Address("kafka", false) + "\n"; !strings.Contains(out.String(), want) {
+			t.Errorf("%q is not in %s", want, out.String())
+		}
+	}
+}
+
+// A server that listens for other machines prints advice on port forwarding.
+func TestForwarding(t *testing.T) {
+	for _, c := range []struct{ listen, advertise, want string }{
+		{"", "", ""},
+		{"127.0.0.1:9092", "", ""},
+		{"[::1]:9092", "", ""},
+		{"[::]:9092", "", "--kafka-advertise localhost:9092\n"},
+		{"10.0.0.7:19092", "", "--kafka-advertise localhost:19092\n"},
+		{"[::]:9092", "localhost:9092", ""},
+	} {
+		if got := forwarding(c.listen, c.advertise, "--kafka-advertise"); (got == "") != (c.want == "") || !strings.HasSuffix(got, c.want) {
+			t.Errorf("%+v: %q", c, got)
+		}
+	}
+}
