@@ -81,8 +81,8 @@ func (o *Operator) queueAccount(ctx context.Context, q *queues.Queue) *apitypes.
 	return o.account(ctx, []*shard.Partition{q.Partition()}, func(a *shard.Accounts) *removal.Account { return cmp.Or(a.Queue, a.Log) })
 }
 
-// topicAccount returns the account of a topic's or stream's offsets.
-func (o *Operator) topicAccount(ctx context.Context, t *shard.Topic) *apitypes.Account {
+// UncheckedTopicAccount returns the account of a topic's or stream's offsets. The caller has checked the permission.
+func (o *Operator) UncheckedTopicAccount(ctx context.Context, t *shard.Topic) *apitypes.Account {
 	return o.account(ctx, t.Partitions, func(a *shard.Accounts) *removal.Account { return cmp.Or(a.Log, a.Queue) })
 }
 
@@ -91,7 +91,7 @@ func (o *Operator) TopicAccount(ctx context.Context, t *shard.Topic) *apitypes.A
 	if o.Authorize(access.Describe, access.Topic, t.Name) != nil {
 		return nil
 	}
-	return o.topicAccount(ctx, t)
+	return o.UncheckedTopicAccount(ctx, t)
 }
 
 // GroupAccount returns the account of a share group, or nil for another kind. g must be the part that the
@@ -117,7 +117,7 @@ func stuckDeadLetters(ctx context.Context, q *queues.Queue) string {
 	if q.Stats().DeadLettering == 0 {
 		return ""
 	}
-	ctx, cancel := context.WithTimeout(ctx, recountTime)
+	ctx, cancel := context.WithTimeout(ctx, RecountTime)
 	defer cancel()
 	r, err := broker.AwaitValueContext(ctx, q.DeadLetterRefusal)
 	if err != nil || r.Reason == nil {

@@ -18,12 +18,12 @@ func (o *Operator) AsAMQPClient(vhost string) *Operator {
 	return &client
 }
 
-// viaManagement reports whether the Operator comes from AsAMQPClient.
-func (o *Operator) viaManagement() bool { return o.Who.Via == access.ViaManagement }
+// ViaManagement reports whether the Operator comes from AsAMQPClient.
+func (o *Operator) ViaManagement() bool { return o.Who.Via == access.ViaManagement }
 
 // checkLock refuses an AMQP client's access to another connection's exclusive queue.
 func (o *Operator) checkLock(q *queues.Queue) error {
-	if !o.viaManagement() {
+	if !o.ViaManagement() {
 		return nil
 	}
 	return q.CheckLock(nil)
@@ -38,8 +38,8 @@ type amqpError struct {
 func (e amqpError) Error() string { return e.text }
 func (e amqpError) Unwrap() error { return e.cause }
 
-// fromAMQP gives an error from a check of package amqp an ErrorKind. It returns nil for nil.
-func fromAMQP(err error) error {
+// FromAMQP gives an error from a check of package amqp an ErrorKind. It returns nil for nil.
+func FromAMQP(err error) error {
 	if err == nil {
 		return nil
 	}

@@ -11,15 +11,15 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/route"
 )
 
-// encodeArguments returns arguments as a field table, sorted by name.
-func encodeArguments(args map[string]any) (route.Table, error) { return encodeTable(args, 0) }
+// EncodeArguments returns arguments as a field table, sorted by name.
+func EncodeArguments(args map[string]any) (route.Table, error) { return encodeTable(args, 0) }
 
-// fieldTable returns the table of a request, if it has one, or else its encoded arguments.
-func fieldTable(table []byte, args map[string]any) (route.Table, error) {
+// FieldTable returns the table of a request, if it has one, or else its encoded arguments.
+func FieldTable(table []byte, args map[string]any) (route.Table, error) {
 	if table != nil {
 		return table, nil
 	}
-	return encodeArguments(args)
+	return EncodeArguments(args)
 }
 
 func encodeTable(args map[string]any, depth int) (route.Table, error) {
@@ -75,8 +75,8 @@ func appendLong(t, v []byte) []byte {
 	return append(binary.BigEndian.AppendUint32(t, uint32(len(v))), v...)
 }
 
-// decodeArguments converts a field table to arguments. Types that JSON lacks become strings.
-func decodeArguments(t route.Table) apitypes.Arguments {
+// DecodeArguments converts a field table to arguments. Types that JSON lacks become strings.
+func DecodeArguments(t route.Table) apitypes.Arguments {
 	if len(t) == 0 {
 		return nil
 	}
@@ -104,7 +104,7 @@ func decodeValue(v route.Value) any {
 	case route.TypeVoid:
 		return nil
 	case route.TypeTable:
-		return decodeArguments(v.Data)
+		return DecodeArguments(v.Data)
 	case route.TypeArray:
 		list := []any{}
 		for e := range v.Elements() {

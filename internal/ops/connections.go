@@ -106,7 +106,7 @@ func (o *Operator) CloseConnection(ctx context.Context, name string, node uint64
 	if other := found[len(found)-1].Node; other != c.Node {
 		return c, Errorf(Conflict, "nodes %d and %d both have a connection of this name: say which node is meant", c.Node, other)
 	}
-	setAuditTarget(ctx, "connection '%s' at node %d", name, c.Node)
+	SetAuditTarget(ctx, "connection '%s' at node %d", name, c.Node)
 	r := closeRequest{c.Protocol, name, reason}
 	var closed bool
 	if c.Node == uint64(o.broker.NodeID()) {

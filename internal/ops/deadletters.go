@@ -2,13 +2,16 @@ package ops
 
 import (
 	"context"
+	"encoding/json"
 	"iter"
 	"slices"
+	"strings"
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
 // DeadLetterQueues returns each queue that dead letters go to, with the queues that they
@@ -137,8 +140,8 @@ func FateOfDeadLetters(q *queues.Queue) string {
 	return "dead letters are dropped until you create it"
 }
 
-// deadLetterSources returns the queues, and the partitions consumed as queues, that have a dead-letter target.
-func deadLetterSources(b *broker.Broker) (all []*queues.Queue) {
+// DeadLetterSources returns the queues, and the partitions consumed as queues, that have a dead-letter target.
+func DeadLetterSources(b *broker.Broker) (all []*queues.Queue) {
 	for tenant := range b.Metadata.Tenants() {
 		for t := range b.Metadata.TopicsOf(tenant) {
 			for _, q := range b.QueuesOf(tenant, t.Name) {
@@ -149,4 +152,28 @@ func deadLetterSources(b *broker.Broker) (all []*queues.Queue) {
 		}
 	}
 	return all
+}
+
+// authorizeDeadLettering requires what AMQP requires to declare a queue with the settings s. A
+// target that is a queue is reached through the default exchange.
+func (o *Operator) authorizeDeadLettering(queue string, s *queues.QueueSettings) error {
+	return o.RequireRights(metadata.DeadLetterNeeds(o.Tenant, queue, s))
+}
+
+// authorizeRedrivePolicy requires what SQS requires to set the attributes of a queue, if they
+// include a redrive policy.
+func (o *Operator) authorizeRedrivePolicy(queue string, attributes map[string]string) error {
+	text := attributes[redrivePolicyName]
+	if text == "" {
+		return nil
+	}
+	var policy struct {
+		Target string `json:"deadLetterTargetArn"`
+	}
+	err := json.Unmarshal([]byte(text), &policy)
+	arn := strings.SplitN(policy.Target, ":", 6)
+	if err != nil || len(arn) != 6 {
+		return Errorf(Invalid, "%s must be a JSON object whose deadLetterTargetArn is the ARN of a queue", redrivePolicyName)
+	}
+	return o.RequireRights(access.Route(o.right(access.Consume, access.Topic, queue).Resource, o.right(access.Produce, access.Topic, arn[5])))
 }

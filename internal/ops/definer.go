@@ -185,3 +185,11 @@ func (d *Definer) Subscribe(ctx context.Context, vhost, topic, queue string, att
 		d.broker.SNS.Subscribe(d.client, t, queue, attributes, func(_ *sns.Subscription, err error) { done(err) })
 	})
 }
+
+// checkVhostName refuses the empty name, which the broker would take for the default vhost.
+func checkVhostName(name string) error {
+	if name == "" {
+		return Errorf(Invalid, "a vhost needs a name")
+	}
+	return nil
+}

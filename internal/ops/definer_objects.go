@@ -29,7 +29,7 @@ func (d *Definer) CreateTopic(ctx context.Context, t metadata.NewTopic) error {
 	if d.draft != nil {
 		return d.draft.CreateTopic(ctx, t)
 	}
-	return awaitTopicResult(ctx, func(done func([]metadata.TopicResult)) {
+	return AwaitTopicResult(ctx, func(done func([]metadata.TopicResult)) {
 		d.broker.Metadata.CreateTopics(d.client, []metadata.NewTopic{t}, false, done)
 	})
 }
@@ -43,7 +43,7 @@ func (d *Definer) ConfigureTopic(ctx context.Context, t *shard.Topic, config []m
 	for _, c := range config {
 		alter.Changes = append(alter.Changes, metadata.ConfigChange{Name: c.Name, Op: metadata.ConfigSet, Value: c.Value})
 	}
-	return awaitTopicResult(ctx, func(done func([]metadata.TopicResult)) {
+	return AwaitTopicResult(ctx, func(done func([]metadata.TopicResult)) {
 		d.broker.Metadata.AlterTopics(d.client, []metadata.AlterTopic{alter}, false, done)
 	})
 }
@@ -58,7 +58,7 @@ func (d *Definer) QueueSpec(vhost, name string, q route.Queue) (*broker.QueueSpe
 	}
 	spec, err := queueSpecOf(d.broker, vhost, name, &q)
 	if err == nil {
-		err = fromAMQP(spec.Refusal)
+		err = FromAMQP(spec.Refusal)
 	}
 	if err != nil {
 		return nil, Errorf(Invalid, "%w: %s", broker.ErrInvalidArgument, err.Error())
@@ -70,7 +70,7 @@ func (d *Definer) QueueSpec(vhost, name string, q route.Queue) (*broker.QueueSpe
 func queueSpecOf(b *broker.Broker, vhost, name string, q *route.Queue) (*broker.QueueSpec, error) {
 	m := &declare.Queue{Name: name, Durable: q.Durable, AutoDelete: q.AutoDelete, Arguments: field.Table(q.Arguments)}
 	spec, err := declare.QueueSpecOf(b, vhost, name, m)
-	return spec, fromAMQP(err)
+	return spec, FromAMQP(err)
 }
 
 // DeclareQueue creates a queue or stream, or compares the declaration with the existing one; see
@@ -172,4 +172,11 @@ func (d *Definer) SetQueueSettings(ctx context.Context, t *shard.Topic, settings
 	}
 	change := func(s *queues.QueueSettings) error { return applySettings(s, settings) }
 	return alterSettings(ctx, d.broker, d.client, d.broker.QueueOf(t.Partitions[0]), change)
+}
+
+// AwaitTopicResult waits for a change of one topic.
+func AwaitTopicResult(ctx context.Context, start func(done func([]metadata.TopicResult))) error {
+	return broker.AwaitContext(ctx, func(done func(error)) {
+		start(func(results []metadata.TopicResult) { done(results[0].Err) })
+	})
 }

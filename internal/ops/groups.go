@@ -191,12 +191,12 @@ func (m *Meter) Groups(ctx context.Context, b *broker.Broker, silent Silent) ([]
 	if err != nil {
 		return nil, fmt.Errorf("reading consumer groups: %w", err)
 	}
-	streams, err := silent.partitionsWithGroups(ctx, b)
+	streams, err := silent.PartitionsWithGroups(ctx, b)
 	if err != nil {
 		return nil, fmt.Errorf("reading the groups of streams: %w", err)
 	}
 	for _, p := range streams {
-		some, err := m.redisGroups(ctx, b, p)
+		some, err := m.RedisGroups(ctx, b, p)
 		if err != nil {
 			return nil, fmt.Errorf("reading the groups of streams: %w", err)
 		}
@@ -221,7 +221,7 @@ func (m *Meter) Group(ctx context.Context, b *broker.Broker, id GroupID, silent 
 		if silent.Hides(t.Partitions[id.Partition]) {
 			return g, false, silent.Of(t.Partitions[id.Partition]).Err()
 		}
-		some, err = m.redisGroups(ctx, b, t.Partitions[id.Partition])
+		some, err = m.RedisGroups(ctx, b, t.Partitions[id.Partition])
 	}
 	if i := slices.IndexFunc(some, func(g Group) bool { return g.GroupID == id }); i >= 0 {
 		return some[i], true, nil
@@ -238,7 +238,7 @@ func (m *Meter) complete(b *broker.Broker, g *Group) {
 			p.Behind, p.AgeError = m.Age(b.QueueOf(p.Log), record.Offset(max(p.At, p.Start)))
 		}
 	}
-	g.sumPositions()
+	g.SumPositions()
 	g.SortPositions()
 	slices.SortFunc(g.Members, func(a, b Member) int { return cmp.Or(cmp.Compare(a.Client, b.Client), cmp.Compare(a.ID, b.ID)) })
 }
@@ -250,8 +250,8 @@ func (g *Group) SortPositions() {
 	})
 }
 
-// sumPositions computes the group's totals.
-func (g *Group) sumPositions() {
+// SumPositions computes the group's totals.
+func (g *Group) SumPositions() {
 	g.Lag, g.Pending, g.Missed, g.DeletedBacklog, g.Behind = 0, 0, 0, 0, 0
 	for i := range g.Positions {
 		p := &g.Positions[i]

@@ -19,8 +19,8 @@ func InspectStream(ctx context.Context, b *broker.Broker, log *shard.Partition, 
 	return broker.AwaitValueContext(ctx, func(done func(*redisgroups.StreamInfo, error)) { b.RedisGroups.Inspect(log, what, done) })
 }
 
-// redisGroups measures the groups of a stream.
-func (m *Meter) redisGroups(ctx context.Context, b *broker.Broker, log *shard.Partition) (all []Group, _ error) {
+// RedisGroups measures the groups of a stream.
+func (m *Meter) RedisGroups(ctx context.Context, b *broker.Broker, log *shard.Partition) (all []Group, _ error) {
 	t := log.Topic()
 	if t == nil {
 		return nil, nil

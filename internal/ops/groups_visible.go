@@ -53,7 +53,7 @@ func (o *Operator) VisiblePart(g *Group) Group {
 		return known[topic]
 	}
 	shown.Positions = slices.DeleteFunc(slices.Clone(g.Positions), func(p Position) bool { return hidden(p.Topic) })
-	shown.sumPositions()
+	shown.SumPositions()
 	shown.Members = slices.Clone(g.Members)
 	for i, m := range g.Members {
 		shown.Members[i].Parts = slices.DeleteFunc(slices.Clone(m.Parts), func(part string) bool {

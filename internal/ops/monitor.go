@@ -10,11 +10,11 @@ import (
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
-// CheckupTime bounds how long health checks wait for shards. It is shorter than the command
+// HealthCheckTime bounds how long health checks wait for shards. It is shorter than the command
 // line's timeout for the response.
-const CheckupTime = 8 * time.Second
+const HealthCheckTime = 8 * time.Second
 
-// Monitor holds a node's history of health, and its latest judgement of everything. Package checkup feeds it. The zero
+// Monitor holds a node's history of health, and its latest judgement of everything. Package healthcollector feeds it. The zero
 // value is empty. It is safe for concurrent use.
 type Monitor struct {
 	mu      sync.Mutex

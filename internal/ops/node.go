@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/bridge/connect"
@@ -16,6 +17,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/cluster/backup"
 	"github.com/polylog-mq/polylog/internal/cluster/membership"
 	"github.com/polylog-mq/polylog/internal/lib/budget"
+	"github.com/polylog-mq/polylog/internal/ops/health"
 	"github.com/polylog-mq/polylog/internal/ops/tracing"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 	"github.com/polylog-mq/polylog/internal/security/audit"
@@ -160,4 +162,30 @@ func Addresses(listeners []Listener) map[string]string {
 		}
 	}
 	return all
+}
+
+// Setup holds those of a node's settings and limits that its components do not report.
+type Setup struct {
+	Insecure     bool `json:"insecure"`
+	RequireLogin bool `json:"requireLogin"`
+	// MemoryBytes is the memory of the machine or container, and OpenFiles the process's limit. 0 means unknown.
+	MemoryBytes uint64 `json:"memoryBytes"`
+	OpenFiles   int64  `json:"openFiles"`
+}
+
+// FirstExpiry describes the certificate that expires first. The code is "" if it remains valid for the given days.
+func FirstExpiry(listeners []Listener, now time.Time, days int) (_ health.Code, message string) {
+	listeners = slices.DeleteFunc(slices.Clone(listeners), func(l Listener) bool { return l.Expires.IsZero() })
+	if len(listeners) == 0 {
+		return "", "no listener uses TLS"
+	}
+	first := slices.MinFunc(listeners, func(a, b Listener) int { return a.Expires.Compare(b.Expires) })
+	whose, day := "the certificate of "+first.Protocol+" at "+first.Address, first.Expires.UTC().Format(time.DateOnly)
+	switch {
+	case first.Expires.Before(now):
+		return health.CertificateExpired, whose + " expired on " + day
+	case first.Expires.Before(now.AddDate(0, 0, days)):
+		return health.CertificateExpiring, whose + " expires on " + day
+	}
+	return "", "all are valid until " + day
 }

@@ -55,9 +55,11 @@ type Operations struct {
 	mu      sync.Mutex
 	all     []*Operation
 	stopped bool
-	// verifying is held while a verification downloads objects, each of which it keeps in memory.
-	verifying sync.Mutex
-	findings  findings
+
+	// Verifying is held while a verification downloads objects, each of which it keeps in memory.
+	Verifying sync.Mutex
+	// Findings has what the verifications of package storage have found.
+	Findings VerifyFindings
 }
 
 // Operation is a running or finished operation. It is safe for concurrent use.

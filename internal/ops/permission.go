@@ -2,9 +2,14 @@ package ops
 
 import (
 	"cmp"
+	"context"
+	"fmt"
 
+	"github.com/polylog-mq/polylog/internal/broker"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/protocol/rabbit/refusal"
+	"github.com/polylog-mq/polylog/internal/security/audit"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
@@ -20,7 +25,7 @@ func (o *Operator) RequireAdministrator() error {
 // tenant. Administrators may do everything, and users with the tag monitoring may describe
 // everything, except through AsAMQPClient. Other users need the same permission as their clients do.
 func (o *Operator) Authorize(a access.Action, on access.Type, name string) error {
-	return o.authorizeRight(o.right(a, on, name))
+	return o.AuthorizeRight(o.right(a, on, name))
 }
 
 func (o *Operator) right(a access.Action, on access.Type, name string) access.Right {
@@ -35,30 +40,18 @@ func (o *Operator) principal() access.Principal {
 	return who
 }
 
-// authorizeRight is Authorize for any resource of the tenant.
-func (o *Operator) authorizeRight(r access.Right) error { return o.decide(o.principal(), r) }
+// AuthorizeRight is Authorize for any resource of the tenant.
+func (o *Operator) AuthorizeRight(r access.Right) error { return o.decide(o.principal(), r) }
 
-// require checks what a definition needs.
-func (o *Operator) require(needs []access.Right) error {
-	return access.Require(needs, o.authorizeRight)
+// RequireRights checks what a definition needs.
+func (o *Operator) RequireRights(needs []access.Right) error {
+	return access.Require(needs, o.AuthorizeRight)
 }
 
 // MaySeeSettings reports whether a description may include the settings of a topic or group. As in
 // Kafka, that needs a permission of its own, which the tag monitoring does not grant.
 func (o *Operator) MaySeeSettings(on access.Type, name string) bool {
 	return o.Authorize(access.DescribeConfigs, on, name) == nil
-}
-
-// authorizeAlter checks the permissions to change a topic's or stream's partitions and its
-// settings, which are separate in Kafka and Kinesis.
-func (o *Operator) authorizeAlter(name string, partitions, settings bool) (err error) {
-	if partitions || !settings {
-		err = o.Authorize(access.Alter, access.Topic, name)
-	}
-	if err == nil && settings {
-		err = o.Authorize(access.AlterConfigs, access.Topic, name)
-	}
-	return err
 }
 
 // authorizeAsClient checks the permission that the principal's clients need. Tags grant nothing.
@@ -70,9 +63,9 @@ func (o *Operator) authorizeAsClient(a access.Action, on access.Type, name strin
 func (o *Operator) decide(who access.Principal, right access.Right) (err error) {
 	a, r := right.Action, right.Resource
 	who.Tenant = shard.TenantKey(o.Tenant)
-	if o.viaManagement() { // it knows no Kafka names, and words its refusals as AMQP does
+	if o.ViaManagement() { // it knows no Kafka names, and words its refusals as AMQP does
 		if err := o.broker.Authorize(who, a, r); err != nil {
-			return fromAMQP(refusal.Denied(who.Name, r, err))
+			return FromAMQP(refusal.Denied(who.Name, r, err))
 		}
 		return nil
 	}
@@ -87,4 +80,26 @@ func (o *Operator) decide(who access.Principal, right access.Right) (err error) 
 		err = o.broker.Authorize(who, a, r)
 	}
 	return err
+}
+
+// Administer starts a change that needs an administrator, and waits for its result.
+func (o *Operator) Administer(ctx context.Context, start func(done func(error))) error {
+	if err := o.RequireAdministrator(); err != nil {
+		return err
+	}
+	return broker.AwaitContext(ctx, start)
+}
+
+// SetAuditTarget names the object in the audit entry of the request that ctx belongs to.
+func SetAuditTarget(ctx context.Context, format string, args ...any) {
+	audit.RequestOf(ctx).Target = fmt.Sprintf(format, args...)
+}
+
+// UserClient returns a client whose definitions obey the principal's denials. None apply to an administrator, except in
+// RabbitMQ's API.
+func (o *Operator) UserClient(ctx context.Context) shard.Client {
+	if !o.ViaManagement() && o.RequireAdministrator() == nil {
+		return shard.ClientOf(ctx)
+	}
+	return metadata.ClientFor(o.principal(), shard.ClientOf(ctx))
 }

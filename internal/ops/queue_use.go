@@ -3,6 +3,7 @@ package ops
 import (
 	"strings"
 
+	"github.com/polylog-mq/polylog/internal/broker/mqttstore"
 	"github.com/polylog-mq/polylog/internal/broker/queues"
 	"github.com/polylog-mq/polylog/internal/ops/health"
 	"github.com/polylog-mq/polylog/internal/record/removal"
@@ -22,11 +23,11 @@ func QueueUse(q *queues.Queue, a *removal.Account) health.Use {
 
 // sleeps reports whether a queue keeps messages for an absent MQTT or STOMP subscriber.
 func sleeps(q *queues.Queue) bool {
-	return isSubscription(q.Name()) && q.Stats().Consumers == 0
+	return IsSubscription(q.Name()) && q.Stats().Consumers == 0
 }
 
-// isSubscription reports whether the server has named a queue for one MQTT or STOMP subscriber.
-func isSubscription(queue string) bool {
+// IsSubscription reports whether the server has named a queue for one MQTT or STOMP subscriber.
+func IsSubscription(queue string) bool {
 	return isMQTTQueue(queue) || strings.HasPrefix(queue, "stomp-subscription-")
 }
 
@@ -60,4 +61,10 @@ func onlyDelays(q *queues.Queue, a *removal.Account) bool {
 	u := QueueUse(q, a)
 	failed, _ := DeadLettered(a, u)
 	return expires(q, a) && !u.Consumed && failed == 0
+}
+
+// isMQTTQueue reports whether a queue belongs to an MQTT session. That of a shared subscription is a work queue.
+func isMQTTQueue(name string) bool {
+	_, ofSession := mqttstore.ClientOfQueue(name)
+	return ofSession
 }

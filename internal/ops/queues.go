@@ -62,7 +62,7 @@ func (o *Operator) summarizeQueue(q *queues.Queue, silent Silent) apitypes.Queue
 	out := apitypes.Queue{Tenant: q.Tenant(), Name: q.Name(), Type: QueueType(q), Durable: true, Unknown: silent.Hides(p), Mirrored: q.IsMirror()}
 	d := q.Definition()
 	if out.Topic = d == nil; !out.Topic {
-		out.Durable, out.AutoDelete, out.Exclusive, out.Arguments = d.Durable, d.AutoDelete, d.Exclusive, decodeArguments(d.Arguments)
+		out.Durable, out.AutoDelete, out.Exclusive, out.Arguments = d.Durable, d.AutoDelete, d.Exclusive, DecodeArguments(d.Arguments)
 	}
 	if out.Unknown {
 		return out
@@ -107,13 +107,13 @@ func (o *Operator) Queue(ctx context.Context, name string) (apitypes.Queue, erro
 	return o.describeQueue(ctx, q)
 }
 
-// recountTime is how long a description waits for a queue's current settings and counts. During
+// RecountTime is how long a description waits for a queue's current settings and counts. During
 // an outage it shows those of this node's replica, if there is one.
-const recountTime = time.Second
+const RecountTime = time.Second
 
 func (o *Operator) describeQueue(ctx context.Context, q *queues.Queue) (apitypes.Queue, error) {
 	silent := FindSilentOf(ctx, o.broker, q.Partition())
-	brief, cancel := context.WithTimeout(ctx, recountTime)
+	brief, cancel := context.WithTimeout(ctx, RecountTime)
 	defer cancel()
 	// The effective settings come from this node's replica, which may not have the last change yet.
 	_ = broker.AwaitContext(brief, func(done func(error)) { o.broker.ReadBarrier(q.Partition().Shard(), done) })
@@ -129,7 +129,7 @@ func (o *Operator) describeQueue(ctx context.Context, q *queues.Queue) (apitypes
 	if out.AtLeastOnce = q.AtLeastOnce(); !out.Unknown {
 		out.DeadLettersStuck, out.Account = stuckDeadLetters(ctx, q), o.queueAccount(ctx, q)
 	}
-	ineffective, err := o.settingWarnings(ctx, q.Topic())
+	ineffective, err := o.SettingWarnings(ctx, q.Topic())
 	if err != nil {
 		return out, err
 	}
@@ -174,7 +174,7 @@ func (o *Operator) DeclareQueue(ctx context.Context, name string, n *apitypes.Ne
 // amqpQueueSpec validates the declaration of a queue or stream, and converts it.
 func (o *Operator) amqpQueueSpec(d *Definer, name string, n *apitypes.NewQueue) (*broker.QueueSpec, error) {
 	if err := declare.CheckQueueName(o.broker, o.Tenant, name); err != nil {
-		return nil, fromAMQP(err)
+		return nil, FromAMQP(err)
 	}
 	arguments, stream := apitypes.Arguments{}, n.Type == apitypes.TypeStream
 	maps.Copy(arguments, n.Arguments)
@@ -187,7 +187,7 @@ func (o *Operator) amqpQueueSpec(d *Definer, name string, n *apitypes.NewQueue) 
 	case len(n.Settings) > 0 && arguments["x-queue-type"] == "stream":
 		return nil, errStreamSettings
 	}
-	table, err := fieldTable(n.Table, arguments)
+	table, err := FieldTable(n.Table, arguments)
 	if err != nil {
 		return nil, err
 	}
@@ -200,7 +200,7 @@ func (o *Operator) amqpQueueSpec(d *Definer, name string, n *apitypes.NewQueue) 
 
 // declareAMQP declares a queue or stream as an AMQP client would.
 func (o *Operator) declareAMQP(ctx context.Context, name string, n *apitypes.NewQueue) (_ *queues.Queue, created bool, err error) {
-	d := NewDefiner(o.broker, o.userClient(ctx))
+	d := NewDefiner(o.broker, o.UserClient(ctx))
 	spec, err := o.amqpQueueSpec(d, name, n)
 	if err != nil {
 		return nil, false, err
@@ -208,7 +208,7 @@ func (o *Operator) declareAMQP(ctx context.Context, name string, n *apitypes.New
 	if err := o.applySettings(&spec.Settings, n.Settings); err != nil {
 		return nil, false, err
 	}
-	if err := o.require(spec.Needs()); err != nil {
+	if err := o.RequireRights(spec.Needs()); err != nil {
 		return nil, false, err
 	}
 	q, created, err := d.DeclareQueue(ctx, spec)
@@ -227,12 +227,12 @@ func (o *Operator) DeleteQueue(ctx context.Context, name string, ifUnused, ifEmp
 	}
 	t := q.Topic()
 	n, err := broker.AwaitValueContext(ctx, func(done func(int64, error)) {
-		o.broker.DeleteQueueOrCopy(o.deleter(ctx, permanent), q, ifUnused, ifEmpty, done)
+		o.broker.DeleteQueueOrCopy(o.DeletingClient(ctx, permanent), q, ifUnused, ifEmpty, done)
 	})
 	if err != nil {
 		return apitypes.Count{}, err
 	}
-	return apitypes.Count{Messages: max(n, 0), Unknown: n == broker.UnknownCount, Trash: o.inTrash(t)}, nil
+	return apitypes.Count{Messages: max(n, 0), Unknown: n == broker.UnknownCount, Trash: o.InTrash(t)}, nil
 }
 
 // ErrStream is the reason why a stream is not purged.

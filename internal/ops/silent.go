@@ -117,8 +117,8 @@ func (s Silent) Answering(b *broker.Broker) []record.ShardID {
 	return slices.DeleteFunc(slices.Clone(b.Shards()), func(id record.ShardID) bool { return slices.Contains(s, id) })
 }
 
-// partitionsWithGroups returns the partitions that have Redis groups, except in silent shards.
-func (s Silent) partitionsWithGroups(ctx context.Context, b *broker.Broker) ([]*shard.Partition, error) {
+// PartitionsWithGroups returns the partitions that have Redis groups, except in silent shards.
+func (s Silent) PartitionsWithGroups(ctx context.Context, b *broker.Broker) ([]*shard.Partition, error) {
 	return broker.AwaitValueContext(ctx, func(done func([]*shard.Partition, error)) { b.RedisGroups.Partitions(s.Answering(b), done) })
 }
 

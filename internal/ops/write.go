@@ -45,6 +45,12 @@ func writeRuleOf(to *queues.Queue) writeRule {
 	return w
 }
 
+// NeedsKey reports whether a FIFO queue or a Kinesis stream would refuse a record without a key.
+func NeedsKey(q *queues.Queue) bool {
+	rule := writeRuleOf(q)
+	return rule.checkKey(nil) != nil
+}
+
 // checkKey refuses, as Invalid, a key that AWS consumers cannot use. They expect a partition key
 // in each Kinesis record, and a message group id in each message of a FIFO queue.
 func (w *writeRule) checkKey(key []byte) error {

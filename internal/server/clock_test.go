@@ -13,6 +13,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/lib/clock"
 	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/ops/cluster"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
@@ -56,7 +57,7 @@ func (c *wrongClock) await(t *testing.T, s *Server, text string) {
 		t.Fatal(err)
 	}
 	for tick, late := time.Tick(10*time.Millisecond), time.After(time.Minute); ; {
-		status, err := op.Clock()
+		status, err := cluster.For(op).Clock()
 		c.mu.Lock()
 		log := c.log.String()
 		c.mu.Unlock()

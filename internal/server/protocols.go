@@ -5,7 +5,8 @@ import (
 	"net"
 
 	"github.com/polylog-mq/polylog/internal/ops"
-	"github.com/polylog-mq/polylog/internal/ops/checkup"
+	"github.com/polylog-mq/polylog/internal/ops/healthcollector"
+	"github.com/polylog-mq/polylog/internal/ops/productioncheck"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
 	"github.com/polylog-mq/polylog/internal/protocol/sns"
 	"github.com/polylog-mq/polylog/internal/server/config"
@@ -75,8 +76,8 @@ func (s *Server) startProtocols() error {
 	ops.ServeConnections(s)
 	ops.ServeOperations(s)
 	ops.ServeLinks(s)
-	ops.ServeSetup(s)
-	checkup.ServeReplicas(s)
+	productioncheck.ServeSetup(s)
+	healthcollector.ServeReplicas(s)
 	sns.ServeForwarded(s.Broker(), &s.calls)
 	return nil
 }

@@ -20,7 +20,7 @@ import (
 // Recover makes the node of a data folder, which must be stopped, the only member of
 // its cluster, and returns its id. It is for a cluster that has permanently lost its
 // majority. Data that only the lost nodes had is gone, and they are refused if they
-// come back. The folder's ops.OffsetsFile then says where each partition continues.
+// come back. The folder's storage.OffsetsFile then says where each partition continues.
 // A *Refusal is returned, and nothing changed, while another node answers, or if the folder lacks a shard.
 func Recover(ctx context.Context, opts Options) (record.NodeID, error) {
 	osfs.RestrictNewFiles()

@@ -11,7 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/polylog-mq/polylog/internal/cluster/backup"
-	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/ops/storage"
 	"github.com/polylog-mq/polylog/internal/server/config"
 	"github.com/polylog-mq/polylog/internal/store/bucket"
 )
@@ -68,7 +68,7 @@ func (s *Server) restore(ctx context.Context, open func(url string) (bucket.Buck
 		err = replaceFile(s.opts.FS, c.Data.Dir, inspectFile, nil)
 	}
 	if err == nil {
-		err = replaceFile(s.opts.FS, c.Data.Dir, ops.OffsetsFile, nil)
+		err = replaceFile(s.opts.FS, c.Data.Dir, storage.OffsetsFile, nil)
 	}
 	if err == nil {
 		err = s.markRestoring(false)
@@ -228,7 +228,7 @@ func (s *Server) checkRestoredTier(ctx context.Context) {
 	checked := make(chan struct{})
 	s.running.Go(func() {
 		defer close(checked)
-		switch r, err := ops.ListTier(s.halted, s); {
+		switch r, err := storage.ListTier(s.halted, s); {
 		case s.halted.Err() != nil:
 		case err != nil:
 			s.log.Warn("the restored cluster's tiered objects could not be checked: run 'polylog tier verify'", "error", err)

@@ -12,7 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/polylog-mq/polylog/internal/cluster/backup"
-	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/ops/storage"
 	"github.com/polylog-mq/polylog/internal/server/config"
 )
 
@@ -99,11 +99,11 @@ func TestAnEmptyFolderReportsTheLostClustersBackup(t *testing.T) {
 	await := func(warns bool) {
 		t.Helper()
 		tick, late := time.Tick(10*time.Millisecond), time.After(time.Minute)
-		for strings.Contains(fmt.Sprint(ops.DescribeBackup(s).Warnings), "take-over --restore-timeline "+lost) != warns {
+		for strings.Contains(fmt.Sprint(storage.DescribeBackup(s).Warnings), "take-over --restore-timeline "+lost) != warns {
 			select {
 			case <-tick:
 			case <-late:
-				t.Fatalf("the warnings are %q", ops.DescribeBackup(s).Warnings)
+				t.Fatalf("the warnings are %q", storage.DescribeBackup(s).Warnings)
 			}
 		}
 	}

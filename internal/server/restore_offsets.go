@@ -7,13 +7,13 @@ import (
 	"strconv"
 
 	"github.com/polylog-mq/polylog/internal/broker"
-	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/ops/storage"
 )
 
-// listRestoredOffsets fills the empty ops.OffsetsFile that a restore has left. The offsets are known only after
+// listRestoredOffsets fills the empty storage.OffsetsFile that a restore has left. The offsets are known only after
 // the replay, which a later start may complete. No client or job may have written yet.
 func (s *Server) listRestoredOffsets() error {
-	path := s.opts.FS.PathJoin(s.opts.Config.Data.Dir, ops.OffsetsFile)
+	path := s.opts.FS.PathJoin(s.opts.Config.Data.Dir, storage.OffsetsFile)
 	info, err := s.opts.FS.Stat(path)
 	if pending := err == nil && info.Size() == 0; !pending {
 		return nil
@@ -21,11 +21,11 @@ func (s *Server) listRestoredOffsets() error {
 	if err := s.writeOffsets(s.Broker()); err != nil {
 		return err
 	}
-	s.log.Warn(ops.ReusedOffsets(path))
+	s.log.Warn(storage.ReusedOffsets(path))
 	return nil
 }
 
-// writeOffsets writes the ends of all topics and streams to ops.OffsetsFile. The node must lead all shards.
+// writeOffsets writes the ends of all topics and streams to storage.OffsetsFile. The node must lead all shards.
 func (s *Server) writeOffsets(b *broker.Broker) error {
 	rows := [][]string{{"vhost", "topic", "partition", "offset"}}
 	for tenant := range b.Metadata.Tenants() {
@@ -41,7 +41,7 @@ func (s *Server) writeOffsets(b *broker.Broker) error {
 	}
 	var text bytes.Buffer
 	dir, err := s.opts.Config.Data.Dir, csv.NewWriter(&text).WriteAll(rows)
-	if err = errors.Join(err, replaceFile(s.opts.FS, dir, ops.OffsetsFile, text.Bytes())); err != nil {
+	if err = errors.Join(err, replaceFile(s.opts.FS, dir, storage.OffsetsFile, text.Bytes())); err != nil {
 		return refuseData(dir, err)
 	}
 	return nil

@@ -10,12 +10,12 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/cluster/membership"
-	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/ops/storage"
 	"github.com/polylog-mq/polylog/internal/server/config"
 	"github.com/polylog-mq/polylog/internal/testkit/brokertest"
 )
 
-// twoOrders is ops.OffsetsFile after two records.
+// twoOrders is storage.OffsetsFile after two records.
 const twoOrders = "vhost,topic,partition,offset\n/,orders,0,2\n"
 
 // addOrders appends two records to the topic orders, which it creates if necessary.
@@ -41,7 +41,7 @@ func addOrders(t *testing.T, s *Server) *shard.Partition {
 
 func wantOffsetsFile(t *testing.T, fs vfs.FS, want string) {
 	t.Helper()
-	f, err := fs.Open(fs.PathJoin(settings().Data.Dir, ops.OffsetsFile))
+	f, err := fs.Open(fs.PathJoin(settings().Data.Dir, storage.OffsetsFile))
 	if err != nil {
 		t.Fatal(err)
 	}

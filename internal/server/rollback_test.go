@@ -10,8 +10,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/polylog-mq/polylog/internal/ops/checkup"
 	"github.com/polylog-mq/polylog/internal/ops/health"
+	"github.com/polylog-mq/polylog/internal/ops/healthcollector"
 )
 
 // lossesAfterFetch fetches from the topic orders, and returns the message of the check losses.
@@ -32,7 +32,7 @@ func lossesAfterFetch(t *testing.T, s *Server, offset int64) string {
 	if err != nil || binary.BigEndian.Uint32(size) == 0 {
 		t.Fatal("no answer: ", err)
 	}
-	h, err := checkup.Run(t.Context(), s, &checkup.Request{Request: health.Request{Checks: []string{"losses"}}})
+	h, err := healthcollector.Run(t.Context(), s, &healthcollector.Request{Request: health.Request{Checks: []string{"losses"}}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -30,7 +30,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/clock"
 	"github.com/polylog-mq/polylog/internal/lib/osfs"
 	"github.com/polylog-mq/polylog/internal/ops"
-	"github.com/polylog-mq/polylog/internal/ops/checkup"
+	"github.com/polylog-mq/polylog/internal/ops/healthcollector"
 	"github.com/polylog-mq/polylog/internal/ops/tracing"
 	"github.com/polylog-mq/polylog/internal/protocol/amqp"
 	"github.com/polylog-mq/polylog/internal/protocol/kafka"
@@ -406,7 +406,7 @@ func (s *Server) runLinks() {
 	s.running.Go(func() { s.amqp.CloseOnLapse(ctx) })
 	s.running.Go(func() { s.amqp.CloseOnRevocation(ctx) })
 	s.running.Go(func() { s.deleteExpiredItems(ctx) })
-	s.running.Go(func() { checkup.Watch(ctx, s) })
+	s.running.Go(func() { healthcollector.Watch(ctx, s) })
 	ended := make(chan struct{})
 	s.running.Go(func() {
 		defer close(ended)

@@ -15,8 +15,8 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/cli/command"
 	"github.com/polylog-mq/polylog/internal/cli/startcmd"
-	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/ops/storage"
 	"github.com/polylog-mq/polylog/internal/server"
 	"github.com/polylog-mq/polylog/internal/server/config"
 )
@@ -60,7 +60,7 @@ func (a *app) clusterRecover() *cobra.Command {
 				return startcmd.ExplainRefusal(err)
 			}
 			_, err = fmt.Fprintf(a.Out, "node %d is the only one of its cluster now; start it, and invite others\n"+
-				"they must have empty folders: a second recovered folder would be a second cluster\n%s\n", id, ops.ReusedOffsets(filepath.Join(dir, ops.OffsetsFile)))
+				"they must have empty folders: a second recovered folder would be a second cluster\n%s\n", id, storage.ReusedOffsets(filepath.Join(dir, storage.OffsetsFile)))
 			return err
 		},
 	}

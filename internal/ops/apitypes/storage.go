@@ -167,3 +167,9 @@ type ProgressLine[R any] struct {
 	Result   *R        `json:"result,omitempty"`
 	Error    string    `json:"error,omitempty"`
 }
+
+// MaxReported bounds each list in the report of a verification or a recovery.
+const MaxReported = 1000
+
+// FirstReported shortens a list of a report to MaxReported entries.
+func FirstReported[T any](all []T) []T { return all[:min(len(all), MaxReported)] }

@@ -9,6 +9,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/ops/topics"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/topic"
@@ -68,7 +69,7 @@ func (o *Operator) TopicDetails(ctx context.Context, name string) (*TopicDetails
 	}
 	d := &TopicDetails{
 		KafkaName: cmp.Or(t.Spelled, t).Name, Created: t.Created, MaySeeSettings: o.MaySeeSettings(access.Topic, name),
-		Account: o.TopicAccount(ctx, t), AsQueue: o.TopicBacklog(ctx, t), Expiry: o.TopicExpiry(ctx, t),
+		Account: o.TopicAccount(ctx, t), AsQueue: topics.For(o.Operator).TopicBacklog(ctx, t), Expiry: topics.For(o.Operator).TopicExpiry(ctx, t),
 	}
 	for i, p := range t.Partitions {
 		v := &views[i]

@@ -9,6 +9,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/textfile"
 	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/ops/mirrors"
 )
 
 // kindOf describes one kind of definition, whose entries have the type T. Export, Plan, Apply, the mirror and its
@@ -282,9 +283,9 @@ var mirrorKinds = []kind{
 		traits: traits{part: "group_configs"}, list: (*exporting).groupConfigs, key: func(g *sharedGroupConfig) any { return g.Group },
 		describe: (*sharedGroupConfig).describe, copy: (*sharedGroupConfig).put, remove: (*sharedGroupConfig).remove,
 	},
-	&kindOf[ops.InactiveJob]{
-		traits: traits{part: partJobs}, list: (*exporting).jobs, key: func(j *ops.InactiveJob) any { return j.Identity() },
-		describe: func(j *ops.InactiveJob) string { return "the inactive " + j.String() }, copy: (*ops.InactiveJob).Store, remove: (*ops.InactiveJob).Delete,
+	&kindOf[mirrors.InactiveJob]{
+		traits: traits{part: partJobs}, list: (*exporting).jobs, key: func(j *mirrors.InactiveJob) any { return j.Identity() },
+		describe: func(j *mirrors.InactiveJob) string { return "the inactive " + j.String() }, copy: (*mirrors.InactiveJob).Store, remove: (*mirrors.InactiveJob).Delete,
 	},
 }
 

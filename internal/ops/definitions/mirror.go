@@ -19,7 +19,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/lib/textfile"
 	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/ops/accesscontrol"
 	"github.com/polylog-mq/polylog/internal/ops/health"
+	"github.com/polylog-mq/polylog/internal/ops/mirrors"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
@@ -135,7 +137,7 @@ func Follow(n ops.Node, document []byte) ([]mirror.Skipped, error) {
 	}
 	skipped, err := follow(n, source, local, owned, jobs)
 	if err == nil && len(source.skipped) == 0 { // a source that was restored has a new id, and its jobs have been copied again
-		_, err = ops.DeleteOrphanedJobs(context.Background(), n.Broker())
+		_, err = mirrors.DeleteOrphanedJobs(context.Background(), n.Broker())
 	}
 	return append(skipped, source.skipped...), err
 }
@@ -222,7 +224,7 @@ func readShared(document []byte) (*sharedDocument, error) {
 			switch x := entry.(type) {
 			case *parameterInfo:
 				x.pauseShovel()
-			case *ops.InactiveJob:
+			case *mirrors.InactiveJob:
 				x.Source = source.Cluster
 			}
 			source.entries = append(source.entries, share(k, entry))
@@ -269,7 +271,7 @@ func grantsToAll(value any) bool {
 	if !ok || userOf(x) != access.Any {
 		return false
 	}
-	r, _ := ops.ReadRule(x.Rule) // an invalid rule is held back too
+	r, _ := accesscontrol.ReadRule(x.Rule) // an invalid rule is held back too
 	return !r.Deny
 }
 

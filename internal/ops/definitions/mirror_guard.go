@@ -9,6 +9,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/ops/accesscontrol"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/dynamic"
 	"github.com/polylog-mq/polylog/internal/state/parameter"
@@ -152,7 +153,7 @@ func (g copyGuard) rules(list []access.Rule) error {
 }
 
 func (g copyGuard) rule(r access.Rule, what string) error {
-	return cmp.Or(g.checkKey(mirror.RuleKey(r), what), g.checkKey(keyOf(&ruleInfo{ops.DescribeRule(r)}), what))
+	return cmp.Or(g.checkKey(mirror.RuleKey(r), what), g.checkKey(keyOf(&ruleInfo{accesscontrol.DescribeRule(r)}), what))
 }
 
 // rulesOf checks the rules that are deleted with a user. A user of this cluster's own can have copied ones.

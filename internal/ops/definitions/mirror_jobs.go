@@ -10,8 +10,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/bridge/connect/rest"
 	"github.com/polylog-mq/polylog/internal/bridge/mirror"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
-	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/ops/mirrors"
 	"github.com/polylog-mq/polylog/internal/sql"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/parameter"
@@ -24,15 +24,15 @@ import (
 const partJobs = "jobs"
 
 // jobs returns this cluster's SQL and connectors, and then its inactive ones, which a standby of a standby needs.
-func (e *exporting) jobs() []ops.InactiveJob {
+func (e *exporting) jobs() []mirrors.InactiveJob {
 	list := e.activeJobs()
-	for _, j := range ops.InactiveJobs(e.broker) {
+	for _, j := range mirrors.InactiveJobs(e.broker) {
 		list = append(list, *j)
 	}
 	return list
 }
 
-func (e *exporting) activeJobs() (list []ops.InactiveJob) {
+func (e *exporting) activeJobs() (list []mirrors.InactiveJob) {
 	engine, connectors := e.node.SQL(), e.node.Connectors()
 	if engine == nil || connectors == nil {
 		e.err = cmp.Or(e.err, errors.New("the node is starting"))
@@ -51,7 +51,7 @@ func (e *exporting) activeJobs() (list []ops.InactiveJob) {
 			continue
 		}
 		d := connectors.Describe(c)
-		j := ops.InactiveJob{Vhost: route.TenantName(c.Tenant()), Kind: apitypes.JobSource, Name: d.Name, Config: d.Config, HasSecret: connectors.StoresSecret(c)}
+		j := mirrors.InactiveJob{Vhost: route.TenantName(c.Tenant()), Kind: apitypes.JobSource, Name: d.Name, Config: d.Config, HasSecret: connectors.StoresSecret(c)}
 		if d.Type == rest.Sink {
 			j.Kind = apitypes.JobSink
 		}
@@ -63,8 +63,8 @@ func (e *exporting) activeJobs() (list []ops.InactiveJob) {
 	return list
 }
 
-func (e *exporting) statementJob(vhost string, x *sql.Described) ops.InactiveJob {
-	j := ops.InactiveJob{Vhost: vhost, Kind: apitypes.JobStreamQuery, Name: x.Name, Statement: &x.Exported, Stage: x.Stage, Inputs: x.Inputs}
+func (e *exporting) statementJob(vhost string, x *sql.Described) mirrors.InactiveJob {
+	j := mirrors.InactiveJob{Vhost: vhost, Kind: apitypes.JobStreamQuery, Name: x.Name, Statement: &x.Exported, Stage: x.Stage, Inputs: x.Inputs}
 	switch {
 	case x.IsType:
 		j.Kind = apitypes.JobType

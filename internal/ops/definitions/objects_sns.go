@@ -10,9 +10,9 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/broker/sns"
-	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/ops/draft"
+	"github.com/polylog-mq/polylog/internal/ops/routing"
 )
 
 // This file imports SNS topics and subscriptions in SNS's own terms, for files that people write. An
@@ -33,7 +33,7 @@ type subscriptionInfo struct {
 }
 
 func (x *snsTopicInfo) spec() *sns.TopicSpec {
-	return ops.SNSTopicSpec(x.Vhost, x.Name, apitypes.NewSNSTopic{Attributes: x.Attributes, Tags: x.Tags})
+	return routing.SNSTopicSpec(x.Vhost, x.Name, apitypes.NewSNSTopic{Attributes: x.Attributes, Tags: x.Tags})
 }
 
 func (x *snsTopicInfo) definition(im *importing) definition {

@@ -6,7 +6,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
-	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/ops/accesscontrol"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
@@ -21,7 +21,7 @@ type ruleInfo struct{ apitypes.Rule }
 // create such rules, so an export may contain them.
 func (x *ruleInfo) definition(im *importing) definition {
 	what := fmt.Sprintf("access rule for '%s'", x.Principal)
-	r, err := ops.ReadRule(x.Rule)
+	r, err := accesscontrol.ReadRule(x.Rule)
 	if err != nil {
 		return definition{what, func(context.Context) error { return err }}
 	}
@@ -39,17 +39,17 @@ func (x *ruleInfo) definition(im *importing) definition {
 func allRules(b *broker.Broker) []ruleInfo {
 	var list []ruleInfo
 	for _, r := range b.Metadata.OwnRules() {
-		list = append(list, ruleInfo{ops.DescribeRule(r)})
+		list = append(list, ruleInfo{accesscontrol.DescribeRule(r)})
 	}
 	return list
 }
 
 func (x *ruleInfo) describe() string {
-	r, _ := ops.ReadRule(x.Rule) // the import reports an invalid rule
+	r, _ := accesscontrol.ReadRule(x.Rule) // the import reports an invalid rule
 	return fmt.Sprintf("the rule %q", r)
 }
 
 func (x *ruleInfo) remove(b *broker.Broker, done func(error)) {
-	r, _ := ops.ReadRule(x.Rule) // it describes a stored rule
+	r, _ := accesscontrol.ReadRule(x.Rule) // it describes a stored rule
 	b.Metadata.DeleteRules(shard.NoClient, []access.Rule{r}, done)
 }

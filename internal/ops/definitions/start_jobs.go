@@ -14,6 +14,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/ops/connectors"
 	"github.com/polylog-mq/polylog/internal/ops/mirrors"
 )
 
@@ -24,7 +25,7 @@ type jobStart struct {
 	// copied holds the keys of the definitions that have come from the mirror's source.
 	copied map[mirror.Key]bool
 	// active holds this cluster's own jobs, as of the request's start.
-	active []ops.InactiveJob
+	active []mirrors.InactiveJob
 }
 
 // StartJobs creates the SQL definitions and connectors that a mirror has copied, once the mirror has been switched as
@@ -63,13 +64,13 @@ func StartJobs(ctx context.Context, o *ops.Operator, name string, asked *apitype
 }
 
 // chooseJobs returns the named jobs of a vhost, or all if there is no name.
-func chooseJobs(jobs []*ops.InactiveJob, vhost string, names []string) ([]*ops.InactiveJob, error) {
+func chooseJobs(jobs []*mirrors.InactiveJob, vhost string, names []string) ([]*mirrors.InactiveJob, error) {
 	if len(names) == 0 {
 		return jobs, nil
 	}
-	jobs = slices.DeleteFunc(jobs, func(j *ops.InactiveJob) bool { return j.Vhost != vhost || !slices.Contains(names, j.Name) })
+	jobs = slices.DeleteFunc(jobs, func(j *mirrors.InactiveJob) bool { return j.Vhost != vhost || !slices.Contains(names, j.Name) })
 	for _, name := range names {
-		if !slices.ContainsFunc(jobs, func(j *ops.InactiveJob) bool { return j.Name == name }) {
+		if !slices.ContainsFunc(jobs, func(j *mirrors.InactiveJob) bool { return j.Name == name }) {
 			return nil, ops.Errorf(ops.NotFound, "the mirror has no inactive job '%s' in vhost '%s'", name, vhost)
 		}
 	}
@@ -77,7 +78,7 @@ func chooseJobs(jobs []*ops.InactiveJob, vhost string, names []string) ([]*ops.I
 }
 
 // namesake returns the active job that has taken an inactive one's name, or nil.
-func (s *jobStart) namesake(j *ops.InactiveJob) *ops.InactiveJob {
+func (s *jobStart) namesake(j *mirrors.InactiveJob) *mirrors.InactiveJob {
 	for i := range s.active {
 		a := &s.active[i]
 		if a.Vhost == j.Vhost && a.Name == j.Name && (a.Statement == nil) == (j.Statement == nil) && (a.Kind == apitypes.JobType) == (j.Kind == apitypes.JobType) {
@@ -87,7 +88,7 @@ func (s *jobStart) namesake(j *ops.InactiveJob) *ops.InactiveJob {
 	return nil
 }
 
-func sameDefinition(x, y *ops.InactiveJob) bool {
+func sameDefinition(x, y *mirrors.InactiveJob) bool {
 	if x.Statement == nil {
 		return maps.Equal(x.Config, y.Config)
 	}
@@ -95,7 +96,7 @@ func sameDefinition(x, y *ops.InactiveJob) bool {
 }
 
 // effect says how a job continues once it is started.
-func (s *jobStart) effect(j *ops.InactiveJob) string {
+func (s *jobStart) effect(j *mirrors.InactiveJob) string {
 	if s.asked.Discard {
 		return "its copied definition is deleted"
 	}
@@ -130,7 +131,7 @@ func (s *jobStart) effect(j *ops.InactiveJob) string {
 var errNameTaken = errors.New("another definition has its name here; delete that, or discard this one")
 
 // checkDecision returns an error if starting a job would repeat or lose results in a way that the request has not accepted.
-func (s *jobStart) checkDecision(ctx context.Context, j *ops.InactiveJob) error {
+func (s *jobStart) checkDecision(ctx context.Context, j *mirrors.InactiveJob) error {
 	switch {
 	case s.asked.Discard || s.namesake(j) != nil:
 		return nil
@@ -159,7 +160,7 @@ func (s *jobStart) checkDecision(ctx context.Context, j *ops.InactiveJob) error 
 }
 
 // carryOut starts or discards a job, and then deletes its document.
-func (s *jobStart) carryOut(ctx context.Context, j *ops.InactiveJob, r *apitypes.MirrorJob) {
+func (s *jobStart) carryOut(ctx context.Context, j *mirrors.InactiveJob, r *apitypes.MirrorJob) {
 	err := ctx.Err()
 	switch a := s.namesake(j); {
 	case err != nil, s.asked.Discard, a != nil && sameDefinition(a, j):
@@ -186,7 +187,7 @@ func (s *jobStart) carryOut(ctx context.Context, j *ops.InactiveJob, r *apitypes
 // statementOf returns a job's statement as it is executed here. A user that the mirror has not created may be someone
 // else than the source's user of that name, and lends no rights. An administrator's statement then goes to the
 // administrator who starts it, and any other gets no owner.
-func (s *jobStart) statementOf(j *ops.InactiveJob) *statementInfo {
+func (s *jobStart) statementOf(j *mirrors.InactiveJob) *statementInfo {
 	x := &statementInfo{j.Vhost, *j.Statement}
 	switch {
 	case x.Owner == "" || x.OwnerDeleted:
@@ -204,7 +205,7 @@ func (s *jobStart) statementOf(j *ops.InactiveJob) *statementInfo {
 	return x
 }
 
-func (s *jobStart) execute(ctx context.Context, j *ops.InactiveJob) error {
+func (s *jobStart) execute(ctx context.Context, j *mirrors.InactiveJob) error {
 	im, err := newImport(ctx, s.Operator, Options{})
 	if err == nil {
 		_, err = im.apply(ctx, s.statementOf(j).definition(im))
@@ -213,16 +214,16 @@ func (s *jobStart) execute(ctx context.Context, j *ops.InactiveJob) error {
 }
 
 // createConnector creates a connector with the rights of the administrator who starts it.
-func (s *jobStart) createConnector(ctx context.Context, j *ops.InactiveJob, r *apitypes.MirrorJob) error {
+func (s *jobStart) createConnector(ctx context.Context, j *mirrors.InactiveJob, r *apitypes.MirrorJob) error {
 	o, err := ops.NewOperator(s.Node(), s.Who, j.Vhost)
 	if err != nil {
 		return err
 	}
-	connectors, err := o.Connectors()
+	c, err := connectors.For(o)
 	if err != nil {
 		return err
 	}
-	created, _, err := connectors.Put(ctx, connect.Request{Name: j.Name, Config: j.Config, Create: true, State: j.State, TakesOver: true})
+	created, _, err := c.Put(ctx, connect.Request{Name: j.Name, Config: j.Config, Create: true, State: j.State, TakesOver: true})
 	for _, warning := range created.Warnings {
 		r.Remark += "; " + warning
 	}

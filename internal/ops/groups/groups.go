@@ -13,6 +13,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/sharegroups"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/ops/topics"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/dynamic"
 	"github.com/polylog-mq/polylog/internal/state/group"
@@ -88,7 +89,7 @@ func (o *Operator) groupID(ref ops.GroupRef) (ops.GroupID, error) {
 	case ref.Stream == "":
 		return id, o.Authorize(access.Consume, access.Group, ref.Name)
 	}
-	t, log, err := o.StreamLog(access.Consume, ref.Stream)
+	t, log, err := topics.For(o.Operator).StreamLog(access.Consume, ref.Stream)
 	if err != nil {
 		return id, err
 	}
@@ -146,13 +147,13 @@ func (o *Operator) unreadGroup(ctx context.Context, id ops.GroupID, ref ops.Grou
 	g := &ops.Group{GroupID: id, Kind: ops.Kafka}
 	var logs []*shard.Partition
 	if ref.Stream == "" {
-		t, err := o.KafkaTopic(access.Consume, topic)
+		t, err := topics.For(o.Operator).KafkaTopic(access.Consume, topic)
 		if err != nil {
 			return nil, err
 		}
 		topic, logs = ops.KafkaNameOf(o.broker, t), t.Partitions
 	} else {
-		t, log, err := o.StreamLog(access.Consume, ref.Stream)
+		t, log, err := topics.For(o.Operator).StreamLog(access.Consume, ref.Stream)
 		if err != nil {
 			return nil, err
 		}
@@ -174,7 +175,7 @@ func (o *Operator) AlterGroup(ctx context.Context, ref ops.GroupRef, change apit
 	if err := o.RequireAdministrator(); err != nil {
 		return err
 	}
-	alter := &dynamic.Alter{Resource: dynamic.Resource{Level: dynamic.Group, Name: ref.Name}, Changes: ops.ConfigChanges(change)}
+	alter := &dynamic.Alter{Resource: dynamic.Resource{Level: dynamic.Group, Name: ref.Name}, Changes: topics.ConfigChanges(change)}
 	switch {
 	case ref.Stream != "" || o.Tenant != metadata.DefaultTenant:
 		return ops.Errorf(ops.Invalid, "Redis groups have no settings")
@@ -229,7 +230,7 @@ func (o *Operator) DeleteGroupOffsets(ctx context.Context, name, topic string) e
 	if err != nil {
 		return err
 	}
-	t, err := o.KafkaTopic(access.Consume, topic)
+	t, err := topics.For(o.Operator).KafkaTopic(access.Consume, topic)
 	if err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/ops/topics"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/redisstream"
 )
@@ -28,7 +29,7 @@ func (o *Operator) PendingEntries(ctx context.Context, ref ops.GroupRef, from st
 	if ref.Stream == "" {
 		return nil, errNeedsStream
 	}
-	first, err := ops.ParseEntryID(cmp.Or(from, "0"))
+	first, err := topics.ParseEntryID(cmp.Or(from, "0"))
 	if err != nil {
 		return nil, err
 	}
@@ -44,7 +45,7 @@ func (o *Operator) PendingEntries(ctx context.Context, ref ops.GroupRef, from st
 	all := []apitypes.PendingEntry{}
 	for i := range info.Groups { // none if the group was just deleted
 		for _, e := range info.Groups[i].Entries {
-			shown := apitypes.PendingEntry{ID: ops.FormatEntryID(e.ID), Offset: int64(e.Offset), Consumer: e.Owner, Deliveries: e.Count}
+			shown := apitypes.PendingEntry{ID: topics.FormatEntryID(e.ID), Offset: int64(e.Offset), Consumer: e.Owner, Deliveries: e.Count}
 			if e.Delivered != 0 {
 				shown.Delivered = time.UnixMilli(int64(e.Delivered)).UTC()
 			}
@@ -95,7 +96,7 @@ func (o *Operator) groupAndIDs(ctx context.Context, ref ops.GroupRef, entries ap
 	ids := make([]record.EntryID, len(entries.IDs))
 	for i, text := range entries.IDs {
 		var err error
-		if ids[i], err = ops.ParseEntryID(text); err != nil {
+		if ids[i], err = topics.ParseEntryID(text); err != nil {
 			return nil, nil, err
 		}
 	}

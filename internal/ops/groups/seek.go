@@ -11,6 +11,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/ops/lag"
+	"github.com/polylog-mq/polylog/internal/ops/topics"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/access"
 	"github.com/polylog-mq/polylog/internal/state/group"
@@ -135,7 +136,7 @@ func offsetOf(p *ops.Position, at apitypes.Position) (int64, error) {
 	case "offset":
 		return at.Offset, nil
 	case "id":
-		id, err := ops.ParseEntryID(at.ID)
+		id, err := topics.ParseEntryID(at.ID)
 		if err != nil {
 			return 0, err
 		}
@@ -206,7 +207,7 @@ func (o *Operator) positionRedisGroup(ctx context.Context, name string, m *plann
 	if err != nil {
 		return err
 	}
-	err = ops.ScanEntries(ctx, log, record.Offset(m.To), func(id record.EntryID, r *record.Record) bool {
+	err = topics.ScanEntries(ctx, log, record.Offset(m.To), func(id record.EntryID, r *record.Record) bool {
 		if id.Seq--; id.Seq == math.MaxUint64 {
 			id.Time--
 		}

@@ -5,8 +5,8 @@
 //	rules ────────┼─▶ Judge ─▶ findings
 //	history ◀────▶┘
 //
-// Observations are facts, which package checkup collects. The Catalogue gives each code its check, severity, harm and
-// remedy. Rules are what operators expect of an object, and what they have muted. The History holds what one
+// Observations are facts, which come from package healthcollector. The Catalogue gives each code its check, severity,
+// harm and remedy. Rules are what operators expect of an object, and what they have muted. The History holds what one
 // observation cannot show, such as progress.
 //
 // The package has no clock and does no I/O, so scripts test it.

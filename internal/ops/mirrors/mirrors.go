@@ -72,7 +72,7 @@ func (o *Operator) CreateMirror(ctx context.Context, name string, m *apitypes.Ne
 		}
 	}
 	out := &apitypes.MirrorPlan{
-		Topics: []apitypes.PlannedTopic{}, Skipped: ops.SkippedTopics(plan.Skipped),
+		Topics: []apitypes.PlannedTopic{}, Skipped: SkippedTopics(plan.Skipped),
 		Groups: plan.Groups, ACLs: plan.Rules, HeldBack: plan.HeldBack, Subjects: plan.Subjects, Warnings: plan.Warnings,
 	}
 	for _, t := range plan.Topics {
@@ -133,11 +133,11 @@ func (o *Operator) Mirror(ctx context.Context, name string) (*apitypes.Mirror, e
 	if err != nil {
 		return nil, err
 	}
-	s, err := ops.MirrorStatus(ctx, o.node, j)
+	s, err := MirrorStatus(ctx, o.node, j)
 	if err != nil {
 		return nil, err
 	}
-	return ops.DescribeMirror(ctx, o.node, s), nil
+	return DescribeMirror(ctx, o.node, s), nil
 }
 
 func (o *Operator) mirrorStatus(ctx context.Context, name string) (*mirror.Status, error) {
@@ -145,7 +145,7 @@ func (o *Operator) mirrorStatus(ctx context.Context, name string) (*mirror.Statu
 	if err != nil {
 		return nil, err
 	}
-	return ops.MirrorStatus(ctx, o.node, j)
+	return MirrorStatus(ctx, o.node, j)
 }
 
 // Mirrors returns the status of all mirrors. It needs the role Monitoring.
@@ -153,11 +153,11 @@ func (o *Operator) Mirrors(ctx context.Context) ([]*apitypes.Mirror, error) {
 	if err := o.RequireMonitoring(); err != nil {
 		return nil, err
 	}
-	return ops.DescribeMirrors(ctx, o.node)
+	return DescribeMirrors(ctx, o.node)
 }
 
 // MirrorJobs returns the id of a mirror's source, and the inactive jobs from there. It needs an administrator.
-func (o *Operator) MirrorJobs(name string) (source string, _ []*ops.InactiveJob, _ error) {
+func (o *Operator) MirrorJobs(name string) (source string, _ []*InactiveJob, _ error) {
 	j, err := o.findMirror(name)
 	if err != nil {
 		return "", nil, err
@@ -166,5 +166,5 @@ func (o *Operator) MirrorJobs(name string) (source string, _ []*ops.InactiveJob,
 	if err != nil {
 		return "", nil, err
 	}
-	return spec.Source.Cluster, ops.InactiveJobsFrom(o.broker, spec.Source.Cluster), nil
+	return spec.Source.Cluster, InactiveJobsFrom(o.broker, spec.Source.Cluster), nil
 }

@@ -86,7 +86,7 @@ func (o *Operator) awaitDiscovery(ctx context.Context, name string, topics []str
 // run proposes a command about the job and then changes each chosen topic, unless this is a dry run.
 // The command and the function may be nil.
 func (a *mirrorAction) run(ctx context.Context, cmd jobstate.Command, change func(mirror.Topic, func(error))) (*apitypes.MirrorChange, error) {
-	result := &apitypes.MirrorChange{Topics: ops.DescribeMirrorTopics(a.chosen, a.Job.State), Warnings: a.warnings}
+	result := &apitypes.MirrorChange{Topics: DescribeMirrorTopics(a.chosen, a.Job.State), Warnings: a.warnings}
 	if a.asked.DryRun {
 		return result, nil
 	}
@@ -311,8 +311,8 @@ func (o *Operator) DeleteMirror(ctx context.Context, name string, asked *apitype
 		return nil, ops.Errorf(ops.Conflict, "the mirror '%s' has topics that are not open, such as '%s'; promote it or fail over to keep them, or use --delete-topics",
 			name, a.chosen[0].Name)
 	}
-	if jobs := ops.InactiveJobsFrom(o.broker, a.Spec.Source.Cluster); len(jobs) > 0 && asked.DryRun {
-		a.warnings = append(a.warnings, "the last mirror of a source is deleted with the jobs that were not started: "+ops.ListJobs(ops.SummarizeJobs(jobs)))
+	if jobs := InactiveJobsFrom(o.broker, a.Spec.Source.Cluster); len(jobs) > 0 && asked.DryRun {
+		a.warnings = append(a.warnings, "the last mirror of a source is deleted with the jobs that were not started: "+ListJobs(SummarizeJobs(jobs)))
 	}
 	closedItems := o.node.Mirrors().ItemRefusal(uint64(a.Job.ID)) != nil
 	result, err := a.run(ctx, &jobstate.Delete{ID: a.Job.ID}, func(t mirror.Topic, done func(error)) {
@@ -328,9 +328,9 @@ func (o *Operator) DeleteMirror(ctx context.Context, name string, asked *apitype
 		err = broker.AwaitContext(ctx, func(done func(error)) { mirror.ForgetLists(o.broker, a.Job.ID, done) })
 	}
 	if err == nil && !asked.DryRun {
-		var discarded []*ops.InactiveJob
-		if discarded, err = ops.DeleteOrphanedJobs(ctx, o.broker); len(discarded) > 0 {
-			result.Warnings = append(result.Warnings, "the copies of jobs that were not started are deleted: "+ops.ListJobs(ops.SummarizeJobs(discarded)))
+		var discarded []*InactiveJob
+		if discarded, err = DeleteOrphanedJobs(ctx, o.broker); len(discarded) > 0 {
+			result.Warnings = append(result.Warnings, "the copies of jobs that were not started are deleted: "+ListJobs(SummarizeJobs(discarded)))
 		}
 	}
 	if err == nil && closedItems && asked.DeleteTopics && !asked.DryRun {

@@ -27,8 +27,8 @@ func (a *mirrorAction) warnOfLosses(ctx context.Context) error {
 	if a.DefinitionsProblem != "" {
 		a.warnings = append(a.warnings, "the last copy of definitions has failed; a promotion waits for it, and a failover goes without it: "+a.DefinitionsProblem)
 	}
-	if jobs := ops.InactiveJobsFrom(a.broker, a.Spec.Source.Cluster); len(jobs) > 0 && len(a.asked.Topics) == 0 {
-		a.warnings = append(a.warnings, ops.UnstartedJobs(a.Job.Name, ops.SummarizeJobs(jobs)))
+	if jobs := InactiveJobsFrom(a.broker, a.Spec.Source.Cluster); len(jobs) > 0 && len(a.asked.Topics) == 0 {
+		a.warnings = append(a.warnings, UnstartedJobs(a.Job.Name, SummarizeJobs(jobs)))
 	}
 	a.warnOfUncopied()
 	topics := make([]*shard.Topic, len(a.chosen))

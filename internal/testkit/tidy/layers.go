@@ -49,7 +49,11 @@ var layers = []layer{
 	{folder: "internal/protocol", order: []string{"listen", "aws rabbit", "*"}},
 	{folder: "internal/bridge", order: []string{"secret", "job link", "*"}},
 	{folder: "internal/sql", order: []string{"types", "syntax function format store", "expr diskstore", "plan", "exec", "*", "."}},
-	{folder: "internal/ops", order: []string{"*", "draft health reach", ".", "browse checkup groups mirrors schemas search", "definitions"}},
+	{folder: "internal/ops", order: []string{
+		"*", "draft health reach", ".",
+		"accesscontrol cluster connectors mirrors routing schemas search topics", "browse groups storage trash",
+		"definitions healthcollector productioncheck",
+	}},
 	{folder: "internal/web", order: []string{"*", "api", "."}},
 	{folder: "internal/server", order: []string{"config", "."}},
 	{folder: "internal/cli", order: []string{"kafkaclient sqlscript supervisor", "command", "schemacmd", "startcmd", "*", "."}},

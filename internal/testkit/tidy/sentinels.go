@@ -88,6 +88,9 @@ var answered = []struct {
 		{"internal/broker", "ErrLeaseLost ErrLeaseOver ErrNotScheduled ErrSettled ErrTooLong", "leases by time and scheduled messages have no method in AMQP"},
 	}},
 	{"internal/ops", []exception{
+		{"internal/broker/coordinator", "ErrRecoveryPending", "package ops/cluster tries again"},
+		{"internal/broker/mqttstore", "ErrUnknownSession", "package ops/routing turns it into NotFound, with the session's name"},
+		{"internal/broker/shard", "ErrMalformed", "a stored batch is at fault, not the request, so the default status is correct"},
 		{"internal/broker", "ErrFIFOQueue", "it wraps ErrInvalidArgument"},
 		{"internal/broker", "ErrAbandoned", "the default status 503 is correct"},
 		{"internal/broker/shard", "ErrSchemaUnconfirmed", "it only marks an ErrInvalidRecord, for AMQP's poller"},

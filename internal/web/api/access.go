@@ -1,6 +1,9 @@
 package api
 
-import "github.com/polylog-mq/polylog/internal/ops/apitypes"
+import (
+	"github.com/polylog-mq/polylog/internal/ops/accesscontrol"
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+)
 
 func accessRoutes() []endpoint {
 	return []endpoint{
@@ -12,9 +15,9 @@ func accessRoutes() []endpoint {
 
 func checkAccess(c *call) (apitypes.Access, error) {
 	query := c.URL.Query()
-	return c.ops.CheckAccess(c.Context(), c.name(), query.Get("topic"), query.Get("exchange"))
+	return accesscontrol.For(c.ops).CheckAccess(c.Context(), c.name(), query.Get("topic"), query.Get("exchange"))
 }
 
 func checkDenials(c *call, list []apitypes.Rule) (apitypes.Findings, error) {
-	return c.ops.CheckDenials(c.Context(), list)
+	return accesscontrol.For(c.ops).CheckDenials(c.Context(), list)
 }

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"github.com/polylog-mq/polylog/internal/ops/accesscontrol"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 )
 
@@ -12,10 +13,14 @@ func accessKeyRoutes() []endpoint {
 	}
 }
 
-func listAccessKeys(c *call) ([]apitypes.AccessKey, error) { return c.ops.AccessKeys() }
-
-func createAccessKey(c *call, n apitypes.NewAccessKey) (apitypes.NewAccessKey, error) {
-	return c.ops.CreateAccessKey(c.Context(), c.ops.Tenant, n)
+func listAccessKeys(c *call) ([]apitypes.AccessKey, error) {
+	return accesscontrol.For(c.ops).AccessKeys()
 }
 
-func deleteAccessKey(c *call) error { return c.ops.DeleteAccessKey(c.Context(), c.name()) }
+func createAccessKey(c *call, n apitypes.NewAccessKey) (apitypes.NewAccessKey, error) {
+	return accesscontrol.For(c.ops).CreateAccessKey(c.Context(), c.ops.Tenant, n)
+}
+
+func deleteAccessKey(c *call) error {
+	return accesscontrol.For(c.ops).DeleteAccessKey(c.Context(), c.name())
+}

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/ops/cluster"
 	"github.com/polylog-mq/polylog/internal/record"
 )
 
@@ -18,64 +18,68 @@ func clusterRoutes() []endpoint {
 		withResult("GET /v1/clock", "Describe cluster time, and the nodes and shards that differ from it", getClock),
 		withResult("POST /v1/clock/reset", "Set log time back to cluster time wherever it is ahead", resetClock),
 		plain("POST /v1/cluster/nodes/{id}/drain", "Move all leaderships away from a node", drainNode),
-		plain("POST /v1/cluster/nodes/{id}/retire", "Begin to empty a node, or several (4,5), and then remove them permanently", onNodes((*ops.Operator).RetireNodes)).alsoBeforeReady(),
-		plain("DELETE /v1/cluster/nodes/{id}/retire", "Let a retiring node stay, or several (4,5)", onNodes((*ops.Operator).CancelRetirement)),
+		plain("POST /v1/cluster/nodes/{id}/retire", "Begin to empty a node, or several (4,5), and then remove them permanently", onNodes((*cluster.Operator).RetireNodes)).alsoBeforeReady(),
+		plain("DELETE /v1/cluster/nodes/{id}/retire", "Let a retiring node stay, or several (4,5)", onNodes((*cluster.Operator).CancelRetirement)),
 		withResult("GET /v1/cluster/nodes/{id}/safe-to-stop", "Check whether a node can stop without an outage", safeToStop),
 		withResult("GET /v1/cluster/racks/{name}/safe-to-stop", "Check whether all nodes of a rack can stop together without an outage", safeToStopRack),
 		withBody("POST /v1/cluster/shards/{id}/move", "Begin to move a shard's replica to another node", moveShard),
 	}
 }
 
-func getCluster(c *call) (apitypes.Cluster, error) { return c.ops.Cluster() }
+func getCluster(c *call) (apitypes.Cluster, error) { return cluster.For(c.ops).Cluster() }
 
 func invite(c *call, asked apitypes.Invite) (apitypes.Invitation, error) {
-	return c.ops.Invite(c.Context(), asked)
+	return cluster.For(c.ops).Invite(c.Context(), asked)
 }
 
-func finishUpgrade(c *call) (apitypes.Cluster, error) { return c.ops.FinishUpgrade(c.Context()) }
+func finishUpgrade(c *call) (apitypes.Cluster, error) {
+	return cluster.For(c.ops).FinishUpgrade(c.Context())
+}
 
-func getClock(c *call) (apitypes.Clock, error) { return c.ops.Clock() }
+func getClock(c *call) (apitypes.Clock, error) { return cluster.For(c.ops).Clock() }
 
-func resetClock(c *call) (apitypes.Clock, error) { return c.ops.ResetClock(c.Context()) }
+func resetClock(c *call) (apitypes.Clock, error) { return cluster.For(c.ops).ResetClock(c.Context()) }
 
 func drainNode(c *call) error {
-	id, err := ops.ParseNodeID(c.PathValue("id"))
+	id, err := cluster.ParseNodeID(c.PathValue("id"))
 	if err != nil {
 		return err
 	}
-	return c.ops.DrainNode(c.Context(), id)
+	return cluster.For(c.ops).DrainNode(c.Context(), id)
 }
 
 // onNodes returns the handler of an action on the nodes that the path names, separated by commas.
-func onNodes(act func(*ops.Operator, context.Context, ...record.NodeID) error) func(*call) error {
+func onNodes(act func(*cluster.Operator, context.Context, ...record.NodeID) error) func(*call) error {
 	return func(c *call) error {
 		var ids []record.NodeID
 		for text := range strings.SplitSeq(c.PathValue("id"), ",") {
-			id, err := ops.ParseNodeID(text)
+			id, err := cluster.ParseNodeID(text)
 			if err != nil {
 				return err
 			}
 			ids = append(ids, id)
 		}
 		slices.Sort(ids)
-		return act(c.ops, c.Context(), slices.Compact(ids)...)
+		return act(cluster.For(c.ops), c.Context(), slices.Compact(ids)...)
 	}
 }
 
 func moveShard(c *call, move apitypes.NewMove) error {
-	id, err := ops.ParseShardID(c.PathValue("id"))
+	id, err := cluster.ParseShardID(c.PathValue("id"))
 	if err != nil {
 		return err
 	}
-	return c.ops.MoveShard(c.Context(), id, move)
+	return cluster.For(c.ops).MoveShard(c.Context(), id, move)
 }
 
-func safeToStopRack(c *call) (apitypes.SafeToStop, error) { return c.ops.SafeToStopRack(c.name()) }
+func safeToStopRack(c *call) (apitypes.SafeToStop, error) {
+	return cluster.For(c.ops).SafeToStopRack(c.name())
+}
 
 func safeToStop(c *call) (apitypes.SafeToStop, error) {
-	id, err := ops.ParseNodeID(c.PathValue("id"))
+	id, err := cluster.ParseNodeID(c.PathValue("id"))
 	if err != nil {
 		return apitypes.SafeToStop{}, err
 	}
-	return c.ops.SafeToStop(id)
+	return cluster.For(c.ops).SafeToStop(id)
 }

@@ -5,6 +5,7 @@ import (
 	"math"
 
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/ops/topics"
 )
 
 func connectionRoutes() []endpoint {
@@ -18,7 +19,7 @@ func connectionRoutes() []endpoint {
 	}
 }
 
-func listChannels(c *call) (apitypes.Channels, error) { return c.ops.Channels(), nil }
+func listChannels(c *call) (apitypes.Channels, error) { return topics.For(c.ops).Channels(), nil }
 
 func listConnections(c *call) ([]apitypes.Connection, error) { return c.ops.Connections(c.Context()) }
 

@@ -1,6 +1,9 @@
 package api
 
-import "github.com/polylog-mq/polylog/internal/ops/apitypes"
+import (
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/ops/routing"
+)
 
 func exchangeRoutes() []endpoint {
 	return []endpoint{
@@ -16,12 +19,14 @@ func exchangeRoutes() []endpoint {
 	}
 }
 
-func listExchanges(c *call) ([]apitypes.Exchange, error) { return c.ops.Exchanges(), nil }
+func listExchanges(c *call) ([]apitypes.Exchange, error) { return routing.For(c.ops).Exchanges(), nil }
 
-func getExchange(c *call) (apitypes.Exchange, error) { return c.ops.Exchange(c.Context(), c.name()) }
+func getExchange(c *call) (apitypes.Exchange, error) {
+	return routing.For(c.ops).Exchange(c.Context(), c.name())
+}
 
 func putExchange(c *call, n apitypes.NewExchange) (apitypes.Exchange, error) {
-	x, created, err := c.ops.DeclareExchange(c.Context(), c.name(), &n)
+	x, created, err := routing.For(c.ops).DeclareExchange(c.Context(), c.name(), &n)
 	c.existed = err == nil && !created
 	return x, err
 }
@@ -31,19 +36,21 @@ func deleteExchange(c *call) error {
 	if err != nil {
 		return err
 	}
-	return c.ops.DeleteExchange(c.Context(), c.name(), ifUnused)
+	return routing.For(c.ops).DeleteExchange(c.Context(), c.name(), ifUnused)
 }
 
-func listBindings(c *call) ([]apitypes.Binding, error) { return c.ops.Bindings(c.Context(), "") }
+func listBindings(c *call) ([]apitypes.Binding, error) {
+	return routing.For(c.ops).Bindings(c.Context(), "")
+}
 
 func bind(c *call, b apitypes.Binding) error {
 	c.concernsBinding(&b)
-	return c.ops.Bind(c.Context(), &b)
+	return routing.For(c.ops).Bind(c.Context(), &b)
 }
 
 func unbind(c *call, b apitypes.Binding) error {
 	c.concernsBinding(&b)
-	return c.ops.Unbind(c.Context(), &b)
+	return routing.For(c.ops).Unbind(c.Context(), &b)
 }
 
 func (c *call) concernsBinding(b *apitypes.Binding) {

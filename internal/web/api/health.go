@@ -14,8 +14,8 @@ import (
 	"github.com/polylog-mq/polylog/internal/lib/duration"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
-	"github.com/polylog-mq/polylog/internal/ops/checkup"
 	"github.com/polylog-mq/polylog/internal/ops/health"
+	"github.com/polylog-mq/polylog/internal/ops/healthcollector"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
@@ -57,14 +57,14 @@ func deleteHealthRule(c *call, r apitypes.HealthRule) error {
 // status, while API clients need the report.
 func Health(s ops.Node, failed int) http.Handler {
 	return RequireMonitor(s, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		asked, err := readCheckup(r.URL.Query())
+		asked, err := readHealthRequest(r.URL.Query())
 		if err != nil {
 			fail(w, wrong("%v", err))
 			return
 		}
-		ctx, cancel := context.WithTimeout(r.Context(), ops.CheckupTime)
+		ctx, cancel := context.WithTimeout(r.Context(), ops.HealthCheckTime)
 		defer cancel()
-		judged, err := checkup.Run(ctx, s, asked)
+		judged, err := healthcollector.Run(ctx, s, asked)
 		if err != nil {
 			fail(w, wrong("%v", err))
 			return
@@ -126,8 +126,8 @@ func limitToLogin(n ops.Node, r *http.Request, object string, report *apitypes.H
 	return nil
 }
 
-func readCheckup(query url.Values) (*checkup.Request, error) {
-	c := checkup.Everything()
+func readHealthRequest(query url.Values) (*healthcollector.Request, error) {
+	c := healthcollector.Everything()
 	for key, values := range query {
 		var err error
 		switch text := values[0]; key {

@@ -1,6 +1,9 @@
 package api
 
-import "github.com/polylog-mq/polylog/internal/ops/apitypes"
+import (
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/ops/routing"
+)
 
 // The default and the greatest length of a page of MQTT sessions or retained messages.
 const (
@@ -14,12 +17,12 @@ func mqttRoutes() []endpoint {
 	return []endpoint{
 		withResult("GET /v1/mqtt/sessions", "List MQTT sessions by client id", listMQTTSessions, from, most),
 		plain("DELETE /v1/mqtt/sessions/{name}", "Disconnect an MQTT client, and delete its session and queues", func(c *call) error {
-			return c.ops.DeleteMQTTSession(c.Context(), c.name())
+			return routing.For(c.ops).DeleteMQTTSession(c.Context(), c.name())
 		}),
 		withResult("GET /v1/mqtt/retained", "List retained MQTT messages by topic", listRetained,
 			textParam("filter", "An MQTT topic filter, such as plant/+/heat."), from, most),
 		plain("DELETE /v1/mqtt/retained/{name}", "Delete the retained message of an MQTT topic", func(c *call) error {
-			return c.ops.DeleteRetainedMessage(c.Context(), c.name())
+			return routing.For(c.ops).DeleteRetainedMessage(c.Context(), c.name())
 		}),
 	}
 }
@@ -29,7 +32,7 @@ func listMQTTSessions(c *call) (apitypes.MQTTSessions, error) {
 	if err != nil {
 		return apitypes.MQTTSessions{}, err
 	}
-	return c.ops.MQTTSessions(c.Context(), c.URL.Query().Get("from"), int(limit))
+	return routing.For(c.ops).MQTTSessions(c.Context(), c.URL.Query().Get("from"), int(limit))
 }
 
 func listRetained(c *call) (apitypes.RetainedMessages, error) {
@@ -37,5 +40,5 @@ func listRetained(c *call) (apitypes.RetainedMessages, error) {
 	if err != nil {
 		return apitypes.RetainedMessages{}, err
 	}
-	return c.ops.RetainedMessages(c.Context(), c.URL.Query().Get("filter"), c.URL.Query().Get("from"), int(limit))
+	return routing.For(c.ops).RetainedMessages(c.Context(), c.URL.Query().Get("filter"), c.URL.Query().Get("from"), int(limit))
 }

@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/ops/productioncheck"
 )
 
 func productionRoutes() []endpoint {
@@ -15,5 +16,5 @@ func productionRoutes() []endpoint {
 
 func checkProduction(c *call) (apitypes.Review, error) {
 	skip := strings.FieldsFunc(strings.Join(c.URL.Query()["skip"], ","), func(r rune) bool { return r == ',' })
-	return c.ops.CheckProduction(c.Context(), skip)
+	return productioncheck.For(c.ops).CheckProduction(c.Context(), skip)
 }

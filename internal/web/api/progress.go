@@ -5,8 +5,8 @@ import (
 	"encoding/json"
 	"net/http"
 
-	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/ops/storage"
 	"github.com/polylog-mq/polylog/internal/security/audit"
 )
 
@@ -15,14 +15,14 @@ var progressParam = flagParam("progress", `Answer with JSON lines: {"progress": 
 
 // withProgress is withBodyAndResult for a long operation. On request its response is a stream of
 // apitypes.ProgressLine, which also keeps proxies from closing the connection as idle.
-func withProgress[B, R any](pattern, summary string, run func(*ops.Operator, context.Context, B, ops.Reporter) (R, error)) endpoint {
+func withProgress[B, R any](pattern, summary string, run func(*storage.Operator, context.Context, B, storage.Reporter) (R, error)) endpoint {
 	return withBodyAndResult(pattern, summary, func(c *call, body B) (R, error) {
-		return streamProgress(c, func(report ops.Reporter) (R, error) { return run(c.ops, c.Context(), body, report) })
+		return streamProgress(c, func(report storage.Reporter) (R, error) { return run(storage.For(c.ops), c.Context(), body, report) })
 	}, progressParam)
 }
 
 // streamProgress runs the work of a route that has progressParam.
-func streamProgress[R any](c *call, run func(ops.Reporter) (R, error)) (result R, err error) {
+func streamProgress[R any](c *call, run func(storage.Reporter) (R, error)) (result R, err error) {
 	wanted, err := c.flag(progressParam.name)
 	switch {
 	case err != nil:

@@ -1,6 +1,9 @@
 package api
 
-import "github.com/polylog-mq/polylog/internal/ops/apitypes"
+import (
+	"github.com/polylog-mq/polylog/internal/ops/accesscontrol"
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+)
 
 func quotaRoutes() []endpoint {
 	return []endpoint{
@@ -10,12 +13,12 @@ func quotaRoutes() []endpoint {
 	}
 }
 
-func listQuotas(c *call) ([]apitypes.Quota, error) { return c.ops.Quotas() }
+func listQuotas(c *call) ([]apitypes.Quota, error) { return accesscontrol.For(c.ops).Quotas() }
 
 func changeQuota(c *call, change apitypes.QuotaChange) error {
-	return c.ops.ChangeQuota(c.Context(), change)
+	return accesscontrol.For(c.ops).ChangeQuota(c.Context(), change)
 }
 
 func deleteQuota(c *call, entity apitypes.QuotaEntity) error {
-	return c.ops.DeleteQuota(c.Context(), entity)
+	return accesscontrol.For(c.ops).DeleteQuota(c.Context(), entity)
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/ops/cluster"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
 	"github.com/polylog-mq/polylog/internal/record"
 )
@@ -21,19 +22,19 @@ func recoverRoutes() []endpoint {
 }
 
 func planRecovery(c *call) (apitypes.Recovery, error) {
-	id, err := ops.ParseShardID(c.PathValue("id"))
+	id, err := cluster.ParseShardID(c.PathValue("id"))
 	if err != nil {
 		return apitypes.Recovery{}, err
 	}
-	return c.ops.PlanRecovery(c.Context(), id)
+	return cluster.For(c.ops).PlanRecovery(c.Context(), id)
 }
 
 func recoverShard(c *call, asked apitypes.Recover) (apitypes.Recovered, error) {
-	id, err := ops.ParseShardID(c.PathValue("id"))
+	id, err := cluster.ParseShardID(c.PathValue("id"))
 	if err != nil {
 		return apitypes.Recovered{}, err
 	}
-	return c.ops.RecoverShard(c.Context(), id, asked)
+	return cluster.For(c.ops).RecoverShard(c.Context(), id, asked)
 }
 
 // admit waits until the node serves. A route with beforeReady is also open at a node that waits for its cluster.

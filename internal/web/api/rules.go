@@ -1,6 +1,7 @@
 package api
 
 import (
+	"github.com/polylog-mq/polylog/internal/ops/accesscontrol"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 )
 
@@ -18,11 +19,17 @@ func listRules(c *call) ([]apitypes.Rule, error) {
 	if err != nil {
 		return nil, err
 	}
-	return c.ops.Rules(all)
+	return accesscontrol.For(c.ops).Rules(all)
 }
 
-func putRules(c *call, list []apitypes.Rule) error { return c.ops.AddRules(c.Context(), list) }
+func putRules(c *call, list []apitypes.Rule) error {
+	return accesscontrol.For(c.ops).AddRules(c.Context(), list)
+}
 
-func removeRules(c *call, list []apitypes.Rule) error { return c.ops.RemoveRules(c.Context(), list) }
+func removeRules(c *call, list []apitypes.Rule) error {
+	return accesscontrol.For(c.ops).RemoveRules(c.Context(), list)
+}
 
-func ruleWarnings(c *call, list []apitypes.Rule) ([]string, error) { return c.ops.RuleWarnings(list) }
+func ruleWarnings(c *call, list []apitypes.Rule) ([]string, error) {
+	return accesscontrol.For(c.ops).RuleWarnings(list)
+}

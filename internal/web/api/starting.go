@@ -9,6 +9,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/ops/cluster"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
 )
 
@@ -36,7 +37,7 @@ func whileStarting(n ops.Node, next http.Handler) http.Handler {
 		}
 		answer := apitypes.Cluster{Why: n.WaitsFor(), Nodes: []apitypes.ClusterNode{}, Shards: []apitypes.ClusterShard{}}
 		if n.Broker() != nil {
-			answer = ops.DescribeCluster(n)
+			answer = cluster.DescribeCluster(n)
 			if answer.Why == "" {
 				answer.Why = "this node is catching up"
 			}

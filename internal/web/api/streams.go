@@ -1,44 +1,47 @@
 package api
 
-import "github.com/polylog-mq/polylog/internal/ops/apitypes"
+import (
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/ops/topics"
+)
 
 // maxEntries bounds the entries or pending entries in one response.
 const maxEntries = 1000
 
 func streamRoutes() []endpoint {
 	return []endpoint{
-		withResult("GET /v1/streams", "List Kinesis and Redis streams", func(c *call) ([]apitypes.Stream, error) { return c.ops.Streams(c.Context()) }).
+		withResult("GET /v1/streams", "List Kinesis and Redis streams", func(c *call) ([]apitypes.Stream, error) { return topics.For(c.ops).Streams(c.Context()) }).
 			needs(listsVisible),
-		withResult("GET /v1/sorted-sets", "List Redis sorted sets", func(c *call) ([]apitypes.SortedSet, error) { return c.ops.SortedSets(c.Context()) }).
+		withResult("GET /v1/sorted-sets", "List Redis sorted sets", func(c *call) ([]apitypes.SortedSet, error) { return topics.For(c.ops).SortedSets(c.Context()) }).
 			needs(listsVisible),
 		withResult("GET /v1/streams/{name}", "Describe a stream with its shards, consumers and groups", func(c *call) (apitypes.Stream, error) {
-			return c.ops.Stream(c.Context(), c.name())
+			return topics.For(c.ops).Stream(c.Context(), c.name())
 		}).needs("describe on the stream"),
 		withBody("PUT /v1/streams/{name}", "Create a stream", func(c *call, s apitypes.NewStream) error {
-			return c.ops.CreateStream(c.Context(), c.name(), s)
+			return topics.For(c.ops).CreateStream(c.Context(), c.name(), s)
 		}).needs("create on the stream"),
 		withBody("PATCH /v1/streams/{name}", "Change a Kinesis stream's shards or retention", func(c *call, change apitypes.StreamChange) error {
-			return c.ops.AlterStream(c.Context(), c.name(), change)
+			return topics.For(c.ops).AlterStream(c.Context(), c.name(), change)
 		}).needs("alter on the stream for shards, or alter-configs for retention"),
 		plain("DELETE /v1/streams/{name}", "Delete a stream", deleting(func(c *call, permanent bool) (*apitypes.InTrash, error) {
-			return c.ops.DeleteStream(c.Context(), c.name(), permanent)
+			return topics.For(c.ops).DeleteStream(c.Context(), c.name(), permanent)
 		}), permanentParam()).trashing().needs("delete on the stream"),
 		withResult("GET /v1/streams/{name}/entries", "List a stream's entries with their ids", listEntries, entryPageParams()...).
 			needs("read on the stream"),
 		withBodyAndResult("POST /v1/streams/{name}/trim", "Delete a stream's oldest entries", func(c *call, trim apitypes.StreamTrim) (apitypes.Count, error) {
-			return countOf(c.ops.TrimStream(c.Context(), c.name(), trim))
+			return countOf(topics.For(c.ops).TrimStream(c.Context(), c.name(), trim))
 		}).needs("delete on the stream"),
 		withBody("POST /v1/streams/{name}/split", "Split a Kinesis shard", func(c *call, split apitypes.ShardSplit) error {
-			return c.ops.SplitShard(c.Context(), c.name(), split)
+			return topics.For(c.ops).SplitShard(c.Context(), c.name(), split)
 		}).needs("alter on the stream"),
 		withBody("POST /v1/streams/{name}/merge", "Merge two adjacent Kinesis shards", func(c *call, merge apitypes.ShardMerge) error {
-			return c.ops.MergeShards(c.Context(), c.name(), merge)
+			return topics.For(c.ops).MergeShards(c.Context(), c.name(), merge)
 		}).needs("alter on the stream"),
 		plain("PUT /v1/streams/{name}/consumers", "Register a Kinesis consumer", func(c *call) error {
-			return c.ops.RegisterStreamConsumer(c.Context(), c.name(), c.URL.Query().Get("consumer"))
+			return topics.For(c.ops).RegisterStreamConsumer(c.Context(), c.name(), c.URL.Query().Get("consumer"))
 		}, consumerParam()).needs("read on the stream"),
 		plain("DELETE /v1/streams/{name}/consumers", "Deregister a Kinesis consumer", func(c *call) error {
-			return c.ops.DeregisterStreamConsumer(c.Context(), c.name(), c.URL.Query().Get("consumer"))
+			return topics.For(c.ops).DeregisterStreamConsumer(c.Context(), c.name(), c.URL.Query().Get("consumer"))
 		}, consumerParam()).needs("read on the stream"),
 	}
 }
@@ -60,5 +63,5 @@ func listEntries(c *call) ([]apitypes.StreamEntry, error) {
 	if err != nil {
 		return nil, err
 	}
-	return c.ops.StreamEntries(c.Context(), c.name(), from, limit)
+	return topics.For(c.ops).StreamEntries(c.Context(), c.name(), from, limit)
 }

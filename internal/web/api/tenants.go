@@ -1,6 +1,7 @@
 package api
 
 import (
+	"github.com/polylog-mq/polylog/internal/ops/accesscontrol"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 )
 
@@ -14,20 +15,22 @@ func tenantRoutes() []endpoint {
 	}
 }
 
-func listTenants(c *call) ([]apitypes.Tenant, error) { return c.ops.Vhosts(c.Context()) }
+func listTenants(c *call) ([]apitypes.Tenant, error) {
+	return accesscontrol.For(c.ops).Vhosts(c.Context())
+}
 
 func putTenant(c *call, t apitypes.Tenant) (apitypes.Tenant, error) {
 	if t.Name != "" && t.Name != c.name() {
 		return apitypes.Tenant{}, wrong("the body names another tenant, '%s'", t.Name)
 	}
 	t.Name, t.Protected = c.name(), c.node.Broker().Metadata.TenantProtected(c.name())
-	created, err := c.ops.PutVhost(c.Context(), t)
+	created, err := accesscontrol.For(c.ops).PutVhost(c.Context(), t)
 	c.existed = !created
 	return t, err
 }
 
-func deleteTenant(c *call) error { return c.ops.DeleteVhost(c.Context(), c.name()) }
+func deleteTenant(c *call) error { return accesscontrol.For(c.ops).DeleteVhost(c.Context(), c.name()) }
 
 func protectTenant(protected bool) func(*call) error {
-	return func(c *call) error { return c.ops.ProtectVhost(c.Context(), c.name(), protected) }
+	return func(c *call) error { return accesscontrol.For(c.ops).ProtectVhost(c.Context(), c.name(), protected) }
 }

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"github.com/polylog-mq/polylog/internal/ops/accesscontrol"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 )
 
@@ -12,10 +13,10 @@ func tokenRoutes() []endpoint {
 	}
 }
 
-func listTokens(c *call) ([]apitypes.Token, error) { return c.ops.Tokens() }
+func listTokens(c *call) ([]apitypes.Token, error) { return accesscontrol.For(c.ops).Tokens() }
 
 func createToken(c *call, n apitypes.NewToken) (apitypes.Token, error) {
-	return c.ops.CreateToken(c.Context(), n)
+	return accesscontrol.For(c.ops).CreateToken(c.Context(), n)
 }
 
-func deleteToken(c *call) error { return c.ops.DeleteToken(c.Context(), c.name()) }
+func deleteToken(c *call) error { return accesscontrol.For(c.ops).DeleteToken(c.Context(), c.name()) }

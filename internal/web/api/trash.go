@@ -3,17 +3,17 @@ package api
 import (
 	"strconv"
 
-	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/ops/trash"
 )
 
 func trashRoutes() []endpoint {
 	return []endpoint{
 		withResult("GET /v1/deletions/{name}", "Say what deleting a topic, queue or stream would do", func(c *call) (apitypes.Deletion, error) {
-			return c.ops.PlanDeletion(c.Context(), c.name())
+			return trash.For(c.ops).PlanDeletion(c.Context(), c.name())
 		}).needs("delete on the object"),
 		withResult("GET /v1/trash", "List the deleted objects of all vhosts that can be restored", func(c *call) ([]apitypes.Trashed, error) {
-			return c.ops.Trash(c.Context())
+			return trash.For(c.ops).Trash(c.Context())
 		}),
 		withBodyAndResult("POST /v1/trash/{name}/restore", "Restore the object that has this id in the trash", restoreTrashed),
 		plain("DELETE /v1/trash/{name}", "Erase the object that has this id in the trash", eraseTrashed),
@@ -32,12 +32,12 @@ func (c *call) permanent() (bool, error) {
 }
 
 // trashed returns the object whose id is in the path.
-func (c *call) trashed() (*ops.TrashEntry, error) {
+func (c *call) trashed() (*trash.Entry, error) {
 	id, err := strconv.ParseUint(c.name(), 10, 64)
 	if err != nil {
 		return nil, wrong("%q is not the id of an object in the trash", c.name())
 	}
-	t, err := c.ops.Trashed(id)
+	t, err := trash.For(c.ops).Trashed(id)
 	if err == nil {
 		c.concerns("'%s' in vhost '%s', id %d", t.Name, t.Tenant, id)
 	}
@@ -50,7 +50,7 @@ func restoreTrashed(c *call, how apitypes.Restore) (apitypes.Restored, error) {
 		return apitypes.Restored{}, err
 	}
 	c.concerns("'%s' in vhost '%s', id %d, %+v", t.Name, t.Tenant, t.ID, how)
-	return c.ops.Restore(c.Context(), t, how)
+	return trash.For(c.ops).Restore(c.Context(), t, how)
 }
 
 func eraseTrashed(c *call) error {
@@ -58,7 +58,7 @@ func eraseTrashed(c *call) error {
 	if err != nil {
 		return err
 	}
-	return c.ops.Erase(c.Context(), t)
+	return trash.For(c.ops).Erase(c.Context(), t)
 }
 
 // trashing describes the headers that call.reportTrash sets.

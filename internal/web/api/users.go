@@ -1,6 +1,7 @@
 package api
 
 import (
+	"github.com/polylog-mq/polylog/internal/ops/accesscontrol"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 )
 
@@ -14,21 +15,21 @@ func userRoutes() []endpoint {
 	}
 }
 
-func listUsers(c *call) ([]apitypes.User, error) { return c.ops.Users() }
+func listUsers(c *call) ([]apitypes.User, error) { return accesscontrol.For(c.ops).Users() }
 
 func putUser(c *call, n apitypes.NewUser) error {
-	created, err := c.ops.PutUser(c.Context(), c.name(), n)
+	created, err := accesscontrol.For(c.ops).PutUser(c.Context(), c.name(), n)
 	c.existed = !created
 	return err
 }
 
-func deleteUser(c *call) error { return c.ops.DeleteUser(c.Context(), c.name()) }
+func deleteUser(c *call) error { return accesscontrol.For(c.ops).DeleteUser(c.Context(), c.name()) }
 
 func setPermission(c *call, p apitypes.Permission) error {
 	p.Tenant = c.ops.Tenant
-	return c.ops.SetPermission(c.Context(), c.name(), p)
+	return accesscontrol.For(c.ops).SetPermission(c.Context(), c.name(), p)
 }
 
 func clearPermission(c *call) error {
-	return c.ops.ClearPermission(c.Context(), c.name(), c.ops.Tenant)
+	return accesscontrol.For(c.ops).ClearPermission(c.Context(), c.name(), c.ops.Tenant)
 }

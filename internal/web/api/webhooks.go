@@ -8,6 +8,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/ops/connectors"
 )
 
 func webhookRoutes() []endpoint {
@@ -39,5 +40,5 @@ func receiveWebhook(c *call) (apitypes.Produced, error) {
 	} else if err != nil {
 		return apitypes.Produced{}, wrong("reading the body: %w", err)
 	}
-	return ops.ReceiveWebhook(c.Context(), c.node, c.URL.Query().Get("tenant"), c.name(), c.Header, body)
+	return connectors.ReceiveWebhook(c.Context(), c.node, c.URL.Query().Get("tenant"), c.name(), c.Header, body)
 }

@@ -1,5 +1,5 @@
 // Package connect serves Kafka Connect's REST API. It only parses requests and renders responses:
-// ops.Connectors does the work and checks the rights, and package rest has the bodies.
+// Package ops/connectors does the work and checks the rights, and package rest has the bodies.
 //
 // A path may start with /vhost/NAME, so that a client that can be given only a base URL can reach
 // every tenant.
@@ -20,6 +20,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/shard"
 	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/ops/connectors"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/security/audit"
@@ -31,7 +32,7 @@ const maxBody = 1 << 20
 // call is one request.
 type call struct {
 	*http.Request
-	*ops.Connectors
+	*connectors.Operator
 	w    http.ResponseWriter
 	node ops.Node
 	// tenant, name and task come from the path. name is a connector or a class.
@@ -121,13 +122,13 @@ func (c *call) admit(route *Route) error {
 	}
 	o, err := ops.NewOperator(c.node, who, "")
 	if err == nil {
-		_, err = o.Connectors() // before the tenant is looked up, whose existence is no business of others
+		_, err = connectors.For(o) // before the tenant is looked up, whose existence is no business of others
 	}
 	if err == nil {
 		o, err = ops.NewOperator(c.node, who, c.tenant)
 	}
 	if err == nil {
-		c.Connectors, err = o.Connectors()
+		c.Operator, err = connectors.For(o)
 	}
 	return err
 }

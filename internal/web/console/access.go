@@ -1,6 +1,9 @@
 package console
 
-import "github.com/polylog-mq/polylog/internal/ops/apitypes"
+import (
+	"github.com/polylog-mq/polylog/internal/ops/accesscontrol"
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+)
 
 // accessView shows how a user reaches an object, once the form names both.
 func accessView(q *request) (*view, error) {
@@ -9,7 +12,7 @@ func accessView(q *request) (*view, error) {
 		if q.FormValue("kind") == "exchange" {
 			topic, exchange = "", topic
 		}
-		checked, err := q.ops.CheckAccess(q.Context(), who, topic, exchange)
+		checked, err := accesscontrol.For(q.ops).CheckAccess(q.Context(), who, topic, exchange)
 		if err != nil {
 			return nil, err
 		}

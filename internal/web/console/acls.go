@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/polylog-mq/polylog/internal/ops/accesscontrol"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 )
 
@@ -41,11 +42,11 @@ type aclsPage struct {
 }
 
 func acls(q *request) (*view, error) {
-	stored, err := q.ops.Rules(false)
+	stored, err := accesscontrol.For(q.ops).Rules(false)
 	if err != nil {
 		return nil, err
 	}
-	all, err := q.ops.Rules(true)
+	all, err := accesscontrol.For(q.ops).Rules(true)
 	if err != nil {
 		return nil, err
 	}
@@ -80,14 +81,14 @@ func putACL(q *request) (*view, error) {
 		Host: strings.TrimSpace(q.PostFormValue("host")),
 	}
 	if q.PostFormValue("old") == "" {
-		if err := q.ops.AddRules(q.Context(), []apitypes.Rule{r}); err != nil {
+		if err := accesscontrol.For(q.ops).AddRules(q.Context(), []apitypes.Rule{r}); err != nil {
 			return nil, err
 		}
 		return q.doneWithACL(r, "added")
 	}
 	old, err := decodeField[apitypes.Rule](q, "old")
 	if err == nil {
-		err = q.ops.ReplaceRule(q.Context(), old, r)
+		err = accesscontrol.For(q.ops).ReplaceRule(q.Context(), old, r)
 	}
 	if err != nil {
 		return nil, err
@@ -97,14 +98,14 @@ func putACL(q *request) (*view, error) {
 
 // doneWithACL reports a stored ACL, with its warnings.
 func (q *request) doneWithACL(r apitypes.Rule, did string) (*view, error) {
-	warnings, _ := q.ops.RuleWarnings([]apitypes.Rule{r}) // it fails only if the ACL has taken the user's own rights
+	warnings, _ := accesscontrol.For(q.ops).RuleWarnings([]apitypes.Rule{r}) // it fails only if the ACL has taken the user's own rights
 	return q.done("acls", nil, "%s", strings.Join(append([]string{"The ACL for " + r.Principal + " was " + did + "."}, warnings...), " "))
 }
 
 func deleteACL(q *request) (*view, error) {
 	old, err := decodeField[apitypes.Rule](q, "old")
 	if err == nil {
-		err = q.ops.RemoveRules(q.Context(), []apitypes.Rule{old})
+		err = accesscontrol.For(q.ops).RemoveRules(q.Context(), []apitypes.Rule{old})
 	}
 	if err != nil {
 		return nil, err

@@ -5,8 +5,8 @@ import (
 	"context"
 	"strings"
 
-	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/ops/cluster"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/member"
 )
@@ -21,7 +21,7 @@ type clusterPage struct {
 }
 
 func clusterView(q *request) (*view, error) {
-	c, err := q.ops.Cluster()
+	c, err := cluster.For(q.ops).Cluster()
 	if err != nil {
 		return nil, err
 	}
@@ -40,7 +40,7 @@ func clusterView(q *request) (*view, error) {
 
 func inviteNode(q *request) (*view, error) {
 	asked := apitypes.Invite{Listen: strings.TrimSpace(q.PostFormValue("listen")), Advertise: strings.TrimSpace(q.PostFormValue("advertise"))}
-	invitation, err := q.ops.Invite(q.Context(), asked)
+	invitation, err := cluster.For(q.ops).Invite(q.Context(), asked)
 	if err != nil {
 		return nil, err
 	}
@@ -52,11 +52,11 @@ func inviteNode(q *request) (*view, error) {
 
 // onNode returns the handler of an action on the node that the form names. The outcome is a format
 // for the node's id.
-func onNode(act func(*ops.Operator, context.Context, record.NodeID) error, outcome string) func(*request) (*view, error) {
+func onNode(act func(*cluster.Operator, context.Context, record.NodeID) error, outcome string) func(*request) (*view, error) {
 	return func(q *request) (*view, error) {
-		id, err := ops.ParseNodeID(q.PostFormValue("name"))
+		id, err := cluster.ParseNodeID(q.PostFormValue("name"))
 		if err == nil {
-			err = act(q.ops, q.Context(), id)
+			err = act(cluster.For(q.ops), q.Context(), id)
 		}
 		if err != nil {
 			return nil, err
@@ -66,31 +66,31 @@ func onNode(act func(*ops.Operator, context.Context, record.NodeID) error, outco
 }
 
 // forOne adapts an action on several nodes to onNode.
-func forOne(act func(*ops.Operator, context.Context, ...record.NodeID) error) func(*ops.Operator, context.Context, record.NodeID) error {
-	return func(o *ops.Operator, ctx context.Context, id record.NodeID) error { return act(o, ctx, id) }
+func forOne(act func(*cluster.Operator, context.Context, ...record.NodeID) error) func(*cluster.Operator, context.Context, record.NodeID) error {
+	return func(o *cluster.Operator, ctx context.Context, id record.NodeID) error { return act(o, ctx, id) }
 }
 
 var (
-	drainNode  = onNode((*ops.Operator).DrainNode, "Node %d leads nothing until it is restarted.")
-	retireNode = onNode(forOne((*ops.Operator).RetireNodes), "Node %d leaves the cluster as soon as it holds no data.")
-	keepNode   = onNode(forOne((*ops.Operator).CancelRetirement), "Node %d stays.")
+	drainNode  = onNode((*cluster.Operator).DrainNode, "Node %d leads nothing until it is restarted.")
+	retireNode = onNode(forOne((*cluster.Operator).RetireNodes), "Node %d leaves the cluster as soon as it holds no data.")
+	keepNode   = onNode(forOne((*cluster.Operator).CancelRetirement), "Node %d stays.")
 )
 
 func moveShard(q *request) (*view, error) {
-	id, errShard := ops.ParseShardID(q.PostFormValue("name"))
-	from, errFrom := ops.ParseNodeID(q.PostFormValue("from"))
-	to, errTo := ops.ParseNodeID(q.PostFormValue("to"))
+	id, errShard := cluster.ParseShardID(q.PostFormValue("name"))
+	from, errFrom := cluster.ParseNodeID(q.PostFormValue("from"))
+	to, errTo := cluster.ParseNodeID(q.PostFormValue("to"))
 	if err := cmp.Or(errShard, errFrom, errTo); err != nil {
 		return nil, err
 	}
-	if err := q.ops.MoveShard(q.Context(), id, apitypes.NewMove{From: uint64(from), To: uint64(to)}); err != nil {
+	if err := cluster.For(q.ops).MoveShard(q.Context(), id, apitypes.NewMove{From: uint64(from), To: uint64(to)}); err != nil {
 		return nil, err
 	}
 	return q.done("cluster", nil, "Shard %d is moving from node %d to node %d.", id, from, to)
 }
 
 func finishUpgrade(q *request) (*view, error) {
-	c, err := q.ops.FinishUpgrade(q.Context())
+	c, err := cluster.For(q.ops).FinishUpgrade(q.Context())
 	if err != nil {
 		return nil, err
 	}
@@ -98,7 +98,7 @@ func finishUpgrade(q *request) (*view, error) {
 }
 
 func resetClock(q *request) (*view, error) {
-	if _, err := q.ops.ResetClock(q.Context()); err != nil {
+	if _, err := cluster.For(q.ops).ResetClock(q.Context()); err != nil {
 		return nil, err
 	}
 	return q.done("cluster", nil, "Log time follows the clock.")

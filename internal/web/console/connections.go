@@ -11,6 +11,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/ops/topics"
 )
 
 // connectionsTime bounds how long a page waits for connections to report their state.
@@ -56,7 +57,7 @@ func connections(q *request) (*view, error) {
 		p.Ports = append(p.Ports, portOf(l))
 	}
 	p.say(all)
-	p.setChannels(q.ops.Channels())
+	p.setChannels(topics.For(q.ops).Channels())
 	p.table = arrange(q, all, columns[*connectionRow]{
 		"client": func(a, b *connectionRow) int {
 			return cmp.Or(compareNames(a.Client, b.Client), cmp.Compare(a.Name, b.Name))

@@ -15,6 +15,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/bridge/connect/rest"
 	"github.com/polylog-mq/polylog/internal/lib/display"
 	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/ops/connectors"
 	"github.com/polylog-mq/polylog/internal/security/audit"
 )
 
@@ -29,7 +30,7 @@ const (
 
 // connectorForm is the form that creates or edits a connector. All its state travels in its fields.
 type connectorForm struct {
-	connectors *ops.Connectors
+	connectors *connectors.Operator
 	// draft has the settings as the user sees them. rest.Hidden stands for a stored secret, so that no
 	// page can show one: only settings() inserts them.
 	draft rest.Config
@@ -58,7 +59,7 @@ type connectorForm struct {
 	Remarks []string
 }
 
-func openConnectorForm(q *request, c *ops.Connectors) (*view, error) {
+func openConnectorForm(q *request, c *connectors.Operator) (*view, error) {
 	f := &connectorForm{connectors: c, Name: q.FormValue("name"), draft: rest.Config{classSetting: q.FormValue("class")}}
 	if f.Name != "" {
 		if err := f.load(); err != nil {
@@ -92,7 +93,7 @@ func (f *connectorForm) fingerprint() string {
 // withConnectorForm returns a handler that reads the posted form and acts on it. If that fails, the form is
 // shown again with the reason, so that no input is lost.
 func withConnectorForm(act func(*request, *connectorForm) (*view, error)) func(*request) (*view, error) {
-	return withConnectors(func(q *request, c *ops.Connectors) (v *view, err error) {
+	return withConnectors(func(q *request, c *connectors.Operator) (v *view, err error) {
 		f := &connectorForm{connectors: c}
 		if err = f.read(q); err == nil {
 			audit.RequestOf(q.Context()).Target = f.Name // which may have been pasted
@@ -250,7 +251,7 @@ const (
 )
 
 // awaitSource waits while a new source starts. It returns false if the source has failed or is still starting.
-func awaitSource(ctx context.Context, c *ops.Connectors, name string) bool {
+func awaitSource(ctx context.Context, c *connectors.Operator, name string) bool {
 	ctx, cancel := context.WithTimeout(ctx, sourceStartTime)
 	defer cancel()
 	for {

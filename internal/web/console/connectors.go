@@ -13,28 +13,29 @@ import (
 	"github.com/polylog-mq/polylog/internal/bridge/connect/rest"
 	"github.com/polylog-mq/polylog/internal/lib/display"
 	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/ops/connectors"
 )
 
-// connectorHandler handles a request about connectors. ops.Connectors checks the rights, as for the API.
-type connectorHandler func(*request, *ops.Connectors) (*view, error)
+// connectorHandler handles a request about connectors. Package connectors checks the rights, as for the API.
+type connectorHandler func(*request, *connectors.Operator) (*view, error)
 
 func withConnectors(handle connectorHandler) func(*request) (*view, error) {
 	return func(q *request) (*view, error) {
-		connectors, err := q.ops.Connectors()
+		c, err := connectors.For(q.ops)
 		if err != nil {
 			return nil, err
 		}
-		return handle(q, connectors)
+		return handle(q, c)
 	}
 }
 
 // connectors returns the operations on the vhost's connectors, or nil if the user may not see them.
-func (q *request) connectors() *ops.Connectors {
+func (q *request) connectors() *connectors.Operator {
 	if q.ops == nil || q.c.node.Connectors() == nil {
 		return nil
 	}
-	connectors, _ := q.ops.Connectors() // nil with the error
-	return connectors
+	c, _ := connectors.For(q.ops) // nil with the error
+	return c
 }
 
 // connectorStates lists the states from the worst to the best.
@@ -74,7 +75,7 @@ func (r *connectorRow) LastError() string {
 	return ""
 }
 
-func connectorRows(q *request, c *ops.Connectors, of ...*connect.Connector) (rows []*connectorRow) {
+func connectorRows(q *request, c *connectors.Operator, of ...*connect.Connector) (rows []*connectorRow) {
 	for _, status := range c.Statuses(q.Context(), of...) {
 		row := &connectorRow{Status: status, connectorState: newConnectorState(status.Summary()), Kind: status.Class}
 		if class := c.Class(status.Class); class != nil {
@@ -91,7 +92,7 @@ type connectorsPage struct {
 	Deleted []*connectorRow
 }
 
-func connectorsView(q *request, c *ops.Connectors) (*view, error) {
+func connectorsView(q *request, c *connectors.Operator) (*view, error) {
 	live := c.List()
 	rows := connectorRows(q, c, slices.Concat(live, c.Deleted())...)
 	p := &connectorsPage{Deleted: rows[len(live):]}
@@ -132,12 +133,12 @@ type connectorTask struct {
 	Node, Reason string
 }
 
-func connectorView(q *request, c *ops.Connectors) (*view, error) {
+func connectorView(q *request, c *connectors.Operator) (*view, error) {
 	x, err := c.Get(q.FormValue("name"))
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(q.Context(), ops.CheckupTime)
+	ctx, cancel := context.WithTimeout(q.Context(), ops.HealthCheckTime)
 	defer cancel()
 	topics, topicsErr := c.Topics(ctx, x)
 	offsets, offsetsErr := c.Offsets(ctx, x)
@@ -188,8 +189,8 @@ func offsetRow(o plugin.Offset) labeled {
 }
 
 // connectorAction returns the handler of an action. The outcome has a %s for the connector's name.
-func connectorAction(outcome string, act func(ctx context.Context, c *ops.Connectors, name string) error) connectorHandler {
-	return func(q *request, c *ops.Connectors) (*view, error) {
+func connectorAction(outcome string, act func(ctx context.Context, c *connectors.Operator, name string) error) connectorHandler {
+	return func(q *request, c *connectors.Operator) (*view, error) {
 		name := q.FormValue("name")
 		if err := act(q.Context(), c, name); err != nil {
 			return nil, err
@@ -199,26 +200,30 @@ func connectorAction(outcome string, act func(ctx context.Context, c *ops.Connec
 }
 
 func setConnectorState(state, outcome string) connectorHandler {
-	return connectorAction(outcome, func(ctx context.Context, c *ops.Connectors, name string) error { return c.SetState(ctx, name, state) })
+	return connectorAction(outcome, func(ctx context.Context, c *connectors.Operator, name string) error {
+		return c.SetState(ctx, name, state)
+	})
 }
 
 var (
 	pauseConnector   = setConnectorState(rest.Paused, "The connector %s was paused.")
 	stopConnector    = setConnectorState(rest.Stopped, "The connector %s was stopped.")
-	restartConnector = connectorAction("The connector %s was restarted.", func(ctx context.Context, c *ops.Connectors, name string) error {
+	restartConnector = connectorAction("The connector %s was restarted.", func(ctx context.Context, c *connectors.Operator, name string) error {
 		return c.Restart(ctx, name, false)
 	})
-	resetConnector = connectorAction("The offsets of the connector %s were reset.", func(ctx context.Context, c *ops.Connectors, name string) error {
+	resetConnector = connectorAction("The offsets of the connector %s were reset.", func(ctx context.Context, c *connectors.Operator, name string) error {
 		return c.SetOffsets(ctx, name, nil)
 	})
 )
 
-func resumeConnector(q *request, c *ops.Connectors) (*view, error) {
+func resumeConnector(q *request, c *connectors.Operator) (*view, error) {
 	const outcome = "The connector %s was resumed."
 	if q.PostFormValue("accept-rollback") == "" {
 		return setConnectorState(rest.Running, outcome)(q, c)
 	}
-	return connectorAction(outcome, func(ctx context.Context, c *ops.Connectors, name string) error { return c.AcceptRollback(ctx, name) })(q, c)
+	return connectorAction(outcome, func(ctx context.Context, c *connectors.Operator, name string) error {
+		return c.AcceptRollback(ctx, name)
+	})(q, c)
 }
 
 // RolledBack reports whether the connector has failed in a way that accepting a rollback ends.
@@ -226,7 +231,7 @@ func (p connectorPage) RolledBack() bool {
 	return p.Asked == rest.Failed && slices.ContainsFunc(p.Problems, func(problem string) bool { return strings.Contains(problem, plugin.AcceptCommand) })
 }
 
-func snapshotConnector(q *request, c *ops.Connectors) (*view, error) {
+func snapshotConnector(q *request, c *connectors.Operator) (*view, error) {
 	name, table := q.FormValue("name"), strings.TrimSpace(q.PostFormValue("table"))
 	if err := c.RequestSnapshot(q.Context(), name, table); err != nil {
 		return nil, err
@@ -234,7 +239,7 @@ func snapshotConnector(q *request, c *ops.Connectors) (*view, error) {
 	return q.done("connector", []string{"name", name}, "The connector %s will take a snapshot of %s.", name, table)
 }
 
-func deleteConnector(q *request, c *ops.Connectors) (*view, error) {
+func deleteConnector(q *request, c *connectors.Operator) (*view, error) {
 	name := q.FormValue("name")
 	remains, err := c.Delete(q.Context(), name, q.PostFormValue("forget") != "")
 	if err != nil {

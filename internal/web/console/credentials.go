@@ -4,6 +4,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/polylog-mq/polylog/internal/ops/accesscontrol"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 )
 
@@ -20,13 +21,13 @@ type secretPage struct{ Advice, Secret, Back string }
 
 func credentials(q *request) (v *view, err error) {
 	p := &credentialsPage{}
-	if p.Keys, err = q.ops.AccessKeys(); err != nil {
+	if p.Keys, err = accesscontrol.For(q.ops).AccessKeys(); err != nil {
 		return nil, err
 	}
-	if p.Tokens, err = q.ops.Tokens(); err != nil {
+	if p.Tokens, err = accesscontrol.For(q.ops).Tokens(); err != nil {
 		return nil, err
 	}
-	if p.Users, err = q.ops.Users(); err != nil {
+	if p.Users, err = accesscontrol.For(q.ops).Users(); err != nil {
 		return nil, err
 	}
 	return &view{page: "credentials", Title: "Keys and tokens", Data: p}, nil
@@ -34,7 +35,7 @@ func credentials(q *request) (v *view, err error) {
 
 func newAccessKey(q *request) (*view, error) {
 	asked := apitypes.NewAccessKey{User: q.PostFormValue("user"), ID: strings.TrimSpace(q.PostFormValue("id"))}
-	key, err := q.ops.CreateAccessKey(q.Context(), q.PostFormValue("in"), asked)
+	key, err := accesscontrol.For(q.ops).CreateAccessKey(q.Context(), q.PostFormValue("in"), asked)
 	if err != nil {
 		return nil, err
 	}
@@ -46,7 +47,7 @@ func newAccessKey(q *request) (*view, error) {
 
 func deleteAccessKey(q *request) (*view, error) {
 	id := q.PostFormValue("name")
-	if err := q.ops.DeleteAccessKey(q.Context(), id); err != nil {
+	if err := accesscontrol.For(q.ops).DeleteAccessKey(q.Context(), id); err != nil {
 		return nil, err
 	}
 	return q.done("credentials", nil, "The access key %s was deleted.", id)
@@ -62,7 +63,7 @@ func newToken(q *request) (*view, error) {
 	if days > 0 {
 		asked.Expires = time.Now().AddDate(0, 0, int(days))
 	}
-	token, err := q.ops.CreateToken(q.Context(), asked)
+	token, err := accesscontrol.For(q.ops).CreateToken(q.Context(), asked)
 	if err != nil {
 		return nil, err
 	}
@@ -74,7 +75,7 @@ func newToken(q *request) (*view, error) {
 
 func deleteToken(q *request) (*view, error) {
 	id := q.PostFormValue("name")
-	if err := q.ops.DeleteToken(q.Context(), id); err != nil {
+	if err := accesscontrol.For(q.ops).DeleteToken(q.Context(), id); err != nil {
 		return nil, err
 	}
 	return q.done("credentials", nil, "The token %s was deleted.", id)

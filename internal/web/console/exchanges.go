@@ -8,13 +8,14 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/ops/routing"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
 // exchangeRow is a row of the exchange list.
 type exchangeRow struct {
 	apitypes.Exchange
-	ops.ExchangeUse
+	routing.ExchangeUse
 }
 
 type exchangesPage struct {
@@ -52,8 +53,8 @@ type boundLine struct {
 func exchanges(q *request) (*view, error) {
 	p := &exchangesPage{}
 	var all []*exchangeRow
-	for x := range slices.Values(q.ops.Exchanges()) {
-		all = append(all, &exchangeRow{x, q.ops.ExchangeUse(x.Name)})
+	for x := range slices.Values(routing.For(q.ops).Exchanges()) {
+		all = append(all, &exchangeRow{x, routing.For(q.ops).ExchangeUse(x.Name)})
 	}
 	p.table = arrange(q, all, columns[*exchangeRow]{
 		"exchange":   func(a, b *exchangeRow) int { return cmp.Or(ownLast(a.Name, b.Name), compareNames(a.Name, b.Name)) },
@@ -90,7 +91,7 @@ const (
 // drawBindings draws the bindings of the named exchange, or all bindings that the user may see
 // if the name is "". It returns nil if there are no bindings.
 func (q *request) drawBindings(of string) (*drawing, error) {
-	all, err := q.ops.Bindings(q.Context(), of)
+	all, err := routing.For(q.ops).Bindings(q.Context(), of)
 	if err != nil || len(all) == 0 {
 		return nil, err
 	}
@@ -157,14 +158,14 @@ type exchangePage struct {
 
 func exchangeView(q *request) (*view, error) {
 	name := q.FormValue("name")
-	x, err := q.ops.Exchange(q.Context(), name)
+	x, err := routing.For(q.ops).Exchange(q.Context(), name)
 	if name == "" || ops.KindOf(err) == ops.NotFound {
 		return nil, missing("exchange", name)
 	} else if err != nil {
 		return nil, err
 	}
 	p := &exchangePage{
-		exchangeRow: &exchangeRow{x, q.ops.ExchangeUse(name)}, Own: strings.HasPrefix(name, "amq."), MayAlter: q.may(access.Alter, access.Exchange, name) == nil,
+		exchangeRow: &exchangeRow{x, routing.For(q.ops).ExchangeUse(name)}, Own: strings.HasPrefix(name, "amq."), MayAlter: q.may(access.Alter, access.Exchange, name) == nil,
 	}
 	p.MayPublish = !x.Internal && q.may(access.Produce, access.Exchange, name) == nil
 	p.SNS = q.snsPartOf(name)
@@ -175,12 +176,12 @@ func exchangeView(q *request) (*view, error) {
 func newExchange(q *request) (*view, error) {
 	name := strings.TrimSpace(q.FormValue("name"))
 	if q.FormValue("type") == snsType {
-		if _, err := q.ops.CreateSNSTopic(q.Context(), name, apitypes.NewSNSTopic{}); err != nil {
+		if _, err := routing.For(q.ops).CreateSNSTopic(q.Context(), name, apitypes.NewSNSTopic{}); err != nil {
 			return nil, err
 		}
 		return q.done("exchange", []string{"name", name}, "The SNS topic %s was created.", name)
 	}
-	if _, _, err := q.ops.DeclareExchange(q.Context(), name, &apitypes.NewExchange{Type: q.FormValue("type"), Durable: true}); err != nil {
+	if _, _, err := routing.For(q.ops).DeclareExchange(q.Context(), name, &apitypes.NewExchange{Type: q.FormValue("type"), Durable: true}); err != nil {
 		return nil, err
 	}
 	return q.done("exchange", []string{"name", name}, "The exchange %s was created.", name)
@@ -188,7 +189,7 @@ func newExchange(q *request) (*view, error) {
 
 func deleteExchange(q *request) (*view, error) {
 	name := q.FormValue("name")
-	if err := q.ops.DeleteExchange(q.Context(), name, false); err != nil {
+	if err := routing.For(q.ops).DeleteExchange(q.Context(), name, false); err != nil {
 		return nil, err
 	}
 	return q.done("exchanges", nil, "The exchange %s was deleted.", name)
@@ -229,10 +230,10 @@ func bind(q *request) (*view, error) {
 		return nil, err
 	}
 	b := &apitypes.Binding{Source: name, Destination: to, DestinationType: q.FormValue("kind"), Key: q.FormValue("key"), Arguments: arguments}
-	change, did := q.ops.Bind, "is now bound"
+	change, did := routing.For(q.ops).Bind, "is now bound"
 	if q.FormValue("do") == "unbind" {
-		change, did = q.ops.Unbind, "was not bound"
-		existing, err := q.ops.Bindings(q.Context(), name)
+		change, did = routing.For(q.ops).Unbind, "was not bound"
+		existing, err := routing.For(q.ops).Bindings(q.Context(), name)
 		if err != nil {
 			return nil, err
 		}
@@ -252,7 +253,7 @@ func bind(q *request) (*view, error) {
 // publish sends a message through an exchange.
 func publish(q *request) (*view, error) {
 	name := q.FormValue("name")
-	m := &ops.Publishing{RoutingKey: q.FormValue("key"), ContentType: strings.TrimSpace(q.FormValue("content-type"))}
+	m := &routing.Publishing{RoutingKey: q.FormValue("key"), ContentType: strings.TrimSpace(q.FormValue("content-type"))}
 	var err error
 	if m.Headers, err = q.arguments("headers"); err != nil {
 		return nil, err
@@ -260,7 +261,7 @@ func publish(q *request) (*view, error) {
 	if m.Body, err = q.typedValue(); err != nil {
 		return nil, err
 	}
-	routed, err := q.ops.Publish(q.Context(), name, m)
+	routed, err := routing.For(q.ops).Publish(q.Context(), name, m)
 	switch {
 	case err != nil:
 		return nil, err

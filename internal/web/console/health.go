@@ -9,8 +9,8 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
-	"github.com/polylog-mq/polylog/internal/ops/checkup"
 	"github.com/polylog-mq/polylog/internal/ops/health"
+	"github.com/polylog-mq/polylog/internal/ops/healthcollector"
 )
 
 // judged holds the findings that the user of a request may see, the worst first.
@@ -35,7 +35,7 @@ func (q *request) findings() *judged {
 		ctx, cancel := context.WithCancel(q.Context()) // unlike a deadline, this leaves the previous judgement in place
 		defer cancel()
 		defer time.AfterFunc(judgeTime, cancel).Stop()
-		_, _ = checkup.Run(ctx, q.c.node, checkup.Everything()) // it fails only for an unknown check
+		_, _ = healthcollector.Run(ctx, q.c.node, healthcollector.Everything()) // it fails only for an unknown check
 	}
 	if j.latest = q.c.node.Monitor().Latest(); j.latest == nil {
 		return j

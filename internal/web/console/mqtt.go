@@ -1,6 +1,9 @@
 package console
 
-import "github.com/polylog-mq/polylog/internal/ops/apitypes"
+import (
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/ops/routing"
+)
 
 // mqttRows is the length of a page of sessions or retained messages.
 const mqttRows = 100
@@ -17,7 +20,7 @@ type retainedPage struct {
 
 func mqttSessionsView(q *request) (*view, error) {
 	from := q.FormValue("from")
-	page, err := q.ops.MQTTSessions(q.Context(), from, mqttRows)
+	page, err := routing.For(q.ops).MQTTSessions(q.Context(), from, mqttRows)
 	if err != nil {
 		return nil, err
 	}
@@ -26,7 +29,7 @@ func mqttSessionsView(q *request) (*view, error) {
 
 func retainedView(q *request) (*view, error) {
 	filter := q.FormValue("filter")
-	page, err := q.ops.RetainedMessages(q.Context(), filter, q.FormValue("from"), mqttRows)
+	page, err := routing.For(q.ops).RetainedMessages(q.Context(), filter, q.FormValue("from"), mqttRows)
 	if err != nil {
 		return nil, err
 	}
@@ -34,14 +37,14 @@ func retainedView(q *request) (*view, error) {
 }
 
 func deleteMQTTSession(q *request) (*view, error) {
-	if err := q.ops.DeleteMQTTSession(q.Context(), q.FormValue("name")); err != nil {
+	if err := routing.For(q.ops).DeleteMQTTSession(q.Context(), q.FormValue("name")); err != nil {
 		return nil, err
 	}
 	return q.done("mqtt-sessions", nil, "The session %s was deleted.", q.FormValue("name"))
 }
 
 func deleteRetained(q *request) (*view, error) {
-	if err := q.ops.DeleteRetainedMessage(q.Context(), q.FormValue("name")); err != nil {
+	if err := routing.For(q.ops).DeleteRetainedMessage(q.Context(), q.FormValue("name")); err != nil {
 		return nil, err
 	}
 	return q.done("mqtt-retained", nil, "The retained message of %s was deleted.", q.FormValue("name"))

@@ -1,6 +1,9 @@
 package console
 
-import "github.com/polylog-mq/polylog/internal/ops/apitypes"
+import (
+	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/ops/productioncheck"
+)
 
 // productionPage shows the result of 'polylog check production'.
 type productionPage struct {
@@ -10,7 +13,7 @@ type productionPage struct {
 
 // productionView is not refreshed, because each review asks all nodes.
 func productionView(q *request) (*view, error) {
-	review, err := q.ops.CheckProduction(q.Context(), nil)
+	review, err := productioncheck.For(q.ops).CheckProduction(q.Context(), nil)
 	if err != nil {
 		return nil, err
 	}

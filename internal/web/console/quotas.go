@@ -4,6 +4,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/polylog-mq/polylog/internal/ops/accesscontrol"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
@@ -43,7 +44,7 @@ type quotasPage struct {
 }
 
 func quotas(q *request) (*view, error) {
-	list, err := q.ops.Quotas()
+	list, err := accesscontrol.For(q.ops).Quotas()
 	if err != nil {
 		return nil, err
 	}
@@ -95,7 +96,7 @@ func putQuota(q *request) (*view, error) {
 			return nil, wrong("%s is not a number: %q", l.Name, text)
 		}
 	}
-	if err := q.ops.ChangeQuota(q.Context(), change); err != nil {
+	if err := accesscontrol.For(q.ops).ChangeQuota(q.Context(), change); err != nil {
 		return nil, err
 	}
 	return q.done("quotas", nil, "The quota for %s was saved.", entity)
@@ -104,7 +105,7 @@ func putQuota(q *request) (*view, error) {
 func deleteQuota(q *request) (*view, error) {
 	entity, err := quotaEntity(q)
 	if err == nil {
-		err = q.ops.DeleteQuota(q.Context(), entity)
+		err = accesscontrol.For(q.ops).DeleteQuota(q.Context(), entity)
 	}
 	if err != nil {
 		return nil, err

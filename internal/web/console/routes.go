@@ -110,7 +110,7 @@ var routes = []pageRoute{
 	{pattern: "POST /alter-queue", need: alterQueue, handle: alter},
 	{pattern: "POST /deliver", need: readQueue, handle: deliver},
 
-	{pattern: "GET /topics", need: user, handle: topics, live: true, judged: true},
+	{pattern: "GET /topics", need: user, handle: topicsView, live: true, judged: true},
 	{pattern: "GET /topic", need: user, handle: topicView, live: true, kafka: true, judged: true},
 	{pattern: "POST /new-topic", need: createQueue, handle: newTopic, kafka: true},
 	{pattern: "POST /alter-topic", need: seeQueue, handle: alterTopic, kafka: true},

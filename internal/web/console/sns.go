@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/ops/routing"
 )
 
 // snsType is the value of the form for a new exchange that asks for an SNS topic.
@@ -26,7 +27,7 @@ type snsPart struct {
 
 // snsPartOf returns nil if the exchange is not an SNS topic.
 func (q *request) snsPartOf(name string) *snsPart {
-	t, err := q.ops.SNSTopic(name)
+	t, err := routing.For(q.ops).SNSTopic(name)
 	if err != nil {
 		return nil
 	}
@@ -64,7 +65,7 @@ func alterSNSTopic(q *request) (*view, error) {
 	default:
 		change.Attributes = map[string]string{key: value}
 	}
-	return q.doneWithSNSTopic(q.ops.AlterSNSTopic(q.Context(), q.FormValue("name"), change), "%s was changed.", key)
+	return q.doneWithSNSTopic(routing.For(q.ops).AlterSNSTopic(q.Context(), q.FormValue("name"), change), "%s was changed.", key)
 }
 
 // subscriptionAttributes reads the form of a subscription. An empty filter removes the filter.
@@ -79,16 +80,16 @@ func (q *request) subscriptionAttributes() map[string]string {
 func subscribe(q *request) (*view, error) {
 	n := apitypes.NewSubscription{Queue: q.queueField("queue"), Attributes: q.subscriptionAttributes()}
 	maps.DeleteFunc(n.Attributes, func(_, value string) bool { return value == "" })
-	_, err := q.ops.Subscribe(q.Context(), q.FormValue("name"), n)
+	_, err := routing.For(q.ops).Subscribe(q.Context(), q.FormValue("name"), n)
 	return q.doneWithSNSTopic(err, "The queue %s is subscribed.", n.Queue)
 }
 
 func alterSubscription(q *request) (*view, error) {
 	change := apitypes.SubscriptionChange{Attributes: q.subscriptionAttributes()}
-	err := q.ops.AlterSubscription(q.Context(), q.FormValue("name"), q.FormValue("subscription"), change)
+	err := routing.For(q.ops).AlterSubscription(q.Context(), q.FormValue("name"), q.FormValue("subscription"), change)
 	return q.doneWithSNSTopic(err, "The subscription was changed.")
 }
 
 func unsubscribe(q *request) (*view, error) {
-	return q.doneWithSNSTopic(q.ops.Unsubscribe(q.Context(), q.FormValue("name"), q.FormValue("subscription")), "The subscription was deleted.")
+	return q.doneWithSNSTopic(routing.For(q.ops).Unsubscribe(q.Context(), q.FormValue("name"), q.FormValue("subscription")), "The subscription was deleted.")
 }

@@ -8,6 +8,7 @@ import (
 	"unicode/utf16"
 
 	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/ops/connectors"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
 	"github.com/polylog-mq/polylog/internal/security/audit"
 	"github.com/polylog-mq/polylog/internal/sql"
@@ -34,7 +35,7 @@ func (q *request) sqlSession() (*sql.Session, error) {
 	}
 	session := engine.NewSession(q.who, q.vhost)
 	session.Memory, session.Disconnect = listen.AnswerMemoryOf(q.Context()), func() { listen.Disconnect(q.Request) }
-	session.Connectors = ops.SQLConnectors(q.c.node, q.who, q.vhost)
+	session.Connectors = connectors.SQLConnectors(q.c.node, q.who, q.vhost)
 	return session, nil
 }
 

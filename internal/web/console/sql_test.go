@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
-	"github.com/polylog-mq/polylog/internal/ops/checkup"
+	"github.com/polylog-mq/polylog/internal/ops/healthcollector"
 )
 
 // sql runs statements as a browser without JavaScript does.
@@ -86,7 +86,7 @@ func TestOverviewShowsWhatHealthReports(t *testing.T) {
 	}
 	const menu, problem = "SQL queries <b>1</b>", `data-code="QUERY_FAILED"`
 	page := w.see("", "1 warning.", menu, problem)
-	report, err := checkup.Run(t.Context(), w.s, checkup.Everything())
+	report, err := healthcollector.Run(t.Context(), w.s, healthcollector.Everything())
 	if err != nil {
 		t.Fatal(err)
 	}

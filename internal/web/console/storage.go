@@ -6,6 +6,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/lib/display"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/ops/storage"
 )
 
 // storagePage shows object storage and the backup, with the actions of 'polylog tier' and
@@ -18,11 +19,11 @@ type storagePage struct {
 }
 
 func storageView(q *request) (*view, error) {
-	tier, err := q.ops.Tier()
+	tier, err := storage.For(q.ops).Tier()
 	if err != nil {
 		return nil, err
 	}
-	backup, err := q.ops.Backup()
+	backup, err := storage.For(q.ops).Backup()
 	if err != nil {
 		return nil, err
 	}
@@ -41,7 +42,7 @@ func (q *request) verified(ok bool, text string) (*view, error) {
 }
 
 func verifyTier(q *request) (*view, error) {
-	r, err := q.ops.VerifyTier(q.Context(), apitypes.VerifyTier{}, nil)
+	r, err := storage.For(q.ops).VerifyTier(q.Context(), apitypes.VerifyTier{}, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -58,7 +59,7 @@ func verifyTier(q *request) (*view, error) {
 }
 
 func takeOver(q *request) (*view, error) {
-	taken, err := q.ops.TakeOver(q.Context(), apitypes.TakeOver{})
+	taken, err := storage.For(q.ops).TakeOver(q.Context(), apitypes.TakeOver{})
 	if err != nil {
 		return nil, err
 	}
@@ -69,7 +70,7 @@ func takeOver(q *request) (*view, error) {
 }
 
 func backUp(q *request) (*view, error) {
-	cut, err := q.ops.BackUp(q.Context(), apitypes.NewCut{}, nil)
+	cut, err := storage.For(q.ops).BackUp(q.Context(), apitypes.NewCut{}, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -77,7 +78,7 @@ func backUp(q *request) (*view, error) {
 }
 
 func verifyBackup(q *request) (*view, error) {
-	r, err := q.ops.VerifyBackup(q.Context(), apitypes.VerifyBackup{}, nil)
+	r, err := storage.For(q.ops).VerifyBackup(q.Context(), apitypes.VerifyBackup{}, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -90,7 +91,7 @@ func verifyBackup(q *request) (*view, error) {
 }
 
 func resumeRestored(q *request) (*view, error) {
-	if err := q.ops.Resume(q.Context()); err != nil {
+	if err := storage.For(q.ops).Resume(q.Context()); err != nil {
 		return nil, err
 	}
 	return q.done("storage", nil, "The cluster has resumed.")

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/ops/topics"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
@@ -45,7 +46,7 @@ func (s *streamRow) Retention() string {
 func (s *streamRow) RetentionHours() int64 { return *s.RetentionMs / time.Hour.Milliseconds() }
 
 func streamsView(q *request) (*view, error) {
-	streams, err := q.ops.Streams(q.Context())
+	streams, err := topics.For(q.ops).Streams(q.Context())
 	if err != nil {
 		return nil, err
 	}
@@ -59,7 +60,7 @@ func streamsView(q *request) (*view, error) {
 		"size":    func(a, b *streamRow) int { return cmp.Compare(a.Bytes, b.Bytes) },
 	}, "stream", func(s *streamRow) string { return s.Name + " " + s.Type })
 	page := &streamsPage{table: p}
-	if page.Sets, err = q.ops.SortedSets(q.Context()); err != nil { // the streams are shown even if a shard is silent
+	if page.Sets, err = topics.For(q.ops).SortedSets(q.Context()); err != nil { // the streams are shown even if a shard is silent
 		page.SetsUnknown = err.Error()
 	}
 	slices.SortStableFunc(page.Sets, func(a, b apitypes.SortedSet) int { return cmp.Compare(b.Bytes, a.Bytes) })
@@ -110,7 +111,7 @@ type entryRow struct {
 
 func streamView(q *request) (*view, error) {
 	name := q.FormValue("name")
-	s, err := q.ops.Stream(q.Context(), name)
+	s, err := topics.For(q.ops).Stream(q.Context(), name)
 	if err != nil {
 		return nil, err
 	}
@@ -119,7 +120,7 @@ func streamView(q *request) (*view, error) {
 		MayAlter: q.may(access.Alter, access.Topic, name) == nil, MayDelete: q.may(access.Delete, access.Topic, name) == nil,
 	}
 	if p.MayRead && !p.Kinesis() {
-		entries, err := q.ops.StreamEntries(q.Context(), name, strings.TrimSpace(q.FormValue("from")), pageRows)
+		entries, err := topics.For(q.ops).StreamEntries(q.Context(), name, strings.TrimSpace(q.FormValue("from")), pageRows)
 		if err != nil {
 			return nil, err
 		}
@@ -150,7 +151,7 @@ func newStream(q *request) (*view, error) {
 	name := q.FormValue("name")
 	settings, err := q.streamChange()
 	if err == nil {
-		err = q.ops.CreateStream(q.Context(), name, apitypes.NewStream{Type: q.FormValue("type"), StreamChange: settings})
+		err = topics.For(q.ops).CreateStream(q.Context(), name, apitypes.NewStream{Type: q.FormValue("type"), StreamChange: settings})
 	}
 	return q.doneWithStream(err, "The stream %s was created.", name)
 }
@@ -158,44 +159,44 @@ func newStream(q *request) (*view, error) {
 func alterStream(q *request) (*view, error) {
 	change, err := q.streamChange()
 	if err == nil {
-		err = q.ops.AlterStream(q.Context(), q.FormValue("name"), change)
+		err = topics.For(q.ops).AlterStream(q.Context(), q.FormValue("name"), change)
 	}
 	return q.doneWithStream(err, "The stream was changed.")
 }
 
 func splitShard(q *request) (*view, error) {
 	split := apitypes.ShardSplit{Shard: q.FormValue("shard"), HashKey: strings.TrimSpace(q.FormValue("key"))}
-	return q.doneWithStream(q.ops.SplitShard(q.Context(), q.FormValue("name"), split), "%s was split.", split.Shard)
+	return q.doneWithStream(topics.For(q.ops).SplitShard(q.Context(), q.FormValue("name"), split), "%s was split.", split.Shard)
 }
 
 func mergeShards(q *request) (*view, error) {
 	var merge apitypes.ShardMerge
 	merge.Shard, merge.Adjacent, _ = strings.Cut(q.FormValue("shards"), " and ")
-	return q.doneWithStream(q.ops.MergeShards(q.Context(), q.FormValue("name"), merge), "%s were merged.", q.FormValue("shards"))
+	return q.doneWithStream(topics.For(q.ops).MergeShards(q.Context(), q.FormValue("name"), merge), "%s were merged.", q.FormValue("shards"))
 }
 
 func trimStream(q *request) (*view, error) {
 	var deleted int64
 	keep, err := q.number("keep", -1, 0, math.MaxInt64) // a missing field gives -1, which package ops refuses
 	if err == nil {
-		deleted, err = q.ops.TrimStream(q.Context(), q.FormValue("name"), apitypes.StreamTrim{Keep: keep})
+		deleted, err = topics.For(q.ops).TrimStream(q.Context(), q.FormValue("name"), apitypes.StreamTrim{Keep: keep})
 	}
 	return q.doneWithStream(err, "Deleted %s.", count(deleted, "record"))
 }
 
 func registerConsumer(q *request) (*view, error) {
 	consumer := strings.TrimSpace(q.FormValue("consumer"))
-	return q.doneWithStream(q.ops.RegisterStreamConsumer(q.Context(), q.FormValue("name"), consumer), "%s was registered.", consumer)
+	return q.doneWithStream(topics.For(q.ops).RegisterStreamConsumer(q.Context(), q.FormValue("name"), consumer), "%s was registered.", consumer)
 }
 
 func deregisterConsumer(q *request) (*view, error) {
 	consumer := q.FormValue("consumer")
-	return q.doneWithStream(q.ops.DeregisterStreamConsumer(q.Context(), q.FormValue("name"), consumer), "%s was deregistered.", consumer)
+	return q.doneWithStream(topics.For(q.ops).DeregisterStreamConsumer(q.Context(), q.FormValue("name"), consumer), "%s was deregistered.", consumer)
 }
 
 func deleteStream(q *request) (*view, error) {
 	name := q.FormValue("name")
-	trash, err := q.ops.DeleteStream(q.Context(), name, q.permanent())
+	trash, err := topics.For(q.ops).DeleteStream(q.Context(), name, q.permanent())
 	if err != nil {
 		return nil, err
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/ops/browse"
+	"github.com/polylog-mq/polylog/internal/ops/topics"
 	"github.com/polylog-mq/polylog/internal/state/access"
 )
 
@@ -25,7 +26,7 @@ type topicsPage struct {
 	Partitions int32 // the default for new topics
 }
 
-func topics(q *request) (*view, error) {
+func topicsView(q *request) (*view, error) {
 	p := &topicsPage{Partitions: ops.FactsOf(q.c.node).DefaultPartitions}
 	if err := q.renewBounds(); err != nil {
 		return nil, err
@@ -158,7 +159,7 @@ func newTopic(q *request) (*view, error) {
 	} else if keep != "" {
 		t.Settings = map[string]string{"retention.ms": keep}
 	}
-	if err := q.ops.CreateTopic(q.Context(), name, t); err != nil {
+	if err := topics.For(q.ops).CreateTopic(q.Context(), name, t); err != nil {
 		return nil, err
 	}
 	return q.done("topic", []string{"name", name}, "The topic %s was created.", name)
@@ -175,7 +176,7 @@ func (q *request) configChange() apitypes.ConfigChange {
 
 func alterTopic(q *request) (*view, error) {
 	name := q.FormValue("name")
-	if err := q.ops.AlterTopic(q.Context(), name, apitypes.TopicChange{ConfigChange: q.configChange()}); err != nil {
+	if err := topics.For(q.ops).AlterTopic(q.Context(), name, apitypes.TopicChange{ConfigChange: q.configChange()}); err != nil {
 		return nil, err
 	}
 	return q.done("topic", []string{"name", name}, "%s was changed.", q.FormValue("setting"))
@@ -185,7 +186,7 @@ func growTopic(q *request) (*view, error) {
 	name := q.FormValue("name")
 	n, err := q.number("partitions", 0, 1, math.MaxInt32)
 	if err == nil {
-		err = q.ops.AlterTopic(q.Context(), name, apitypes.TopicChange{Partitions: int32(n)})
+		err = topics.For(q.ops).AlterTopic(q.Context(), name, apitypes.TopicChange{Partitions: int32(n)})
 	}
 	if err != nil {
 		return nil, err
@@ -195,7 +196,7 @@ func growTopic(q *request) (*view, error) {
 
 func deleteTopic(q *request) (*view, error) {
 	name := q.FormValue("name")
-	trash, err := q.ops.DeleteTopic(q.Context(), name, q.permanent())
+	trash, err := topics.For(q.ops).DeleteTopic(q.Context(), name, q.permanent())
 	if err != nil {
 		return nil, err
 	}
@@ -204,7 +205,7 @@ func deleteTopic(q *request) (*view, error) {
 
 func emptyTopic(q *request) (*view, error) {
 	name := q.FormValue("name")
-	if err := q.ops.PurgeTopic(q.Context(), name); err != nil {
+	if err := topics.For(q.ops).PurgeTopic(q.Context(), name); err != nil {
 		return nil, err
 	}
 	return q.done("topic", []string{"name", name}, "%s was purged.", name)
@@ -224,7 +225,7 @@ func trimTopic(q *request) (*view, error) {
 	if partition >= 0 {
 		trim.Partitions = []int32{int32(partition)}
 	}
-	deleted, err := q.ops.TrimTopic(q.Context(), name, trim)
+	deleted, err := topics.For(q.ops).TrimTopic(q.Context(), name, trim)
 	if err != nil {
 		return nil, err
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/ops/trash"
 	"github.com/polylog-mq/polylog/internal/security/audit"
 )
 
@@ -32,7 +33,7 @@ type trashPage struct {
 }
 
 func trashView(q *request) (*view, error) {
-	list, err := q.ops.Trash(q.Context())
+	list, err := trash.For(q.ops).Trash(q.Context())
 	if err != nil {
 		return nil, err
 	}
@@ -48,12 +49,12 @@ func trashView(q *request) (*view, error) {
 }
 
 // trashed returns the object that a form names by its id.
-func (q *request) trashed() (*ops.TrashEntry, error) {
+func (q *request) trashed() (*trash.Entry, error) {
 	id, err := q.number("id", 0, 1, math.MaxInt64)
 	if err != nil {
 		return nil, err
 	}
-	t, err := q.ops.Trashed(uint64(id))
+	t, err := trash.For(q.ops).Trashed(uint64(id))
 	if err == nil {
 		audit.RequestOf(q.Context()).Target = fmt.Sprintf("'%s' in vhost '%s', id %d", t.Name, t.Tenant, id)
 	}
@@ -66,7 +67,7 @@ func restoreTrashed(q *request) (*view, error) {
 		return nil, err
 	}
 	how := apitypes.Restore{As: strings.TrimSpace(q.FormValue("as")), Replace: q.FormValue("replace") != "", Resume: q.FormValue("resume") != ""}
-	r, err := q.ops.Restore(q.Context(), t, how)
+	r, err := trash.For(q.ops).Restore(q.Context(), t, how)
 	if err != nil {
 		return nil, err
 	}
@@ -80,7 +81,7 @@ func restoreTrashed(q *request) (*view, error) {
 func eraseTrashed(q *request) (*view, error) {
 	t, err := q.trashed()
 	if err == nil {
-		err = q.ops.Erase(q.Context(), t)
+		err = trash.For(q.ops).Erase(q.Context(), t)
 	}
 	if err != nil {
 		return nil, err
@@ -91,7 +92,7 @@ func eraseTrashed(q *request) (*view, error) {
 // deletionView says what deleting an object would do. The dialogs load it when they open, because it reads all routes.
 func deletionView(q *request) (*view, error) {
 	name := q.FormValue("name")
-	plan, err := q.ops.PlanDeletion(q.Context(), name)
+	plan, err := trash.For(q.ops).PlanDeletion(q.Context(), name)
 	if err != nil {
 		return nil, err
 	}

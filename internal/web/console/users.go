@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/ops/accesscontrol"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 )
 
@@ -22,15 +23,15 @@ type usersPage struct {
 }
 
 func users(q *request) (*view, error) {
-	p := &usersPage{Guest: q.ops.GuestHasDefaultPassword()}
-	list, err := q.ops.Users()
+	p := &usersPage{Guest: accesscontrol.For(q.ops).GuestHasDefaultPassword()}
+	list, err := accesscontrol.For(q.ops).Users()
 	if err != nil {
 		return nil, err
 	}
 	var all []*userRow
 	for _, u := range list {
 		r := &userRow{Name: u.Name, Tags: strings.Join(u.Tags, ", "), Permissions: u.Permissions}
-		rules, err := q.ops.RulesOf(u.Name)
+		rules, err := accesscontrol.For(q.ops).RulesOf(u.Name)
 		if err != nil {
 			return nil, err
 		}
@@ -66,7 +67,7 @@ func putUser(q *request) (*view, error) {
 	} else if q.users.User(name) == nil {
 		return nil, wrong("a new user needs a password")
 	}
-	created, err := q.ops.PutUser(q.Context(), name, n)
+	created, err := accesscontrol.For(q.ops).PutUser(q.Context(), name, n)
 	if err != nil {
 		return nil, err
 	}
@@ -87,7 +88,7 @@ func deleteUser(q *request) (*view, error) {
 	if name == q.who.Name {
 		return nil, wrong("you are logged in as %s", name)
 	}
-	if err := q.ops.DeleteUser(q.Context(), name); err != nil {
+	if err := accesscontrol.For(q.ops).DeleteUser(q.Context(), name); err != nil {
 		return nil, err
 	}
 	return q.done("users", nil, "The user %s was deleted, and its connections were closed.", name)
@@ -99,9 +100,9 @@ func permit(q *request) (*view, error) {
 	p := apitypes.Permission{Tenant: vhost, Configure: q.PostFormValue("configure"), Write: q.PostFormValue("write"), Read: q.PostFormValue("read")}
 	var err error
 	if p.Configure+p.Write+p.Read == "" {
-		err = q.ops.ClearPermission(q.Context(), name, vhost)
+		err = accesscontrol.For(q.ops).ClearPermission(q.Context(), name, vhost)
 	} else {
-		err = q.ops.SetPermission(q.Context(), name, p)
+		err = accesscontrol.For(q.ops).SetPermission(q.Context(), name, p)
 	}
 	if err != nil {
 		return nil, err

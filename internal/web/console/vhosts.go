@@ -2,6 +2,7 @@ package console
 
 import (
 	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/ops/accesscontrol"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 )
 
@@ -17,7 +18,7 @@ func (r *vhostRow) Fields() map[string]string {
 }
 
 func vhosts(q *request) (*view, error) {
-	list, err := q.ops.Vhosts(q.Context())
+	list, err := accesscontrol.For(q.ops).Vhosts(q.Context())
 	if err != nil {
 		return nil, err
 	}
@@ -35,7 +36,7 @@ func putVhost(q *request) (*view, error) {
 	t := apitypes.Tenant{
 		Name: q.PostFormValue("name"), Description: q.PostFormValue("description"), Tags: q.PostFormValue("tags"), QueueType: q.PostFormValue("queue-type"),
 	}
-	created, err := q.ops.PutVhost(q.Context(), t)
+	created, err := accesscontrol.For(q.ops).PutVhost(q.Context(), t)
 	if err != nil {
 		return nil, err
 	}
@@ -47,7 +48,7 @@ func putVhost(q *request) (*view, error) {
 
 func protectVhost(q *request) (*view, error) {
 	name, protected := q.PostFormValue("name"), q.PostFormValue("protected") == "true"
-	if err := q.ops.ProtectVhost(q.Context(), name, protected); err != nil {
+	if err := accesscontrol.For(q.ops).ProtectVhost(q.Context(), name, protected); err != nil {
 		return nil, err
 	}
 	if !protected {
@@ -61,7 +62,7 @@ func deleteVhost(q *request) (*view, error) {
 	if q.PostFormValue("confirm") != name {
 		return nil, wrong("the vhost %s was not deleted: type its name to confirm", name)
 	}
-	if err := q.ops.DeleteVhost(q.Context(), name); err != nil {
+	if err := accesscontrol.For(q.ops).DeleteVhost(q.Context(), name); err != nil {
 		return nil, err
 	}
 	q.vhost = ops.DefaultVhost // the request's vhost may be the deleted one

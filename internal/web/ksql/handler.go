@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/ops/connectors"
 	"github.com/polylog-mq/polylog/internal/ops/ksqltypes"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
 	"github.com/polylog-mq/polylog/internal/security/audit"
@@ -140,7 +141,7 @@ func (c *call) admitWrite() error {
 func (c *call) session(properties, variables ksqltypes.Values) *sql.Session {
 	s := c.node.SQL().NewSession(c.who, c.tenant)
 	s.Memory, s.Disconnect = listen.AnswerMemoryOf(c.Context()), func() { listen.Disconnect(c.Request) }
-	s.Connectors = ops.SQLConnectors(c.node, c.who, c.tenant)
+	s.Connectors = connectors.SQLConnectors(c.node, c.who, c.tenant)
 	maps.Copy(s.Properties, properties)
 	maps.Copy(s.Variables, variables)
 	return s

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/ops/topics"
 	"github.com/polylog-mq/polylog/internal/protocol/kinesis"
 )
 
@@ -17,7 +18,7 @@ func writeTopicQueues(s *scrape) {
 	var all []*queue
 	for tenant := range s.broker.Metadata.Tenants() {
 		for _, p := range partitionsOf(slices.Collect(s.broker.Metadata.TopicsOf(tenant))) {
-			if q := s.broker.QueueOf(p.Partition); s.leads(p.Partition) && ops.ConsumedAsQueue(q) {
+			if q := s.broker.QueueOf(p.Partition); s.leads(p.Partition) && topics.ConsumedAsQueue(q) {
 				all = append(all, &queue{q, q.Stats()})
 			}
 		}

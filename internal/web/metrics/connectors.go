@@ -21,7 +21,7 @@ type connectorRow struct {
 func writeEachConnector(s *scrape) {
 	var all, states, facts []connectorRow
 	if service := s.node.Connectors(); service != nil && s.broker.Metadata.Controller() == s.broker.NodeID() {
-		ctx, cancel := context.WithTimeout(s.request.Context(), ops.CheckupTime)
+		ctx, cancel := context.WithTimeout(s.request.Context(), ops.HealthCheckTime)
 		defer cancel()
 		connectors := service.All()
 		for i, st := range service.Statuses(ctx, connectors) {

@@ -2,15 +2,15 @@ package metrics
 
 import (
 	"github.com/polylog-mq/polylog/internal/ops"
-	"github.com/polylog-mq/polylog/internal/ops/checkup"
 	"github.com/polylog-mq/polylog/internal/ops/health"
+	"github.com/polylog-mq/polylog/internal/ops/healthcollector"
 )
 
 // latestFindings collects nothing. A node that does not serve has stopped judging, so it reports only its state.
 func (s *scrape) latestFindings() []health.Finding {
 	latest := s.node.Monitor().Latest()
 	if s.node.State() != ops.Serving {
-		latest, _ = checkup.Run(s.request.Context(), s.node, &checkup.Request{Request: health.Request{Checks: []string{"ready"}}}) // the check exists
+		latest, _ = healthcollector.Run(s.request.Context(), s.node, &healthcollector.Request{Request: health.Request{Checks: []string{"ready"}}}) // the check exists
 	}
 	if latest == nil {
 		return nil

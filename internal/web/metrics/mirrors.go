@@ -3,8 +3,8 @@ package metrics
 import (
 	"time"
 
-	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/ops/mirrors"
 )
 
 // mirrorTopic is a topic of a mirror.
@@ -15,13 +15,13 @@ type mirrorTopic struct {
 
 // writeEachMirror writes the mirrors. A mirror runs on many nodes, so the controller reports it.
 func writeEachMirror(s *scrape) {
-	var mirrors []*apitypes.Mirror
+	var all []*apitypes.Mirror
 	if s.node.Jobs() != nil && s.broker.Metadata.Controller() == s.broker.NodeID() {
-		mirrors, _ = ops.DescribeMirrors(s.request.Context(), s.node) // an unknown lag has no series
+		all, _ = mirrors.DescribeMirrors(s.request.Context(), s.node) // an unknown lag has no series
 	}
 	var topics []mirrorTopic
 	var withOffsets, withItems []*apitypes.Mirror
-	for _, m := range mirrors {
+	for _, m := range all {
 		for i := range m.Topics {
 			topics = append(topics, mirrorTopic{m.Name, &m.Topics[i]})
 		}
@@ -33,7 +33,7 @@ func writeEachMirror(s *scrape) {
 		}
 	}
 	name := func(m *apitypes.Mirror) labels { return label("mirror", m.Name) }
-	each := newTable(s, mirrors, name)
+	each := newTable(s, all, name)
 	each.floats(gauge, "polylog_mirror_paused", "1 if a mirror is paused.", func(m *apitypes.Mirror) float64 { return truth(m.State == apitypes.MirrorPaused) })
 	each.ints(gauge, "polylog_mirror_problems", "Errors that a mirror is retrying or that have made it fail, and objects that it skips.",
 		func(m *apitypes.Mirror) int64 { return int64(len(m.Problems) + len(m.Skipped)) })

@@ -9,6 +9,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/cluster/membership"
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
+	"github.com/polylog-mq/polylog/internal/ops/cluster"
 	"github.com/polylog-mq/polylog/internal/protocol/listen"
 	"github.com/polylog-mq/polylog/internal/state/item"
 )
@@ -256,7 +257,7 @@ func writeDisks(s *scrape, status *membership.Status) {
 // writeMoves writes figures of the whole cluster, which all nodes report alike.
 func writeMoves(s *scrape, status *membership.Status) {
 	moves, left := map[string]float64{apitypes.MoveRunning: 0, apitypes.MoveWaiting: 0, apitypes.MoveBlocked: 0}, 0.0
-	for _, m := range ops.DescribeMoves(status) {
+	for _, m := range cluster.DescribeMoves(status) {
 		moves[m.State]++
 		left += float64(m.Bytes - m.CopiedBytes)
 	}

@@ -1,9 +1,9 @@
 package metrics
 
-import "github.com/polylog-mq/polylog/internal/ops"
+import "github.com/polylog-mq/polylog/internal/ops/storage"
 
 func writeTier(s *scrape) {
-	t := ops.DescribeTier(s.node)
+	t := storage.DescribeTier(s.node)
 	s.one(gauge, "polylog_tier_enabled", "1 if the cluster has object storage.", truth(t.Enabled))
 	s.one(gauge, "polylog_tier_failing_seconds", "For how long this node has been unable to use the bucket.", float64(t.FailingMs)/1000)
 	s.by(gauge, "polylog_tier_objects", "Tiered objects of the whole cluster: live, or released and waiting to be deleted.", "state",
@@ -23,7 +23,7 @@ func writeTier(s *scrape) {
 }
 
 func writeBackup(s *scrape) {
-	b := ops.DescribeBackup(s.node)
+	b := storage.DescribeBackup(s.node)
 	var newest float64
 	if b.Cuts > 0 {
 		newest = float64(b.Newest.UnixMilli()) / 1000

@@ -10,6 +10,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/ops/definitions"
+	"github.com/polylog-mq/polylog/internal/ops/routing"
 	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
 )
 
@@ -101,7 +102,7 @@ func (a *api) bind(q *request) {
 		q.notFound()
 		return
 	}
-	if a.operate(q, b.Destination, func(ctx context.Context, o *ops.Operator) error { return o.Bind(ctx, b) }) {
+	if a.operate(q, b.Destination, func(ctx context.Context, o *ops.Operator) error { return routing.For(o).Bind(ctx, b) }) {
 		q.w.Header().Set("Location", url.PathEscape(q.r.PathValue("destination"))+"/"+url.QueryEscape(definitions.PropertiesKey(x.Key, args)))
 		q.done(true)
 	}
@@ -113,7 +114,7 @@ func (a *api) unbind(q *request) {
 		return
 	}
 	b := &apitypes.Binding{Source: x.Source, Destination: x.Destination, DestinationType: x.Kind, Key: x.Key, Table: x.Table}
-	if a.operate(q, b.Destination, func(ctx context.Context, o *ops.Operator) error { return unlessMissing(o.Unbind(ctx, b)) }) {
+	if a.operate(q, b.Destination, func(ctx context.Context, o *ops.Operator) error { return unlessMissing(routing.For(o).Unbind(ctx, b)) }) {
 		q.done(false)
 	}
 }

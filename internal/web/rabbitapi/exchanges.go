@@ -11,6 +11,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/ops"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/ops/definitions"
+	"github.com/polylog-mq/polylog/internal/ops/routing"
 	"github.com/polylog-mq/polylog/internal/protocol/rabbit/field"
 )
 
@@ -109,7 +110,7 @@ func (a *api) putExchange(q *request) {
 	}
 	n := &apitypes.NewExchange{Type: x.Type, Durable: bool(x.Durable), AutoDelete: bool(x.AutoDelete), Internal: bool(x.Internal), Table: args}
 	if a.operate(q, "", func(ctx context.Context, o *ops.Operator) error {
-		_, _, err := o.DeclareExchange(ctx, withoutLineBreaks(name), n)
+		_, _, err := routing.For(o).DeclareExchange(ctx, withoutLineBreaks(name), n)
 		if errors.Is(err, broker.ErrUnknownExchangeType) {
 			return fmt.Errorf("unknown exchange type '%s'", x.Type)
 		}
@@ -126,7 +127,7 @@ func (a *api) deleteExchange(q *request) {
 		return
 	}
 	if a.operate(q, "", func(ctx context.Context, o *ops.Operator) error {
-		err := o.DeleteExchange(ctx, name, q.r.FormValue("if-unused") == "true")
+		err := routing.For(o).DeleteExchange(ctx, name, q.r.FormValue("if-unused") == "true")
 		if errors.Is(err, broker.ErrInUse) {
 			return fmt.Errorf("%s in use", called("exchange", name, vhost))
 		}

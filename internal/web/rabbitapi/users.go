@@ -8,6 +8,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/ops/accesscontrol"
 	"github.com/polylog-mq/polylog/internal/ops/apitypes"
 	"github.com/polylog-mq/polylog/internal/ops/definitions"
 	"github.com/polylog-mq/polylog/internal/state/access"
@@ -43,7 +44,7 @@ func (a *api) deleteUsers(q *request) {
 			fail(q.w, http.StatusBadRequest, "bad_request", "no_such_user: "+name)
 			return
 		}
-		if err := q.ops.DeleteUser(q.r.Context(), name); err != nil {
+		if err := accesscontrol.For(q.ops).DeleteUser(q.r.Context(), name); err != nil {
 			q.refused(err)
 			return
 		}
@@ -90,7 +91,7 @@ func (a *api) deleteUser(q *request) {
 	if q.theUser() == nil {
 		return
 	}
-	if err := q.ops.DeleteUser(q.r.Context(), q.r.PathValue("user")); err != nil {
+	if err := accesscontrol.For(q.ops).DeleteUser(q.r.Context(), q.r.PathValue("user")); err != nil {
 		q.refused(err)
 		return
 	}
@@ -186,7 +187,7 @@ func (a *api) putPermission(q *request) {
 	}
 	created := !slices.ContainsFunc(q.broker.Metadata.User(user).Permissions, func(p access.Permission) bool { return route.TenantName(p.Tenant) == vhost })
 	p := apitypes.Permission{Tenant: vhost, Configure: *body.Configure, Write: *body.Write, Read: *body.Read}
-	q.changed(created, q.ops.SetPermission(q.r.Context(), user, p))
+	q.changed(created, accesscontrol.For(q.ops).SetPermission(q.r.Context(), user, p))
 }
 
 func (a *api) deletePermission(q *request) {
@@ -195,7 +196,7 @@ func (a *api) deletePermission(q *request) {
 		q.notFound()
 		return
 	}
-	q.changed(false, q.ops.ClearPermission(q.r.Context(), user, vhost))
+	q.changed(false, accesscontrol.For(q.ops).ClearPermission(q.r.Context(), user, vhost))
 }
 
 // topicPermissionsHere returns the topic permissions that match the user, vhost and exchange in

@@ -9,6 +9,7 @@ import (
 	"github.com/polylog-mq/polylog/internal/broker"
 	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/ops/accesscontrol"
 	"github.com/polylog-mq/polylog/internal/ops/definitions"
 	"github.com/polylog-mq/polylog/internal/protocol/rabbit"
 )
@@ -107,7 +108,7 @@ func (a *api) deleteVhost(q *request) {
 		q.notFound()
 		return
 	}
-	err := q.ops.DeleteVhost(q.r.Context(), name)
+	err := accesscontrol.For(q.ops).DeleteVhost(q.r.Context(), name)
 	switch {
 	case errors.Is(err, broker.ErrProtected):
 		fail(q.w, http.StatusPreconditionFailed, "precondition_failed", "Refusing to delete virtual host '"+name+"' because it is protected from deletion")
@@ -126,6 +127,6 @@ func (a *api) exposeVhost(q *request) { q.protect(false) }
 // protect sets the deletion protection of the path's vhost.
 func (q *request) protect(protected bool) {
 	if _, ok := q.tenants(); ok {
-		q.changed(false, q.ops.ProtectVhost(q.r.Context(), q.r.PathValue("vhost"), protected))
+		q.changed(false, accesscontrol.For(q.ops).ProtectVhost(q.r.Context(), q.r.PathValue("vhost"), protected))
 	}
 }

@@ -1,0 +1,161 @@
+package healthcollector
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/polylog-mq/polylog/internal/bridge/connect"
+	"github.com/polylog-mq/polylog/internal/bridge/connect/rest"
+	"github.com/polylog-mq/polylog/internal/broker/metadata"
+	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/ops"
+	"github.com/polylog-mq/polylog/internal/ops/health"
+	"github.com/polylog-mq/polylog/internal/record"
+	"github.com/polylog-mq/polylog/internal/record/removal"
+)
+
+// measureGroups returns the groups that the request selects. It fails while a shard is silent.
+func (c *round) measureGroups(ctx context.Context) ([]ops.Group, error) {
+	if err := c.silent().Err(); err != nil {
+		return nil, err
+	}
+	groups, err := c.node.Meter().Groups(ctx, c.broker, nil)
+	return slices.DeleteFunc(groups, func(g ops.Group) bool { return !c.selects(g.Name) }), err
+}
+
+func groupObject(id ops.GroupID) health.Object {
+	return health.Object{Kind: health.Group, Vhost: id.Tenant, Name: id.Name, Stream: id.Stream}
+}
+
+func shareObject(name string) health.Object {
+	return groupObject(ops.GroupID{Tenant: metadata.DefaultTenant, Name: name})
+}
+
+func observeLag(ctx context.Context, c *round) (string, error) {
+	groups, err := c.groups()
+	if err != nil {
+		return "", fmt.Errorf("the lag is unknown: %w", err)
+	}
+	if c.Name != "" && len(groups) == 0 {
+		return "", notFoundf("there is no group %q", c.Name)
+	}
+	sinks := c.sinksByGroup()
+	for i := range groups {
+		g := &groups[i]
+		var written map[*shard.Partition]connect.SinkPosition
+		if x := sinks[g.Name]; x != nil && g.Kind == ops.Kafka && g.Lag > 0 {
+			written = c.sinkPartitions(ctx, x)
+		}
+		for j := range g.Positions {
+			r := c.groupReader(g, &g.Positions[j])
+			if p, isSink := written[g.Positions[j].Log]; isSink {
+				r.Sink = sinks[g.Name].Name()
+				if sinks[g.Name].State() == rest.Running {
+					r.Consumers = 1
+					allowBatching(&r, p)
+				}
+			}
+			c.Readers = append(c.Readers, r)
+		}
+	}
+	if c.MaxLag != nil {
+		return fmt.Sprintf("no group is %s behind", *c.MaxLag), nil
+	}
+	return "no group is behind", nil
+}
+
+func (c *round) groupReader(g *ops.Group, p *ops.Position) health.Reader {
+	r := health.Reader{
+		Object: groupObject(g.GroupID), Topic: p.Topic, Partition: p.Number, Client: p.Member,
+		Waiting: p.Lag, Passed: max(p.At, p.Start), Progress: p.Committed(), NoCommit: p.NoCommit, Found: p.Found(),
+	}
+	switch {
+	case g.Kind == ops.Redis: // its consumers stay listed after they have gone, and a trim moves its position
+		r.InFlight, r.PendingFor, r.Client, r.Progress = p.Pending, g.PendingFor, g.PendingOwner, p.At-p.Missed-p.Pending
+		for _, m := range g.Members {
+			if m.Seen.After(r.LastSeen) {
+				r.LastSeen = m.Seen
+			}
+		}
+	case g.Kind == ops.Share || g.Rebalancing || p.Member != "":
+		r.Consumers = int64(len(g.Members))
+	}
+	if r.Commits = g.Kind == ops.Kafka; r.Commits && len(g.Members) == 0 {
+		r.EmptyGeneration = g.Generation
+	}
+	r.Deliveries = r.Progress // consumers that assign partitions to themselves show only by their commits
+	if r.Waiting == 0 {
+		return r
+	}
+	due, age, err := r.Passed, p.Behind, p.AgeError
+	if r.Found > 0 && slices.ContainsFunc(g.Positions, func(p ops.Position) bool { return !p.NoCommit }) {
+		if due += r.Found; r.Found < r.Waiting && err == nil {
+			r.AgeAfterFound, err = c.node.Meter().Age(c.broker.QueueOf(p.Log), record.Offset(due))
+		}
+	}
+	if setAge(&r, age, err); r.Waiting == 0 {
+		r.Found = 0
+	} else {
+		c.findTransaction(&r, p.Log, due)
+	}
+	return r
+}
+
+// groupLosses adds what retention and trims have taken from a consumer group or Redis group.
+func (c *round) groupLosses(g *ops.Group) {
+	o := groupObject(g.GroupID)
+	if g.PendingTrimmed { // within the limit, its consumer may still acknowledge it
+		x := condition(health.MessagesLost, o, "%q has lost the oldest of its %d pending entries (trimmed before acknowledgement)", g.GroupID, g.Pending)
+		x.Cause, x.Amount = health.PendingTrimmed, 1
+		c.Delays = append(c.Delays, health.Delay{Condition: x, For: g.PendingFor})
+	}
+	if g.Missed > 0 {
+		l := c.addMissed(g, g.Missed)
+		for i := range g.Positions {
+			if p := &g.Positions[i]; p.Missed > 0 {
+				if l.Ongoing = l.Ongoing || p.BelowStart; p.MissedAt.After(l.At) {
+					l.At = p.MissedAt
+				}
+				if len(l.Evidence) == 0 {
+					l.Evidence = []health.Fact{{Name: "partition", Value: p.Name(), Topic: p.Topic}}
+				}
+			}
+		}
+	} else if g.DeletedBacklog > 0 && !slices.ContainsFunc(g.Positions, func(p ops.Position) bool { return !p.NoCommit }) {
+		const text = "%q has missed %d unless it starts at the end (deleted before its first commit)"
+		c.addLoss(health.BacklogDeleted, o, g.DeletedBacklog, text, g.GroupID, g.DeletedBacklog).Ongoing = true
+	}
+}
+
+func (c *round) addMissed(g *ops.Group, n int64) *health.Loss {
+	l := c.addLoss(health.MessagesLost, groupObject(g.GroupID), n, "%q has missed %d (%s)", g.GroupID, n, g.MissedReason())
+	l.Cause = health.Retention
+	return l
+}
+
+// shareLosses is groupLosses for a share group.
+func (c *round) shareLosses(ctx context.Context, g *ops.Group) error {
+	var parts []*shard.Partition
+	for i := range g.Positions {
+		parts = append(parts, g.Positions[i].Log)
+	}
+	all, err := c.accounts(ctx, parts, shard.WithHistory)
+	if err != nil {
+		return err
+	}
+	var sum removal.Account
+	var missedAt record.LogTime
+	for _, partition := range all {
+		if i := slices.IndexFunc(partition.Shares, func(s shard.ShareAccount) bool { return s.Group == g.Name }); i >= 0 {
+			a := &partition.Shares[i].Account
+			sum.Add(a)
+			missedAt = max(missedAt, lastRemoval(a, removal.Retention, removal.NoOutcome))
+		}
+	}
+	if n := sum.Removed.Of(removal.Retention); n > 0 {
+		c.addMissed(g, n).At = ops.TimeOf(missedAt)
+	}
+	c.addUndeliverable(groupObject(g.GroupID), fmt.Sprintf("share group %q", g.Name), &sum)
+	return nil
+}
