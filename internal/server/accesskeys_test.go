@@ -44,7 +44,8 @@ func TestSecretsOfAccessKeys(t *testing.T) {
 	if got := create(access.AccessKey{User: "nobody"}, ""); !errors.Is(got.err, broker.ErrUnknownUser) {
 		t.Error(got.err)
 	}
-	random, given := create(access.AccessKey{User: "guest"}, ""), create(access.AccessKey{ID: "mine", User: "guest", Tenant: "/"}, "own secret")
+	random := create(access.AccessKey{User: "guest"}, "")
+	given := create(access.AccessKey{ID: "mine", User: "guest", Tenant: "/"}, "own secret")
 	if random.err != nil || given.err != nil || len(random.secret) < 40 || !strings.HasPrefix(random.id, "AKIA") || given.id != "mine" {
 		t.Fatalf("made were %+v, %+v", random, given)
 	}

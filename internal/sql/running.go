@@ -102,7 +102,10 @@ func (s *Session) start(ctx context.Context, info Query, parts int, topics []str
 	e := s.engine
 	r := &running{caller: s.caller, info: info, topics: topics, status: local.Status{More: true}, woken: make(chan struct{}, 1)}
 	r.info.ID = fmt.Sprintf("%s%d_%d", clientQueryPrefix, e.broker.NodeID(), rand.Uint64N(1e15))
-	r.info.State, r.info.Owner, r.info.Created, r.info.Properties = Running, s.who.Name, e.opts.Clock.Now(), plan.HonouredProperties(s.Properties)
+	r.info.State = Running
+	r.info.Owner = s.who.Name
+	r.info.Created = e.opts.Clock.Now()
+	r.info.Properties = plan.HonouredProperties(s.Properties)
 	r.guard = guard.New(e.broker.Metadata, r.checkSources)
 	r.guard.Begin()
 	if err := r.checkRights(); err != nil {

@@ -68,7 +68,8 @@ func TestRecordsAfterTheSample(t *testing.T) {
 	n.wantPartlyRead(first, 0, "", `"1"`)
 
 	n.Properties["auto.offset.reset"] = "latest"
-	all, named := n.query("SELECT * FROM t EMIT CHANGES LIMIT 5"), n.query("SELECT later, CAST(more AS INT) FROM t WHERE later = 'x' EMIT CHANGES LIMIT 1")
+	all := n.query("SELECT * FROM t EMIT CHANGES LIMIT 5")
+	named := n.query("SELECT later, CAST(more AS INT) FROM t WHERE later = 'x' EMIT CHANGES LIMIT 1")
 	n.refuses("SELECT later * 2 FROM t EMIT CHANGES", Invalid, "unless you CAST it: LATER")
 	n.produce("t", `{"n":2.75,"d":1}`, `{"a":[0.5,2]}`, `{"d":9007199254740993}`, `{"n":3.0}`, `{"n":4,"later":"x","more":5}`)
 	n.wantPartlyRead(all, 4, "a field has no column", "null null null 1.0", "null null [null,2] null", "null null null null", "null 3 null null", "null 4 null null")

@@ -51,7 +51,11 @@ func (q *storedQuery) describe() *Query {
 		d = describePlan(q.spec.Plan)
 		d.PlanText = q.planText()
 	}
-	d.ID, d.Text, d.Properties, d.Owner, d.Created = q.Name, q.spec.Statement, q.spec.Properties, q.Owner.Name, time.UnixMilli(int64(q.Created))
+	d.ID = q.Name
+	d.Text = q.spec.Statement
+	d.Properties = q.spec.Properties
+	d.Owner = q.Owner.Name
+	d.Created = time.UnixMilli(int64(q.Created))
 	if d.State, d.Failure = stateOf(q.Job), q.Failure; q.err != nil {
 		d.Failure = q.err.Error()
 	}

@@ -187,7 +187,8 @@ func TestRaisedDelayAppliesToVisibleMessages(t *testing.T) {
 	setDelay := func(queue, seconds string) {
 		must(a.queues.SetQueueAttributes(t.Context(), &sqs.SetQueueAttributesInput{QueueUrl: &queue, Attributes: map[string]string{"DelaySeconds": seconds}}))(t)
 	}
-	standard, fifo := create(t, a.queues, "q", nil), create(t, a.queues, "q.fifo", map[string]string{"FifoQueue": "true", "ContentBasedDeduplication": "true"})
+	standard := create(t, a.queues, "q", nil)
+	fifo := create(t, a.queues, "q.fifo", map[string]string{"FifoQueue": "true", "ContentBasedDeduplication": "true"})
 	for _, queue := range []string{standard, fifo} {
 		must(a.queues.SendMessage(t.Context(), &sqs.SendMessageInput{QueueUrl: &queue, MessageBody: new("a"), MessageGroupId: new("g")}))(t)
 		setDelay(queue, "900")

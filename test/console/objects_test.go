@@ -106,7 +106,8 @@ func createAWSObjects(t *testing.T, s *harness.Server) {
 	command(t, s, "", "sns", "create", topic, "--tag", longName+"="+awkward, "--attribute", "DisplayName="+awkward)
 	command(t, s, "", "sns", "subscribe", topic, name, "--filter", fmt.Sprintf(`{%s:[%s]}`, quote(longName), quote(awkward)))
 
-	streams, stream := kinesis.New(kinesis.Options{BaseEndpoint: endpoint, Region: "eu-west-1", Credentials: login, HTTPClient: transport}), "kinesis."+longName
+	streams := kinesis.New(kinesis.Options{BaseEndpoint: endpoint, Region: "eu-west-1", Credentials: login, HTTPClient: transport})
+	stream := "kinesis." + longName
 	_, err = streams.CreateStream(t.Context(), &kinesis.CreateStreamInput{StreamName: &stream, ShardCount: aws.Int32(2)})
 	check(t, err)
 	_, err = streams.PutRecord(t.Context(), &kinesis.PutRecordInput{StreamName: &stream, PartitionKey: aws.String(awkward), Data: []byte{0, 1, 0xff}})

@@ -229,7 +229,8 @@ func TestPositionsAndFailover(t *testing.T) {
 	target.refuses("closed the connection", "mirror diverged "+name)
 	link.set(false)
 	target.run("mirror diverged " + name)
-	if want, got := source.run("consume out --exit --read-committed"), target.run("consume out.diverged --exit --read-committed"); strings.Count(got, "\n") != 15 || got != want {
+	written := source.run("consume out --exit --read-committed")
+	if got := target.run("consume out.diverged --exit --read-committed"); strings.Count(got, "\n") != 15 || got != written {
 		t.Errorf("the diverged records are:\n%s", got)
 	}
 	if m := target.status(); m.State != apitypes.MirrorFinished || len(m.Topics) != 5 {

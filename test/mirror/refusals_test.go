@@ -59,14 +59,7 @@ func TestCopiesRefuseChanges(t *testing.T) {
 	for _, command := range []string{"topic delete orders", "topic delete work", "topic delete log"} {
 		target.refuses("only an administrator", command, "--user", "app:long enough")
 	}
-	req, err := http.NewRequest(http.MethodDelete, target.HTTP()+"/api/queues/%2F/work", nil)
-	check(t, err)
-	req.SetBasicAuth("app", token)
-	resp, err := http.DefaultClient.Do(req)
-	check(t, err)
-	if resp.Body.Close(); resp.StatusCode != http.StatusBadRequest {
-		t.Errorf("a user deletes a copied queue with the status %d", resp.StatusCode)
-	}
+	refusesQueueDeletion(t, target.HTTP(), token)
 	target.run("mirror pause " + name)
 	target.run("stream delete log")
 
@@ -86,6 +79,19 @@ func TestCopiesRefuseChanges(t *testing.T) {
 	target.run("mirror failover " + name)
 	for _, command := range changes {
 		target.run(command)
+	}
+}
+
+// refusesQueueDeletion checks that the user app cannot delete the copied queue work through the management API.
+func refusesQueueDeletion(t *testing.T, address, token string) {
+	t.Helper()
+	req, err := http.NewRequest(http.MethodDelete, address+"/api/queues/%2F/work", nil)
+	check(t, err)
+	req.SetBasicAuth("app", token)
+	resp, err := http.DefaultClient.Do(req)
+	check(t, err)
+	if resp.Body.Close(); resp.StatusCode != http.StatusBadRequest {
+		t.Errorf("a user deletes a copied queue with the status %d", resp.StatusCode)
 	}
 }
 

@@ -126,7 +126,8 @@ func TestFederationCrashes(t *testing.T) {
 	}
 	t.Cleanup(func() { kill() })
 	server := harness.Start(t)
-	rabbit, polylog := broker{"RabbitMQ", "amqp://guest:guest@" + address + "/", base}, broker{"Polylog", server.AMQP(), server.HTTP() + "/api/"}
+	rabbit := broker{"RabbitMQ", "amqp://guest:guest@" + address + "/", base}
+	polylog := broker{"Polylog", server.AMQP(), server.HTTP() + "/api/"}
 	crash := map[string]func(){
 		"Polylog": func() { server.Kill(); server.Restart() },
 		"RabbitMQ": func() {

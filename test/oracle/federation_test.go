@@ -40,7 +40,10 @@ type broker struct{ name, address, api string }
 func TestFederation(t *testing.T) {
 	rabbit, polylog := federators(t)
 	for path, values := range map[string][]string{
-		"parameters/federation-upstream/%2F/p": upstreamValues, "parameters/federation-upstream-set/%2F/p": setValues, "policies/%2F/p": federationPolicies,
+		"parameters/federation-upstream/%2F/p":     upstreamValues,
+		"parameters/federation-upstream-set/%2F/p": setValues,
+
+		"policies/%2F/p": federationPolicies,
 	} {
 		for _, value := range values {
 			body := `{"value":` + value + `,"pattern":"none","definition":` + value + `}`

@@ -132,7 +132,8 @@ func (t *task) written(now time.Time, to *target, err error, added bool) error {
 		return fmt.Errorf("the topic %q refuses a record: %w. %s", to.name, err, howToSkip)
 	case added:
 		t.counted[countRejected]++
-		t.position.rejection, t.position.rejectedAt = jobstate.ShortError(fmt.Sprintf("the topic %q refused it: %v", to.name, err)), now.UnixMilli()
+		t.position.rejection = jobstate.ShortError(fmt.Sprintf("the topic %q refused it: %v", to.name, err))
+		t.position.rejectedAt = now.UnixMilli()
 	}
 	return nil
 }

@@ -127,7 +127,10 @@ func (rt *Runtime) Usage(ctx context.Context, ids ...ID) []Usage {
 		}
 		for i, o := range others {
 			u := &all[i]
-			u.Buffers, u.State, u.Fixed, u.SuspendedAt = u.Buffers+o.Buffers, u.State+o.State, u.Fixed+o.Fixed, append(u.SuspendedAt, o.SuspendedAt...)
+			u.Buffers += o.Buffers
+			u.State += o.State
+			u.Fixed += o.Fixed
+			u.SuspendedAt = append(u.SuspendedAt, o.SuspendedAt...)
 		}
 	}
 	return all

@@ -249,7 +249,10 @@ func (c *controller) create(topics []*source.Topic, settings map[source.Name][]k
 			own, n.Mirror.Note = unknownSettings, Note{UnknownSettings: true}.encode()
 		}
 		n.Tenant, n.Name, n.Partitions, n.Replication, n.Config = t.Tenant, t.Topic, int32(len(t.Partitions)), -1, c.spec.config(own)
-		n.Mirror.Job, n.Mirror.Phase, n.Mirror.OwnRetention, n.Mirror.Source = uint64(c.env.Job.ID), topic.Copying, c.spec.RetentionMs != 0, sourceID(t)
+		n.Mirror.Job = uint64(c.env.Job.ID)
+		n.Mirror.Phase = topic.Copying
+		n.Mirror.OwnRetention = c.spec.RetentionMs != 0
+		n.Mirror.Source = sourceID(t)
 		c.broker.Metadata.CreateTopics(shard.NoClient, []metadata.NewTopic{n}, false, func(r []metadata.TopicResult) { created(r[0].Err) })
 	}, func(error) { done(refused) })
 }

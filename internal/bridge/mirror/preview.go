@@ -42,7 +42,9 @@ func (k *Kind) differences(ctx context.Context, from source.Source, all []Topic,
 	for _, t := range all {
 		if at := listed[t.SourceName()]; at != nil && at.Err == nil && t.copying() && !t.recreated(at) && t.Note.DivergedFrom == "" {
 			n := min(len(t.Partitions), len(at.Partitions))
-			own, theirs, owner = append(own, t.Partitions[:n]...), append(theirs, at.Partitions[:n]...), append(owner, slices.Repeat([]int{len(found)}, n)...)
+			own = append(own, t.Partitions[:n]...)
+			theirs = append(theirs, at.Partitions[:n]...)
+			owner = append(owner, slices.Repeat([]int{len(found)}, n)...)
 			topics, found = append(topics, t.Topic), append(found, difference{Topic: t})
 		}
 	}

@@ -179,7 +179,15 @@ func readRaft(r *codec.Reader, data *[]byte) (m *raftpb.Message, history []byte)
 		b.values[i] = r.Uvarint(math.MaxUint64)
 	}
 	m, v := &b.m, &b.values
-	m.Type, m.To, m.From, m.Term, m.LogTerm, m.Index, m.Commit, m.Vote, m.RejectHint = &b.kind, &v[0], &v[1], &v[2], &v[3], &v[4], &v[5], &v[6], &v[7]
+	m.Type = &b.kind
+	m.To = &v[0]
+	m.From = &v[1]
+	m.Term = &v[2]
+	m.LogTerm = &v[3]
+	m.Index = &v[4]
+	m.Commit = &v[5]
+	m.Vote = &v[6]
+	m.RejectHint = &v[7]
 	b.reject = has&raftReject != 0
 	m.Reject = &b.reject
 	if has&raftContext != 0 {
@@ -244,7 +252,9 @@ func readSnapshot(r *codec.Reader, data *[]byte) *replica.SnapshotMessage {
 	if m.Kind == 0 || m.Kind > maxSnapshotKind {
 		r.Fail("a message about snapshots of kind %d", m.Kind)
 	}
-	m.At, m.Least, m.Term = record.Index(r.Uvarint(math.MaxUint64)), record.Index(r.Uvarint(math.MaxUint64)), record.Term(r.Uvarint(math.MaxUint64))
+	m.At = record.Index(r.Uvarint(math.MaxUint64))
+	m.Least = record.Index(r.Uvarint(math.MaxUint64))
+	m.Term = record.Term(r.Uvarint(math.MaxUint64))
 	m.Conf, m.After = r.Bytes(math.MaxInt32), r.Bytes(math.MaxInt32)
 	m.Range.Partition, m.Range.From = record.PartitionID(r.Uvarint(math.MaxUint64)), readOffset(r)
 	m.Range.Next, m.From = readOffset(r), readOffset(r)

@@ -181,7 +181,10 @@ func TestAllowWithoutRulesKnowsEveryName(t *testing.T) {
 func (r *rig) deleteACLs(version int16, name string, want int) {
 	r.t.Helper()
 	req, f := kmsg.NewPtrDeleteACLsRequest(), kmsg.NewDeleteACLsRequestFilter()
-	f.ResourceType, f.ResourcePatternType, f.Operation, f.PermissionType = kmsg.ACLResourceTypeAny, kmsg.ACLResourcePatternTypeAny, kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny
+	f.ResourceType = kmsg.ACLResourceTypeAny
+	f.ResourcePatternType = kmsg.ACLResourcePatternTypeAny
+	f.Operation = kmsg.ACLOperationAny
+	f.PermissionType = kmsg.ACLPermissionTypeAny
 	if name != "" {
 		f.ResourceName = &name
 	}

@@ -297,7 +297,9 @@ func (f *fetchCall) locate(p *fetchPart) (code int16) {
 	a := &p.found
 	// Read the log start offset first, so that it cannot exceed the high watermark read after
 	// it.
-	logStart, stable, high := p.partition.LastReplica().LogStartOffset(), p.partition.LastReplica().LastStable(), p.partition.LastReplica().HighWatermark()
+	logStart := p.partition.LastReplica().LogStartOffset()
+	stable := p.partition.LastReplica().LastStable()
+	high := p.partition.LastReplica().HighWatermark()
 	from := record.Offset(p.offset)
 	if from > high && f.server.opts.BeyondEnd != nil {
 		f.server.opts.BeyondEnd(p.partition.ID(), from)

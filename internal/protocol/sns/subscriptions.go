@@ -100,7 +100,11 @@ func (r *request) setSubscriptionAttributes(in *setSubscriptionAttributesInput) 
 
 func (r *request) getSubscriptionAttributes(*onSubscription) (*attributesOutput, error) {
 	all, s := r.subscription.Attributes(), r.describe(r.subscription)
-	all["SubscriptionArn"], all["TopicArn"], all["Owner"], all["Protocol"], all["Endpoint"] = s.SubscriptionARN, s.TopicARN, s.Owner, s.Protocol, s.Endpoint
+	all["SubscriptionArn"] = s.SubscriptionARN
+	all["TopicArn"] = s.TopicARN
+	all["Owner"] = s.Owner
+	all["Protocol"] = s.Protocol
+	all["Endpoint"] = s.Endpoint
 	all["PendingConfirmation"], all["ConfirmationWasAuthenticated"] = "false", "true"
 	if all[route.FilterPolicy] == "" {
 		delete(all, route.FilterPolicyScope)

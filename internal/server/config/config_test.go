@@ -77,21 +77,7 @@ func TestOneMechanicalName(t *testing.T) {
 	values := map[string]string{
 		"string": "x", "bool": "true", "int": "7", "size": "3MiB", "duration": "9s",
 	}
-	special := map[string]string{
-		"kafka.listen": "127.0.0.1:7", "amqp.listen": "localhost:7", "http.listen": "[::1]:7", "aws.listen": "localhost:7", "aws.tls-listen": "127.0.0.1:8", "redis.listen": "localhost:7", "redis.tls-listen": "127.0.0.1:8", "kafka.advertise": "host:7", "kafka.tls-advertise": "host:7",
-		"kafka.tls-listen": "127.0.0.1:8", "amqp.tls-listen": "127.0.0.1:8", "http.tls-listen": "127.0.0.1:8", "amqp.tls-login-from": "common_name", "amqp.product-version": "4.0.5", "amqp.amqp10-product-version": "4.1.0",
-		"cluster.listen": "10.0.0.1:7633", "cluster.advertise": "host:7633", "cluster.seeds": "host:7,other:7",
-		"log.level": "error", "log.format": "json", "tier.credentials": "role", "tier.cache-bytes": "3MiB", "kafka.auto-create-topics": "false", "disk.warn-free": "3GiB", "kafka.tls-principal-mapping": "DEFAULT",
-		"trash.retention": "9s",
-		"restore.mode":    "take-over", "restore.at": "2026-01-02T15:04:05Z", "restore.timeline": "00000000000000a1", "restore.ignore-timeline": "00000000000000a2",
-		"tracing.endpoint": "http://localhost:7", "cluster.balance": "off", "connect.listen": "localhost:7", "connect.tls-listen": "127.0.0.1:8", "sql.listen": "localhost:7", "sql.tls-listen": "127.0.0.1:8", "registry.listen": "localhost:7", "registry.tls-listen": "127.0.0.1:8", "http.oidc-issuer": "https://a", "http.oidc-console-url": "https://b", "http.oidc-group-users": "a=b",
-	}
-	for _, p := range []string{"mqtt.", "stomp."} {
-		for _, prefix := range []string{"", "tls-", "websocket-", "websocket-tls-"} {
-			special[p+prefix+"listen"] = "localhost:7"
-		}
-		special[p+"tls-login-from"] = "common_name"
-	}
+	special := specialValues()
 	seen := map[string]string{}
 	for _, s := range settings {
 		var c Config
@@ -123,6 +109,26 @@ func TestOneMechanicalName(t *testing.T) {
 			}
 		}
 	}
+}
+
+// specialValues returns a valid value for each setting that does not accept every value of its type.
+func specialValues() map[string]string {
+	special := map[string]string{
+		"kafka.listen": "127.0.0.1:7", "amqp.listen": "localhost:7", "http.listen": "[::1]:7", "aws.listen": "localhost:7", "aws.tls-listen": "127.0.0.1:8", "redis.listen": "localhost:7", "redis.tls-listen": "127.0.0.1:8", "kafka.advertise": "host:7", "kafka.tls-advertise": "host:7",
+		"kafka.tls-listen": "127.0.0.1:8", "amqp.tls-listen": "127.0.0.1:8", "http.tls-listen": "127.0.0.1:8", "amqp.tls-login-from": "common_name", "amqp.product-version": "4.0.5", "amqp.amqp10-product-version": "4.1.0",
+		"cluster.listen": "10.0.0.1:7633", "cluster.advertise": "host:7633", "cluster.seeds": "host:7,other:7",
+		"log.level": "error", "log.format": "json", "tier.credentials": "role", "tier.cache-bytes": "3MiB", "kafka.auto-create-topics": "false", "disk.warn-free": "3GiB", "kafka.tls-principal-mapping": "DEFAULT",
+		"trash.retention": "9s",
+		"restore.mode":    "take-over", "restore.at": "2026-01-02T15:04:05Z", "restore.timeline": "00000000000000a1", "restore.ignore-timeline": "00000000000000a2",
+		"tracing.endpoint": "http://localhost:7", "cluster.balance": "off", "connect.listen": "localhost:7", "connect.tls-listen": "127.0.0.1:8", "sql.listen": "localhost:7", "sql.tls-listen": "127.0.0.1:8", "registry.listen": "localhost:7", "registry.tls-listen": "127.0.0.1:8", "http.oidc-issuer": "https://a", "http.oidc-console-url": "https://b", "http.oidc-group-users": "a=b",
+	}
+	for _, p := range []string{"mqtt.", "stomp."} {
+		for _, prefix := range []string{"", "tls-", "websocket-", "websocket-tls-"} {
+			special[p+prefix+"listen"] = "localhost:7"
+		}
+		special[p+"tls-login-from"] = "common_name"
+	}
+	return special
 }
 
 // requiredFlags returns flags for the other settings that a setting requires.

@@ -268,12 +268,18 @@ func (o *jsonObject) read(data []byte, pos int, row []types.Value, a *reading) (
 		}
 		if m.field < 0 || !m.exact && o.exact[m.field] {
 			pos = jsonscan.Value(data, pos, 1)
-		} else if row[m.field], pos, err = o.readers[m.field].value(data, pos, a); err != nil {
-			return pos, inColumn(o.fields[m.field].Name, err)
-		} else if o.exact[m.field] = m.exact; a.Size() > arenaLimit {
-			return pos, errTooLarge
-		} else if a.unnamed {
-			a.nameLoss(o.fields[m.field].Name)
+		} else {
+			row[m.field], pos, err = o.readers[m.field].value(data, pos, a)
+			if err != nil {
+				return pos, inColumn(o.fields[m.field].Name, err)
+			}
+			o.exact[m.field] = m.exact
+			if a.Size() > arenaLimit {
+				return pos, errTooLarge
+			}
+			if a.unnamed {
+				a.nameLoss(o.fields[m.field].Name)
+			}
 		}
 		pos, more = jsonscan.Advance(data, pos, '}')
 	}

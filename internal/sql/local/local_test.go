@@ -71,7 +71,8 @@ func drain(t *testing.T, q *Query) Status {
 func TestHistoryEndsAtTheOffsetsOfItsStart(t *testing.T) {
 	s := numbers(t, Tuning{}, 2)
 	var history, push []int64
-	h, p := startQuery(t, s, s.topics, "SELECT n FROM numbers;", &history), startQuery(t, s, s.topics, "SELECT n FROM numbers EMIT CHANGES;", &push)
+	h := startQuery(t, s, s.topics, "SELECT n FROM numbers;", &history)
+	p := startQuery(t, s, s.topics, "SELECT n FROM numbers EMIT CHANGES;", &push)
 	check(t, s.Produce("numbers", 0, numberRecords(1)...))
 	if !drain(t, h).Done || drain(t, p).Done || len(history) != 2 || len(push) != 3 {
 		t.Errorf("history %v, push %v", history, push)

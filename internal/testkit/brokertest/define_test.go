@@ -497,25 +497,18 @@ func TestPolicies(t *testing.T) {
 	}, route.AppendText(nil, "x-overflow", "reject-publish"))
 	definition := route.AppendText(route.AppendText(route.AppendInteger(nil, "max-length", 50), "dead-letter-exchange", "dlx"), "overflow", "reject-publish-dlx")
 	put(metadata.Policy{Name: "work", Pattern: "^work", ApplyTo: route.ToQueues, Definition: route.AppendInteger(definition, "retry-first-ms", 100)})
-	check := func(q *queues.Queue, want string) {
-		t.Helper()
-		s := q.Settings()
-		if got := fmt.Sprintf("%d %t %t %s,%s %d %d", s.MaxLength, s.DeadLetter, s.KeepKeys, s.DeadLetterExchange, s.DeadLetterKey, s.Overflow, s.Retry.First); got != want {
-			t.Errorf("%s: %s, want %s", q.Name(), got, want)
-		}
-	}
-	check(plain, "50 true true dlx, 2 100")
-	check(tight, "10 true false own,key 1 100")
+	wantPolicySettings(t, plain, "50 true true dlx, 2 100")
+	wantPolicySettings(t, tight, "10 true false own,key 1 100")
 	later := declare("work.later", func(*queues.QueueSettings) {})
-	check(later, "50 true true dlx, 2 100")
-	check(n.MustDeclare("other"), "-1 false false , 0 0")
+	wantPolicySettings(t, later, "50 true true dlx, 2 100")
+	wantPolicySettings(t, n.MustDeclare("other"), "-1 false false , 0 0")
 	put(metadata.Policy{Name: "all", Operator: true, Pattern: "", ApplyTo: route.ToAll, Definition: route.AppendText(route.AppendInteger(nil, "max-length", 20), "overflow", "drop-head")})
-	check(plain, "20 true true dlx, 0 100")
-	check(tight, "10 true false own,key 1 100")
+	wantPolicySettings(t, plain, "20 true true dlx, 0 100")
+	wantPolicySettings(t, tight, "10 true false own,key 1 100")
 	n = n.Crash(false)
 	n.Settle()
 	plain = n.Queue("/", "work.plain")
-	check(plain, "20 true true dlx, 0 100")
+	wantPolicySettings(t, plain, "20 true true dlx, 0 100")
 	if _, _, err := n.Declare(broker.QueueSpec{Name: "work.plain", Durable: true}); err != nil {
 		t.Errorf("under a policy it is not what it was declared as: %v", err)
 	}
@@ -533,10 +526,19 @@ func TestPolicies(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	check(plain, "-1 false false , 0 0")
-	check(n.Queue("/", "work.tight"), "10 true false own,key 1 0")
+	wantPolicySettings(t, plain, "-1 false false , 0 0")
+	wantPolicySettings(t, n.Queue("/", "work.tight"), "10 true false own,key 1 0")
 	if err := n.Ask(func(done func(error)) { n.Metadata.DeletePolicy(nil, "/", "work", false, done) }); !errors.Is(err, broker.ErrUnknownPolicy) || !slices.Equal(names, []string{"work"}) {
 		t.Errorf("%v, policies were %v", err, names)
+	}
+}
+
+// wantPolicySettings compares the settings of a queue that the policies of TestPolicies change.
+func wantPolicySettings(t *testing.T, q *queues.Queue, want string) {
+	t.Helper()
+	s := q.Settings()
+	if got := fmt.Sprintf("%d %t %t %s,%s %d %d", s.MaxLength, s.DeadLetter, s.KeepKeys, s.DeadLetterExchange, s.DeadLetterKey, s.Overflow, s.Retry.First); got != want {
+		t.Errorf("%s: %s, want %s", q.Name(), got, want)
 	}
 }
 

@@ -121,7 +121,8 @@ func TestExchangeRulesAreExportedAndHiddenFromKafka(t *testing.T) {
 	n.define("POST /v1/rules", `[{"principal":"ann","permission":"deny","operation":"write","resource":"exchange","name":"hush"}]`)
 	list, remove := kmsg.NewPtrDescribeACLsRequest(), kmsg.NewPtrDeleteACLsRequest()
 	list.Version, list.ResourceType, list.ResourcePatternType, list.Operation, list.PermissionType = 1, 1, 1, 1, 1 // any
-	remove.Version, remove.Filters = 1, []kmsg.DeleteACLsRequestFilter{{ResourceType: 1, Principal: new("User:ann"), ResourcePatternType: 1, Operation: 1, PermissionType: 1}}
+	remove.Version = 1
+	remove.Filters = []kmsg.DeleteACLsRequestFilter{{ResourceType: 1, Principal: new("User:ann"), ResourcePatternType: 1, Operation: 1, PermissionType: 1}}
 	for _, request := range []kmsg.Request{list, remove} {
 		if answer := n.ask(&kafkaProtocol, n.connect(&kafkaProtocol, root), kafkaFrame(request)); answer == "" || strings.Contains(answer, "hush") {
 			t.Errorf("%T: %q", request, answer)

@@ -204,7 +204,8 @@ func (w *network) inject(user string) (origins []string) {
 // wantListed fails unless the paths of one direction cover every route from origin to end, and one of them has both ends.
 func (w *network) wantListed(found *apitypes.Access, direction, origin, end string) {
 	w.t.Helper()
-	listed, whole := map[[2]string]bool{}, origin == end && map[string]string{"read": found.Read, "write": found.Write}[direction] == apitypes.AccessAllowed
+	listed := map[[2]string]bool{}
+	whole := origin == end && map[string]string{"read": found.Read, "write": found.Write}[direction] == apitypes.AccessAllowed
 	for _, p := range found.Paths {
 		if p.Access != direction {
 			continue

@@ -57,7 +57,8 @@ func secretOf(page string) string {
 }
 
 func userParity(n *node) {
-	users, permissions := listing{"/v1/users", "/users", []string{"user", "list"}}, listing{"/v1/users", "/users", []string{"permission", "list"}}
+	users := listing{"/v1/users", "/users", []string{"user", "list"}}
+	permissions := listing{"/v1/users", "/users", []string{"permission", "list"}}
 	names := []string{"a/b:ü1", "<b>u2", "u3 é"}
 	n.addUser(names[0])
 	if _, errs, code := n.tryCLI("secret\n", "user", "create", names[1]); code != 0 {

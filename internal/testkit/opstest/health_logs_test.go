@@ -221,7 +221,8 @@ func startAtTheEnd(n *node) {
 // The group's commit stays before a marker and an aborted transaction.
 func readTransactions(n *node) {
 	n.newTopicApp("atomic")
-	producer, consumer := n.kafkaApp("atomic", kgo.TransactionalID("atomic")), n.groupApp("atomic", kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	producer := n.kafkaApp("atomic", kgo.TransactionalID("atomic"))
+	consumer := n.groupApp("atomic", kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	for _, end := range []kgo.TransactionEndTry{kgo.TryCommit, kgo.TryAbort} {
 		producer.must(producer.BeginTransaction())
 		producer.send(0, "a")

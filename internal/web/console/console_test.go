@@ -41,7 +41,12 @@ type world struct {
 func start(t *testing.T, configure ...func(*config.Config)) *world {
 	t.Helper()
 	o := config.Default()
-	o.Data.Dir, o.Data.Shards, o.Kafka.Listen, o.AMQP.Listen, o.HTTP.Listen, o.AWS.Listen = "data", 2, "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0", ""
+	o.Data.Dir = "data"
+	o.Data.Shards = 2
+	o.Kafka.Listen = "127.0.0.1:0"
+	o.AMQP.Listen = "127.0.0.1:0"
+	o.HTTP.Listen = "127.0.0.1:0"
+	o.AWS.Listen = ""
 	o.Redis.Listen, o.Registry.Listen, o.SQL.Listen = "", "", ""
 	for _, change := range configure {
 		change(&o)

@@ -152,7 +152,8 @@ func (c *testCase) completeTopics() {
 		}
 		for i := range c.Topics {
 			if t := &c.Topics[i]; t.Name == with["KAFKA_TOPIC"] {
-				t.KeyFormat, t.ValueFormat = cmp.Or(t.KeyFormat, with["KEY_FORMAT"], with["FORMAT"]), cmp.Or(t.ValueFormat, with["VALUE_FORMAT"], with["FORMAT"])
+				t.KeyFormat = cmp.Or(t.KeyFormat, with["KEY_FORMAT"], with["FORMAT"])
+				t.ValueFormat = cmp.Or(t.ValueFormat, with["VALUE_FORMAT"], with["FORMAT"])
 				t.KeySchemaID, t.ValueSchemaID = cmp.Or(t.KeySchemaID, id("KEY_SCHEMA_ID")), cmp.Or(t.ValueSchemaID, id("VALUE_SCHEMA_ID"))
 				t.Partitions = cmp.Or(t.Partitions, int(id("PARTITIONS")))
 				if hasQuery.MatchString(statement) && t.KeySchemaID == 0 && t.ValueSchemaID == 0 {

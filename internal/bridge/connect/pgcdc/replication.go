@@ -77,7 +77,8 @@ func (s *session) Start(ctx context.Context, from LSN) error {
 		return postgres.Classify(err)
 	}
 	conn := hijacked.Conn
-	s.replication, s.reader = nil, reader{conn: conn, buf: make([]byte, 0, readBytes), stop: context.AfterFunc(ctx, func() { _ = conn.Close() })}
+	s.replication = nil
+	s.reader = reader{conn: conn, buf: make([]byte, 0, readBytes), stop: context.AfterFunc(ctx, func() { _ = conn.Close() })}
 	command := fmt.Sprintf("START_REPLICATION SLOT %s LOGICAL %v (proto_version '1', publication_names %s)", postgres.Quote(s.slot), from, postgres.Literal(postgres.Quote(s.publication)))
 	if err := s.send(&pgproto3.Query{String: command}); err != nil {
 		return err

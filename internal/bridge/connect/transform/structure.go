@@ -31,7 +31,10 @@ func metadataClasses() []*plugin.TransformClass {
 		{Name: "schema.version", Type: plugin.Int, Min: 1, Max: 1<<31 - 1, Doc: "The new version."},
 	}
 	return keyAndValue("SetSchemaMetadata", "Sets the name or the version of the schema.", settings, func(config *plugin.Config) (change, error) {
-		name, version, defaults, schemas := config.String("schema.name"), int(config.Int("schema.version")), config.Bool(defaultsName), cache[*data.Schema]{}
+		name := config.String("schema.name")
+		version := int(config.Int("schema.version"))
+		defaults := config.Bool(defaultsName)
+		schemas := cache[*data.Schema]{}
 		if name == "" && version == 0 {
 			return nil, plugin.Invalid("schema.name", "or schema.version is required")
 		}
