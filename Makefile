@@ -1,4 +1,5 @@
-# `make help` lists the targets. `run`, `test` and `lint` need nothing but Go.
+# `make help` lists the everyday targets, and `make help-all` all of them.
+# `run`, `test` and `lint` need nothing but Go.
 
 GO       ?= go
 # VERSION replaces the version in the source.
@@ -61,7 +62,7 @@ test: ## every test of the main module; PACKAGES=./internal/store chooses
 
 lint: rules golangci ## the project's own rules, and golangci-lint on all code and its tests
 
-rules:
+rules: ## the project's own rules alone
 	$(GO) test -count=1 -vet=off ./internal/testkit/tidy
 
 golangci: $(LINTER)
@@ -72,8 +73,14 @@ $(LINTER):
 	GOBIN=$(CURDIR)/bin/lint $(GO) install -ldflags=-s github.com/golangci/golangci-lint/v2/cmd/golangci-lint@$(LINTVERSION)
 	@mv bin/lint/golangci-lint $@
 
+# Prints the headlines and the described targets of its input.
+DESCRIBE := awk -F ':.*\#\# ' '/^\#\#@ / { printf "\n%s\n", substr($$0, 5) } /^[a-z][a-z0-9-]*:.*\#\# / { printf "  %-18s %s\n", $$1, $$2 }'
+
 help: ## this list
-	@awk -F ':.*## ' '/^##@ / { printf "\n%s\n", substr($$0, 5) } /^[a-z][a-z0-9-]*:.*## / { printf "  %-18s %s\n", $$1, $$2 }' Makefile
+	@sed '/^##@ Also run by CI/,$$d' Makefile | $(DESCRIBE)
+
+help-all: ## also the targets for CI, releases, benchmarks and reports
+	@$(DESCRIBE) Makefile
 
 ##@ Also run by CI
 
@@ -87,7 +94,7 @@ race-compile:
 sim: ## clusters under faults in virtual time; SEED=n replays one, SIMARGS="-for 5m" says how much
 	$(GO) run ./internal/testkit/sim/cmd/polylog-sim $(if $(SEED),-seed $(SEED) -trace,$(SIMARGS))
 
-e2e: build ## real client libraries against the real binary, and the manual's examples; needs the programs that .ci/run installs
+e2e: build ## real client libraries against the real binary, and the manual's examples; needs the programs of .ci/install
 	$(E2E) -timeout 20m $(PACKAGES)
 
 LIFECYCLE := $(CURDIR)/bin/lifecycle
@@ -118,8 +125,11 @@ examples: build ## the programs of examples/, each against a server of its own
 
 ##@ Before a release
 
-release-check: ## all of this group, for hours; skips steps whose code has passed; STEPS="sim fuzz" chooses
+release-check: ## a short run of every kind of check, within two hours; resumes on the same commit; STEPS="sim fuzz" chooses
 	@.ci/release-check $(STEPS)
+
+long-check: ## the rest of this group: more seeds, kills, suites and planted bugs, for many hours; resumes and chooses likewise
+	@.ci/release-check --long $(STEPS)
 
 COMMITS ?= e10f93a 2fcfbc7 11a9b49f 3c981189 270e2477
 released-tests: build ## each released commit's own end-to-end tests against this build; COMMITS=2fcfbc7 and ONLY=kafka/ choose
@@ -218,15 +228,15 @@ chaos: build ## three nodes in network namespaces under faults, for FOR=10m from
 sim-large: ## 100 simulated nodes with 256 shards lose a rack, repair it and take ten new nodes
 	$(GO) run ./internal/testkit/sim/cmd/polylog-sim -scenario hundred-nodes
 
-sim-planted: ## plants one bug after the other and shows that the simulator catches it
-	$(GO) run -tags planted ./internal/testkit/sim/cmd/polylog-sim -planted
+sim-planted: ## plants one bug after the other and shows that the simulator catches it; BUG=drop-tail chooses
+	$(GO) run -tags planted ./internal/testkit/sim/cmd/polylog-sim -planted $(if $(BUG),-bug $(BUG))
 
 lifecycle-planted: lifecycle-test ## shows that `lifecycle` catches a dropped row, a doubled row and a health check that stays ok
 	$(GO) build -tags shiftclock,envfault -ldflags '$(LDFLAGS)' -o $(LIFECYCLE)/polylog-planted ./cmd/polylog
 	POLYLOG_BINARY=$(LIFECYCLE)/polylog-planted $(LIFECYCLE)/test -test.run TestPlantedBugs -test.v -test.parallel 3
 
-fuzz: ## every fuzz target, FUZZTIME seconds all together
-	@FUZZTIME=$(FUZZTIME) .ci/fuzz
+fuzz: ## every fuzz target, FUZZTIME seconds all together; ONLY=regexp chooses among "FOLDER NAME"
+	@FUZZTIME=$(FUZZTIME) ONLY='$(ONLY)' .ci/fuzz
 
 bench-test: ## the tests of the benchmarks' own code
 	cd bench && $(GO) test -vet=off $(PACKAGES)

@@ -56,7 +56,7 @@ func load(t *testing.T, g generator, dir string) *local.Sandbox {
 func TestAgreesWithDuckDB(t *testing.T) {
 	t.Parallel()
 	if _, err := exec.LookPath("duckdb"); err != nil {
-		harness.Missing(t, "the program duckdb is not on PATH; .ci/run shows how to install it")
+		harness.Missing(t, "the program duckdb is not on PATH; .ci/install shows how to install it")
 	}
 	// In these scripts, # stands for the expressions. DuckDB runs the first of each list.
 	perRow := []string{"SELECT id, # FROM s ORDER BY id"}

@@ -29,7 +29,7 @@ const identities = `{"identities":[{"name":"test","actions":["Admin","Read","Wri
 // Start starts SeaweedFS with one bucket, and returns the address of its S3 server.
 func Start(t *testing.T) string {
 	if _, err := exec.LookPath("weed"); err != nil {
-		harness.Missing(t, "SeaweedFS's program weed is not on PATH; .ci/run shows how to install it")
+		harness.Missing(t, "SeaweedFS's program weed is not on PATH; .ci/install shows how to install it")
 	}
 	dir, address := t.TempDir(), harness.Reserve(t)
 	log, err := os.Create(filepath.Join(dir, "log"))
@@ -78,7 +78,7 @@ func Start(t *testing.T) string {
 
 // arguments binds every listener to a reserved port of 127.0.0.1, or turns it off. By
 // default SeaweedFS binds the machine's address, and it can send usage statistics. The flags are
-// those of the version in .ci/run.
+// those of the version in .ci/install.
 func arguments(t *testing.T, dir, s3Address string) []string {
 	port := func(address string) string {
 		_, number, err := net.SplitHostPort(address)

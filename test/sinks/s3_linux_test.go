@@ -46,7 +46,7 @@ func s3Sink(endpoint string, more map[string]string) map[string]string {
 func TestS3(t *testing.T) {
 	t.Parallel()
 	if _, err := exec.LookPath("duckdb"); err != nil {
-		harness.Missing(t, "the program duckdb is not on PATH; .ci/run shows how to install it")
+		harness.Missing(t, "the program duckdb is not on PATH; .ci/install shows how to install it")
 	}
 	address, s := seaweed.Start(t), start(t)
 	// While armed has a token, the next upload takes it and holds its answer back until the kill.

@@ -15,7 +15,7 @@ import (
 func needDuckDB(t *testing.T) {
 	t.Helper()
 	if _, err := exec.LookPath("duckdb"); err != nil {
-		harness.Missing(t, "the program duckdb is not on PATH; .ci/run shows how to install it")
+		harness.Missing(t, "the program duckdb is not on PATH; .ci/install shows how to install it")
 	}
 }
 
