@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/polylog-mq/polylog/internal/broker/shard"
+	"github.com/polylog-mq/polylog/internal/lib/clientid"
 	"github.com/polylog-mq/polylog/internal/record"
 	"github.com/polylog-mq/polylog/internal/state/lease"
 	"github.com/polylog-mq/polylog/internal/state/route"
@@ -38,18 +39,12 @@ const (
 	Permanent
 )
 
-// The Kafka client ids with which the command line asks for TrashAlways and Permanent.
-const (
-	CommandLineID          = "polylog-cli"
-	PermanentCommandLineID = "polylog-cli-permanent"
-)
-
 // DisposalOf returns the disposal for a Kafka client id.
 func DisposalOf(clientID string) Disposal {
 	switch clientID {
-	case CommandLineID:
+	case clientid.CommandLine:
 		return TrashAlways
-	case PermanentCommandLineID:
+	case clientid.CommandLinePermanent:
 		return Permanent
 	}
 	return TrashIfOld

@@ -11,8 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/polylog-mq/polylog/internal/broker/metadata"
 	"github.com/polylog-mq/polylog/internal/cli/kafkaclient"
+	"github.com/polylog-mq/polylog/internal/lib/clientid"
 )
 
 // The default of --brokers, and the environment variable that overrides it.
@@ -64,9 +64,9 @@ func (a *Invocation) ConnectKafka(ctx context.Context) (*kafkaclient.Client, err
 	if err != nil {
 		return nil, err
 	}
-	id := metadata.CommandLineID
+	id := clientid.CommandLine
 	if a.DeletesPermanently {
-		id = metadata.PermanentCommandLineID
+		id = clientid.CommandLinePermanent
 	}
 	options := kafkaclient.Options{
 		Brokers: brokers, ClientID: id, Timeout: a.Timeout, TLS: secure, User: a.loginFor(brokers), ReadCommitted: a.ReadCommitted,
