@@ -95,7 +95,7 @@ func (d *dispatcher) releaseBuffers() {
 
 // releaseSpent releases a large read buffer once its last record, f, is delivered.
 func (d *dispatcher) releaseSpent(w lease.Want, f *bufferedRecord) {
-	if r := d.bufferFor(w); r.res.Size > largeReadBytes && len(r.records) > 0 && f == &r.records[len(r.records)-1] {
+	if r := d.bufferToSearch(w); r.res.Size > largeReadBytes && len(r.records) > 0 && f == &r.records[len(r.records)-1] {
 		d.flushDeliveries()
 		r.release()
 	}
@@ -115,10 +115,21 @@ func (d *dispatcher) bufferFor(w lease.Want) *readBuffer {
 	return &d.reads[w.Priority]
 }
 
+// bufferToSearch is bufferFor, but prefers the buffer of the record's priority if that still holds a requeued
+// record. Otherwise each early return would parse its batch again.
+func (d *dispatcher) bufferToSearch(w lease.Want) *readBuffer {
+	if n := int(w.Priority); w.Exact && n < len(d.reads) {
+		if f, _ := d.reads[n].seek(w.From); f != nil && f.record.Offset == w.From {
+			return &d.reads[n]
+		}
+	}
+	return d.bufferFor(w)
+}
+
 // find returns the record that w asks for. f is nil if the dispatcher should try the next Want;
 // ok is false if the dispatcher must stop for now.
 func (d *dispatcher) find(w lease.Want) (f *bufferedRecord, ok bool) {
-	r := d.bufferFor(w)
+	r := d.bufferToSearch(w)
 	f, known := r.seek(w.From)
 	if !known {
 		if d.recentFailure(w.From) != nil {
@@ -171,7 +182,7 @@ func (d *dispatcher) read(r *readBuffer, w lease.Want) error {
 	}
 	l := readRequest{from: w.From, limit: w.Limit, size: size, onePriority: d.Priorities() > 1, priority: w.Priority, inMemory: true}
 	if w.Exact { // the batch that holds the record may end beyond it
-		l.limit, l.size = d.part.LastReplica().HighWatermark(), 1
+		l.limit, l.size, l.wholeBatch = d.part.LastReplica().HighWatermark(), 1, true
 	}
 	r.release()
 	r.size = size
@@ -190,11 +201,15 @@ func (d *dispatcher) read(r *readBuffer, w lease.Want) error {
 // parse splits a buffer's batches into records, skipping control records and aborted
 // transactions. The buffer ends before a malformed batch, so that only a read of that batch fails.
 // After an error the buffer is empty, because a reader takes offsets without a record for gaps.
-func (r *readBuffer) parse(p *shard.Partition, aborted []topic.Aborted) error {
+// With wholeBatch, the buffer is extended back to the start of its first batch.
+func (r *readBuffer) parse(p *shard.Partition, aborted []topic.Aborted, wholeBatch bool) error {
 	var malformed error
 	err := r.res.Walk(func(run *store.Run, h *record.Header, records []byte) error {
 		if h.Control() || h.Transactional() && shard.IsAborted(aborted, h) {
 			return nil
+		}
+		if wholeBatch {
+			r.from = min(r.from, h.BaseOffset)
 		}
 		before := len(r.records)
 		err := h.Records(records, func(rec record.Record) error {

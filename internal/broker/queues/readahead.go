@@ -150,6 +150,8 @@ type readRequest struct {
 	priority    uint8
 	inMemory    bool
 	noWait      bool // see store.Result.NoWait
+	// wholeBatch also keeps the first batch's records below l.from, since requeued records come in any order.
+	wholeBatch bool
 	// log is set by the readers that also work on a remote queue.
 	log *shard.Log
 }
@@ -170,7 +172,7 @@ func (l *readRequest) readInto(r *readBuffer, q *Queue) error {
 		r.next = max(l.limit, l.from+1) // no records in the range
 		return nil
 	}
-	return r.parse(q.part, aborted)
+	return r.parse(q.part, aborted, l.wholeBatch)
 }
 
 // readBatches adds the batches to res, and returns the aborted transactions among them.
