@@ -314,8 +314,8 @@ func (p *proxy) serveQueue(q *Queue, typ msgType, number uint64, r *codec.Reader
 				}
 				return
 			}
-			var body []byte
-			if body = codec.AppendVarint(nil, remaining); ok {
+			body := codec.AppendVarint(nil, remaining)
+			if ok {
 				body = appendDeliveries(body, []Delivery{*d})
 			}
 			p.reply(number, err, body)
